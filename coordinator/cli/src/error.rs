@@ -224,15 +224,14 @@ mod tests {
 
     #[test]
     fn a_partial_outcome_exits_as_unknown() {
-        let missing = || vec!["node 4: no answer".to_owned()];
         let answer = || {
             Box::new(warifu_api::OrderAnswer { index: None, applied: warifu_protocol::wire::Applied::Done, stop: None })
         };
-        let stop = || OrderError::StopIncomplete { missing: missing(), answer: answer() };
+        let stop = || OrderError::StopIncomplete { missing: Vec::new(), answer: answer() };
         let errors = [
             stop().into(),
             CredentialError::from(stop()).into(),
-            CredentialError::from(OrderError::ImportIncomplete { missing: missing() }).into(),
+            CredentialError::from(OrderError::ImportIncomplete { missing: Vec::new() }).into(),
             TerminalError::SessionNotClosed { session: SessionId::new([1; 32]) }.into(),
         ];
         for error in errors {

@@ -10,7 +10,7 @@ use warifu_protocol::{
     Sha256,
 };
 
-use crate::orders::{Desk, OrderError, OrderFile};
+use crate::orders::{Desk, OrderError, OrderFile, RequestFault, RosterEntry};
 
 /// One change of the roster.
 pub enum Change {
@@ -37,30 +37,27 @@ pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, 
     match change {
         Change::AddNode(entry) => {
             if cluster.node(entry.id).is_some() {
-                return Err(unfit(format!(
-                    "node {} is already in the roster; if it lost its disk, use `warifu roster replace-store`",
-                    entry.id
-                )));
+                return Err(RequestFault::NodeExists { node: entry.id }.into());
             }
             nodes.push(entry);
         }
-        Change::RemoveNode(id) => remove(&mut nodes, |node| node.id == id, &format!("node {id}"))?,
+        Change::RemoveNode(id) => remove(&mut nodes, |node| node.id == id, RosterEntry::Node(id))?,
         Change::PutCoordinator(entry) => {
             coordinators.retain(|other| other.id != entry.id);
             coordinators.push(entry);
         }
         Change::RemoveCoordinator(id) => {
-            remove(&mut coordinators, |entry| entry.id == id, &format!("coordinator {id}"))?
+            remove(&mut coordinators, |entry| entry.id == id, RosterEntry::Coordinator(id.clone()))?
         }
         Change::PutOfficer(entry) => {
             officers.retain(|other| other.id != entry.id);
             officers.push(entry);
         }
-        Change::RemoveOfficer(id) => remove(&mut officers, |entry| entry.id == id, &format!("officer {id}"))?,
+        Change::RemoveOfficer(id) => remove(&mut officers, |entry| entry.id == id, RosterEntry::Officer(id.clone()))?,
         Change::ReplaceOfficer { old, new } => {
-            remove(&mut officers, |entry| entry.id == old, &format!("officer {old}"))?;
+            remove(&mut officers, |entry| entry.id == old, RosterEntry::Officer(old.clone()))?;
             if officers.iter().any(|other| other.id == new.id) {
-                return Err(unfit(format!("officer {} is in the roster already; choose another identifier", new.id)));
+                return Err(RequestFault::OfficerExists { officer: new.id }.into());
             }
             officers.push(new);
         }
@@ -73,7 +70,7 @@ pub fn anchors(cluster: &ClusterRecord, add: Vec<AnchorEntry>, drop: &[Sha256]) 
     let mut anchors = cluster.anchors.clone();
     for hash in drop {
         let is_it = |anchor: &AnchorEntry| Sha256::new(sha256(anchor.certificate.as_slice())) == *hash;
-        remove(&mut anchors, is_it, &format!("CA {hash}"))?;
+        remove(&mut anchors, is_it, RosterEntry::Anchor(*hash))?;
     }
     anchors.extend(add);
     Ok(OrderCommand::UpdateAnchors { anchors })
@@ -92,11 +89,11 @@ pub async fn preview(desk: &Desk, command: &OrderCommand) -> Result<Preview, Ord
     let cluster = &desk.cluster;
     let version = cluster.version_for(command).unwrap_or(ObjectVersion(0));
     let body = OrderFile::draft(cluster.cluster, command.clone(), version, now(), 0).0.body;
-    let revised = cluster.revised(&body).map_err(|refusal| unfit(refusal.to_string()))?;
+    let revised = cluster.revised(&body).map_err(|refusal| RequestFault::Refused(refusal.into()))?;
     if let Some(refusal) = rsa_misfit(cluster, &revised)
         && has_rsa_keys(&desk.connection).await
     {
-        return Err(unfit(refusal.to_string()));
+        return Err(RequestFault::Refused(refusal.into()).into());
     }
     Ok(Preview {
         changes: describe::change(cluster, &body),
@@ -111,16 +108,8 @@ async fn has_rsa_keys(connection: &Connection) -> bool {
     client.status().await.is_ok_and(|status| status.rsa_keys.is_some_and(|keys| !keys.is_empty()))
 }
 
-fn remove<T>(entries: &mut Vec<T>, is_it: impl Fn(&T) -> bool, what: &str) -> Result<(), OrderError> {
+fn remove<T>(entries: &mut Vec<T>, is_it: impl Fn(&T) -> bool, wanted: RosterEntry) -> Result<(), OrderError> {
     let before = entries.len();
     entries.retain(|entry| !is_it(entry));
-    if entries.len() == before {
-        Err(unfit(format!("there is no {what}; `warifu roster show` lists the current entries")))
-    } else {
-        Ok(())
-    }
-}
-
-const fn unfit(reason: String) -> OrderError {
-    OrderError::Unfit { reason }
+    if entries.len() == before { Err(RequestFault::NoEntry(wanted).into()) } else { Ok(()) }
 }

@@ -95,7 +95,7 @@ async fn step(registrar: &Registrar, dossier: &Dossier, need: Need, anchors: &[T
         }
         Need::Orders(_) => Stage::Installation,
         Need::Blocked(reason) => {
-            problem = Some(reason);
+            problem = Some(reason.to_string());
             dossier.standing.stage
         }
     };

@@ -180,7 +180,7 @@ async fn to_approve(
     if let (Some(reference), Some(first)) = (references.first(), items.first())
         && !items.iter().any(|item| item.may_approve(officer))
     {
-        let (reference, officer, status) = (*reference, officer.id.clone(), first.status());
+        let (reference, officer, status) = (*reference, officer.id.clone(), first.order_status().into());
         return Err(OrderError::NotWaiting { reference, officer, status }.into());
     }
     items.retain(|item| item.may_approve(officer));

@@ -1,10 +1,13 @@
 //! The errors of a sitting.
 
-use warifu_application::{KeyTerms, RegistrarError};
-use warifu_client::error::ErrorKind;
+use warifu_application::{KeyTerms, RegistrarError, Stage};
+use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::LocalKeyError;
+use warifu_facts::applications::{Doubts, Obstacle};
 use warifu_pages::Explain;
+use warifu_protocol::Sha256;
 
+use super::terms::TermsFault;
 use crate::facts::FactsError;
 use crate::orders::OrderError;
 
@@ -21,11 +24,11 @@ pub enum ApplicationError {
     Key(#[from] LocalKeyError),
     /// An application with doubts was to be accepted without the officer's word.
     #[error("a person must check application {id} before it is accepted: {doubts}")]
-    CheckNeeded { id: String, doubts: String },
-    #[error("application {id} is {stage} already")]
-    Closed { id: String, stage: &'static str },
+    CheckNeeded { id: String, doubts: Doubts },
+    #[error("application {id} is {} already", stage.word())]
+    Closed { id: String, stage: Stage },
     #[error("application {id} cannot be accepted: {reason}")]
-    Blocked { id: String, reason: String },
+    Blocked { id: String, reason: Obstacle },
     #[error(
         "the registrar asks for {stated}, but this machine's application anchors for {own}: the security officers must \
          correct `[keys]` in one of them"
@@ -35,10 +38,10 @@ pub enum ApplicationError {
         "the registrar {departure}: its operator must change `keys.dealer`, or this machine's application anchors must \
          name the same dealer"
     )]
-    Dealer { departure: String },
+    Dealer { departure: TermsFault },
     /// The registrar did not take some decisions. It has recorded the others.
-    #[error("the registrar did not take {} decision(s), so no order was sent; the others are recorded\n{}", faults.len(), faults.join("\n"))]
-    NotRecorded { faults: Vec<String> },
+    #[error("the registrar did not take {} decision(s), so no order was sent; the others are recorded\n{}", faults.len(), in_lines(faults))]
+    NotRecorded { faults: Vec<(Sha256, RegistrarError)> },
 }
 
 impl Explain for ApplicationError {
@@ -69,4 +72,8 @@ impl ApplicationError {
             | Self::NotRecorded { .. } => ErrorKind::Refused,
         }
     }
+}
+
+fn in_lines(faults: &[(Sha256, RegistrarError)]) -> String {
+    faults.iter().map(|(id, error)| format!("{id}: {}", chain(error))).collect::<Vec<_>>().join("\n")
 }

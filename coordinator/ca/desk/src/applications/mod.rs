@@ -20,3 +20,4 @@ pub use anchors::Anchors;
 pub use error::ApplicationError;
 pub use registrar::Registrar;
 pub use sitting::Sitting;
+pub use terms::TermsFault;

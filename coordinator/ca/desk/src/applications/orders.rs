@@ -15,7 +15,7 @@ use crate::credential::{CardPosition, with_notice};
 use crate::directory::HolderRow;
 use crate::facts::Sites;
 use crate::inbox::{Inbox, Item};
-use crate::orders::{Desk, OrderError, OrderFile, Request};
+use crate::orders::{Desk, OrderError, OrderFile, Request, RequestFault};
 use crate::progress::Silent;
 
 /// What one officer can do for some applications now.
@@ -99,7 +99,7 @@ impl<'a> Planner<'a> {
         let mut keys = Vec::new();
         for (dossier, need) in applications {
             match (need, self.objection(dossier)) {
-                (Need::Blocked(reason), _) => self.wait(dossier, reason.clone()),
+                (Need::Blocked(reason), _) => self.wait(dossier, reason.to_string()),
                 (_, Some(reason)) => self.wait(dossier, reason),
                 (Need::Certificate(_), None) => {
                     let reason = dossier.problem.as_deref().unwrap_or("the registrar is getting the certificate");
@@ -133,10 +133,12 @@ impl<'a> Planner<'a> {
     async fn plan_keys(&mut self, keys: Vec<(&Dossier, bool)>, terms: &Terms) -> Result<(), ApplicationError> {
         let (cluster, officer) = (&self.desk.cluster, &self.officer.id);
         let departure = |order: &OrderFile| terms.departure(&order.0.body.command, cluster, officer);
-        let unfit = |reason: String| OrderError::Unfit { reason };
         let mut wanted = BTreeMap::new();
         for (dossier, _) in &keys {
-            let subject = dossier.application.subject().map_err(|refusal| unfit(refusal.english()))?;
+            let subject = dossier
+                .application
+                .subject()
+                .map_err(|refusal| OrderError::Unfit(RequestFault::Application(refusal)))?;
             let credential = dossier.standing.credential;
             wanted.insert(credential, Enrolment { credential, holder: dossier.application.holder(), subject });
         }

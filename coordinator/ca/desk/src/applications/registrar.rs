@@ -25,7 +25,7 @@ pub struct Registrar {
 pub(super) struct Verified {
     pub(super) dossier: Dossier,
     /// The reason why this machine's anchors do not vouch for the signer.
-    pub(super) distrust: Option<String>,
+    pub(super) distrust: Option<Refusal>,
 }
 
 impl Registrar {
@@ -44,12 +44,7 @@ impl Registrar {
                 .map_err(|reason| self.client.false_answer(format!("application {} {reason}", dossier.short_id())))?;
             let id = dossier.id();
             dossier.decisions.retain(|signed| signed.decision.application == id && signed.is_authorized(cluster));
-            let distrust = self.identify(&mut dossier, &signer).err().map(|refusal| {
-                format!(
-                    "this machine's anchors do not vouch for its signer ({}); refuse it, unless they lack a genuine CA",
-                    refusal.english()
-                )
-            });
+            let distrust = self.identify(&mut dossier, &signer).err();
             verified.push(Verified { dossier, distrust });
         }
         Ok(verified)

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use warifu_application::{Dossier, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
-use warifu_client::error::{ErrorKind, chain};
+use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
-use warifu_facts::applications::{Need, needs};
+use warifu_facts::applications::{Doubts, Need, Obstacle, needs};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
 use super::error::ApplicationError;
@@ -67,7 +67,7 @@ impl Sitting {
     ) -> Result<Self, ApplicationError> {
         check_open(&dossiers)?;
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
-        survey.block(|dossier| doubts(dossier).map(|doubts| format!("a person must check it: {doubts}")));
+        survey.block(|dossier| doubts(dossier).map(Obstacle::CheckNeeded));
         Self::accepting(inbox, registrar, survey, None, officer).await
     }
 
@@ -144,8 +144,7 @@ impl Sitting {
             tokio::time::sleep(PAUSE).await;
         };
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
-        let reason = "no current officer has signed its acceptance; check it, and accept it by its identifier";
-        survey.block(|dossier| (!is_accepted(dossier)).then(|| reason.to_owned()));
+        survey.block(|dossier| (!is_accepted(dossier)).then_some(Obstacle::NotAccepted));
         let agenda = agenda(&inbox, &survey, officer, !only.is_empty()).await?;
         Ok(Self { inbox, registrar, decided: Vec::new(), verdicts: Vec::new(), agenda, to_decline: Vec::new() })
     }
@@ -231,7 +230,7 @@ impl Sitting {
             let signed = SignedDecision::new(self.inbox.desk().cluster.cluster, *id, verdict.clone(), key, now())?;
             match self.registrar.client.decide(&signed).await {
                 Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::Refused => faults.push(format!("{id}: {}", chain(&error))),
+                Err(error) if error.kind() == ErrorKind::Refused => faults.push((*id, error)),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -263,9 +262,8 @@ fn is_undecided(dossier: &Dossier) -> bool {
     dossier.standing.stage == Stage::Review || !is_accepted(dossier)
 }
 
-fn doubts(dossier: &Dossier) -> Option<String> {
-    let texts: Vec<&str> = dossier.doubts.iter().map(|doubt| doubt.texts().1).collect();
-    (!texts.is_empty()).then(|| texts.join("; "))
+fn doubts(dossier: &Dossier) -> Option<Doubts> {
+    (!dossier.doubts.is_empty()).then(|| Doubts(dossier.doubts.clone()))
 }
 
 fn ground(dossier: &Dossier) -> String {
@@ -295,7 +293,7 @@ fn ground(dossier: &Dossier) -> String {
 
 fn check_open<'a>(dossiers: impl IntoIterator<Item = &'a Dossier>) -> Result<(), ApplicationError> {
     match dossiers.into_iter().find(|dossier| !Stage::OPEN.contains(&dossier.standing.stage)) {
-        Some(dossier) => Err(ApplicationError::Closed { id: dossier.short_id(), stage: dossier.standing.stage.word() }),
+        Some(dossier) => Err(ApplicationError::Closed { id: dossier.short_id(), stage: dossier.standing.stage }),
         None => Ok(()),
     }
 }

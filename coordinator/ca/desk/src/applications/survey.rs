@@ -2,7 +2,7 @@
 
 use warifu_application::{Dossier, Task, Verdict};
 use warifu_client::clock::now;
-use warifu_facts::applications::{Changes, Need, cards, needs, placement};
+use warifu_facts::applications::{Changes, Need, Obstacle, cards, needs, placement};
 
 use super::error::ApplicationError;
 use super::registrar::{Registrar, Verified};
@@ -31,7 +31,8 @@ impl Survey {
         let needs = needs(inbox.sites(), cluster, terms.suite, &dossiers).await?;
         let mut applications = Vec::with_capacity(dossiers.len());
         for ((mut dossier, need), distrust) in dossiers.into_iter().zip(needs).zip(distrust) {
-            let need = distrust.or_else(|| refusal(&dossier)).map_or(need, Need::Blocked);
+            let need =
+                distrust.map(Obstacle::SignerUntrusted).or_else(|| refusal(&dossier)).map_or(need, Need::Blocked);
             if dossier.acceptance().is_none() {
                 place(&mut dossier, &need);
             }
@@ -41,7 +42,7 @@ impl Survey {
     }
 
     /// Blocks each application for which there is a reason, unless it is blocked already.
-    pub(super) fn block(&mut self, reason: impl Fn(&Dossier) -> Option<String>) {
+    pub(super) fn block(&mut self, reason: impl Fn(&Dossier) -> Option<Obstacle>) {
         for (dossier, need) in self.applications.iter_mut().filter(|(_, need)| !matches!(need, Need::Blocked(_))) {
             if let Some(reason) = reason(dossier) {
                 *need = Need::Blocked(reason);
@@ -54,9 +55,9 @@ impl Survey {
     }
 }
 
-fn refusal(dossier: &Dossier) -> Option<String> {
+fn refusal(dossier: &Dossier) -> Option<Obstacle> {
     let signed = dossier.decisions.iter().find(|signed| matches!(signed.decision.verdict, Verdict::Refuse { .. }))?;
-    Some(format!("{} has refused it, but the registrar shows it as open; repeat the refusal", signed.decision.officer))
+    Some(Obstacle::RefusalIgnored { officer: signed.decision.officer.clone() })
 }
 
 /// Replaces the holder and the task that the accepting officer reads by those that follow from the facts.

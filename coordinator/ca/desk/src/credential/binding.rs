@@ -10,7 +10,7 @@ use warifu_protocol::{
 };
 
 use super::error::CredentialError;
-use crate::orders::{OrderError, OrderFile};
+use crate::orders::{OrderError, OrderFile, RequestFault};
 
 /// Has a card sign its own binding. The message is built locally from the fields, so the card never signs data from
 /// another party.
@@ -108,10 +108,7 @@ pub fn agree(order: &mut OrderFile, card: &mut dyn Card, pin: &Pin) -> Result<()
         return Err(OrderError::Approved.into());
     }
     let OrderCommand::BindAuthenticator { binding, bound_card, .. } = &mut order.0.body.command else {
-        return Err(OrderError::Unfit {
-            reason: "the order does not bind a card, so no card can agree to it".to_owned(),
-        }
-        .into());
+        return Err(OrderError::Unfit(RequestFault::NoBinding).into());
     };
     let certificate = Blob(card.certificate()?);
     let signature = Blob(card.sign(pin, &binding.message())?);
@@ -204,6 +201,9 @@ mod tests {
         assert!(matches!(agree(&mut order, old, &pin), Err(CredentialError::Order(OrderError::Approved))));
         let facility = OrderCommand::EnrolFacility { facility: "f".parse().expect("a name") };
         let mut other = OrderFile::draft(cluster, facility, ObjectVersion(0), UnixMillis(0), 1);
-        assert!(matches!(agree(&mut other, old, &pin), Err(CredentialError::Order(OrderError::Unfit { .. }))));
+        assert!(matches!(
+            agree(&mut other, old, &pin),
+            Err(CredentialError::Order(OrderError::Unfit(RequestFault::NoBinding)))
+        ));
     }
 }

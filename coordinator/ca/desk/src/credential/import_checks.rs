@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use warifu_api::{ApiClient, ApiError, CredentialView, RevocationsBody};
-use warifu_client::error::chain;
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
@@ -11,23 +10,22 @@ use warifu_protocol::{Blob, Name, UnixMillis};
 use warifu_threshold::PublicKeyBytes;
 
 use super::enrol::each_credential;
-use crate::rsa_keys::{KeyFault, KeyToImport};
+use crate::rsa_keys::{KeyFault, KeyReason, KeyToImport, KnownCredential, PathCertificate};
 
 /// The cluster's credentials, as far as an import depends on them.
 #[derive(Default)]
 pub(super) struct Known {
     /// The moduli of all RSA keys.
     pub(super) moduli: Vec<Vec<u8>>,
-    /// A description of the owner of each modulus.
-    owners: Vec<String>,
+    /// The owner of each modulus.
+    owners: Vec<KnownCredential>,
     /// Credentials that are not destroyed.
     by_holder: BTreeMap<Name, Held>,
 }
 
 /// A holder's credential.
 struct Held {
-    /// A description of the credential.
-    description: String,
+    credential: KnownCredential,
     /// True while its key is being generated or dealt.
     is_pending: bool,
     /// The index of its modulus, if it is an RSA key.
@@ -43,15 +41,16 @@ impl Known {
     }
 
     fn add(&mut self, view: &CredentialView) {
-        let description = format!("credential {} ({})", view.credential, view.state);
+        let credential =
+            KnownCredential { credential: view.credential, state: view.state.clone(), holder: view.holder.clone() };
         let modulus = modulus_of(view).map(|modulus| {
             self.moduli.push(modulus);
-            self.owners.push(format!("{description} of holder {}", view.holder));
+            self.owners.push(credential.clone());
             self.moduli.len() - 1
         });
         if view.state != CredentialState::Destroyed {
             let (is_pending, has_certificate) = (view.public_key_package.is_none(), view.certificate.is_some());
-            self.by_holder.insert(view.holder.clone(), Held { description, is_pending, modulus, has_certificate });
+            self.by_holder.insert(view.holder.clone(), Held { credential, is_pending, modulus, has_certificate });
         }
     }
 
@@ -74,10 +73,7 @@ impl Known {
     /// The fault of a key that shares a prime factor with one of [`Self::moduli`].
     pub(super) fn shared_prime(&self, key: &KeyToImport) -> Option<KeyFault> {
         let owner = self.owners.get(key.shares_prime_with?)?;
-        let reason = format!(
-            "its key shares a prime factor with the key of {owner}, so anybody can compute both private keys: \
-             replace both immediately"
-        );
+        let reason = KeyReason::PrimeInCluster { owner: owner.clone() };
         Some(KeyFault::file(&key.source, reason))
     }
 
@@ -88,17 +84,12 @@ impl Known {
         }
         let modulus = key.key.modulus();
         let owner = self.moduli.iter().position(|other| *other == modulus).map(|place| &self.owners[place]);
-        let of_key =
-            owner.map(|owner| format!("its key already belongs to {owner}, and a key can be imported only once"));
+        let of_key = owner.map(|owner| KeyReason::KeyInCluster { owner: owner.clone() });
         let of_holder = self.by_holder.get(&key.holder).map(|held| {
-            let (holder, description) = (&key.holder, &held.description);
             if held.is_pending {
-                format!("holder {holder} has {description}, whose key is not ready yet: try again in a few minutes")
+                KeyReason::HolderPending { held: held.credential.clone() }
             } else {
-                format!(
-                    "holder {holder} has {description} with another key: remove the file, or destroy that \
-                     credential first"
-                )
+                KeyReason::HolderInCluster { held: held.credential.clone() }
             }
         });
         of_key.into_iter().chain(of_holder).map(|reason| KeyFault::file(&key.source, reason)).collect()
@@ -116,11 +107,11 @@ pub(super) fn modulus_of(view: &CredentialView) -> Option<Vec<u8>> {
 /// The result of checking a key's certificate against the pinned CAs and the clock.
 #[derive(Default)]
 pub(crate) struct CertificateCheck {
-    pub(crate) faults: Vec<String>,
+    pub(crate) faults: Vec<KeyReason>,
     /// The fault that no pinned CA issued it. It is separate, because the local list of CAs may be out of date.
-    pub(crate) foreign: Option<String>,
-    /// The certificates of its path that CRLs may list, each with its name in messages.
-    pub(super) to_look_up: Vec<(&'static str, RevocationQuery)>,
+    pub(crate) foreign: Option<KeyReason>,
+    /// The certificates of its path that CRLs may list.
+    pub(super) to_look_up: Vec<(PathCertificate, RevocationQuery)>,
 }
 
 /// Checks dates, path and role, each even if another fails.
@@ -131,12 +122,9 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
     let intermediates: Vec<Certificate> = key.intermediates.iter().filter_map(parse).collect();
     let (from, until) = (certificate.not_before(), certificate.not_after());
     if now > until {
-        check.faults.push(format!("its certificate expired at {until}: put a current one beside the key"));
+        check.faults.push(KeyReason::Expired { until });
     } else if now < from {
-        check.faults.push(format!(
-            "its certificate is not valid before {from}: add the current certificate, or import the key after \
-                 that time"
-        ));
+        check.faults.push(KeyReason::NotYetValid { from });
     }
     let in_force = now.max(from).min(until);
     match check_signing_certificate(&certificate, certificate.key(), &key.subject, &intermediates, anchors, in_force) {
@@ -145,25 +133,24 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
                 certificate: Blob::from(of.der()),
                 issuer: by.spki_hash(),
             };
-            check.to_look_up.push(("its certificate", query(&certificate, checked.path.issuer())));
+            check.to_look_up.push((PathCertificate::Holder, query(&certificate, checked.path.issuer())));
             let anchor = &checked.path.anchor().certificate;
-            check.to_look_up.extend(checked.path.intermediate().map(|ca| ("its CA's certificate", query(ca, anchor))));
+            check
+                .to_look_up
+                .extend(checked.path.intermediate().map(|ca| (PathCertificate::Intermediate, query(ca, anchor))));
         }
         Err(SigningCertificateError::Path { source }) => {
             if let PathError::NoAnchor { issuer, .. } | PathError::NoIssuer { issuer, .. } = &source {
-                check.foreign = Some(format!(
-                    "its certificate was issued by `{issuer}`, a CA that is not pinned for HPKI signing: put the \
-                     intermediate CA certificate beside the keys, or use the current roster"
-                ));
+                check.foreign = Some(KeyReason::IssuerNotPinned { issuer: issuer.to_string() });
             } else if in_force == now || !matches!(source, PathError::NotYetValid { .. } | PathError::Expired { .. }) {
                 // The CA's validity period adds nothing if the certificate itself is not currently valid.
-                check.faults.push(format!("its certificate is refused for HPKI signing: {}", chain(&source)));
+                check.faults.push(KeyReason::Path(source));
             }
             if certificate.hc_roles().is_ok_and(|roles| roles.is_empty()) {
-                check.faults.push(SigningCertificateError::NoHcRole.to_string());
+                check.faults.push(KeyReason::NotForSigning(SigningCertificateError::NoHcRole));
             }
         }
-        Err(error) => check.faults.push(chain(&error)),
+        Err(error) => check.faults.push(KeyReason::NotForSigning(error)),
     }
     check
 }
@@ -171,25 +158,24 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
 /// Looks the certificates up in the cluster's CRLs, and returns the faults.
 pub(super) async fn check_revocation(
     client: &ApiClient,
-    lookups: &[(&KeyToImport, &'static str, RevocationQuery)],
+    lookups: &[(&KeyToImport, PathCertificate, RevocationQuery)],
     now: UnixMillis,
 ) -> Result<Vec<KeyFault>, ApiError> {
     let mut faults = Vec::new();
     for part in lookups.chunks(REVOCATION_QUERIES_MAX) {
         let body = RevocationsBody { certificates: part.iter().map(|(.., query)| query.clone()).collect() };
         for ((key, what, _), view) in part.iter().zip(client.revocations(&body).await?.results) {
-            faults.extend(revocation_fault(what, view, now).map(|reason| KeyFault::file(&key.source, reason)));
+            faults.extend(revocation_fault(*what, view, now).map(|reason| KeyFault::file(&key.source, reason)));
         }
     }
     Ok(faults)
 }
 
-fn revocation_fault(what: &str, view: RevocationView, now: UnixMillis) -> Option<String> {
-    const UPDATE: &str = "upload the CA's current CRL with `warifu crl update`";
+fn revocation_fault(what: PathCertificate, view: RevocationView, now: UnixMillis) -> Option<KeyReason> {
     match view.fresh_until {
-        _ if view.listed => Some(format!("{what} is revoked: the holder needs a new key and certificate")),
-        None => Some(format!("the cluster has no CRL that covers {what}: {UPDATE}")),
-        Some(until) if until < now => Some(format!("the cluster's CRL for {what} is stale: {UPDATE}")),
+        _ if view.listed => Some(KeyReason::Revoked(what)),
+        None => Some(KeyReason::NoCrl(what)),
+        Some(until) if until < now => Some(KeyReason::StaleCrl(what)),
         Some(_) => None,
     }
 }
@@ -201,7 +187,12 @@ mod tests {
     #[test]
     fn a_certificate_needs_a_fresh_crl_that_does_not_list_it() {
         let fault = |listed, until: Option<u64>| {
-            revocation_fault("it", RevocationView { listed, fresh_until: until.map(UnixMillis) }, UnixMillis(5))
+            revocation_fault(
+                PathCertificate::Holder,
+                RevocationView { listed, fresh_until: until.map(UnixMillis) },
+                UnixMillis(5),
+            )
+            .map(|reason| reason.to_string())
         };
         assert_eq!(fault(false, Some(5)), None);
         for (listed, until, says) in [(true, Some(4), "revoked"), (false, Some(4), "stale"), (false, None, "no CRL")] {

@@ -75,7 +75,7 @@ pub async fn examine(
     let knows_anchors = client.is_some() || check == ClusterCheck::Optional { roster_is_current: true };
     faults.extend(certificate_faults(&to_certify, client.as_ref(), desk, knows_anchors, progress).await);
 
-    let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(|fault| fault.file.clone()).collect();
+    let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(KeyFault::faulty_file).collect();
     keys.retain(|key| !faulty_files.contains(&key.source));
     let (listed, mut new): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| known.has(key));
     let (mut imported, mut imported_are_in_use) = (Vec::new(), true);
@@ -140,7 +140,7 @@ async fn certificate_faults(
     let (mut faults, mut lookups) = (Vec::new(), Vec::new());
     for &key in keys {
         let check = check_certificate(key, &anchors, now());
-        faults.extend(check.faults.iter().map(|reason| KeyFault::file(&key.source, reason)));
+        faults.extend(check.faults.into_iter().map(|reason| KeyFault::file(&key.source, reason)));
         match check.foreign {
             Some(reason) if !knows_anchors => progress.warn(&format!("`{}`: {reason}", key.source.display())),
             Some(reason) => faults.push(KeyFault::file(&key.source, reason).with(Some(Remedy::UseCurrentRoster))),

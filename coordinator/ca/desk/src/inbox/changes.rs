@@ -16,7 +16,7 @@ use warifu_protocol::{
 use super::item::Item;
 use super::reads::{Inbox, unsupported};
 use crate::facts::Claim;
-use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopVerifier, StopWait, send_order};
+use crate::orders::{Attachment, OrderError, OrderFile, Plan, RequestFault, StopVerifier, StopWait, send_order};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -180,7 +180,7 @@ impl Inbox {
         for item in items {
             let Some(order) = item.order.as_ref().filter(|_| item.may_approve(entry)) else {
                 let (reference, officer) = (Reference::of(item.digest), entry.id.clone());
-                return Err(OrderError::NotWaiting { reference, officer, status: item.status() });
+                return Err(OrderError::NotWaiting { reference, officer, status: item.order_status().into() });
             };
             let order = self.approved(order, officer)?;
             let digest = order.0.body.digest();
@@ -305,9 +305,7 @@ impl Inbox {
             return Err(OrderError::NotAnOfficer { officer: officer.id.clone() });
         }
         if officer.role == OfficerRole::Auditor {
-            return Err(OrderError::Unfit {
-                reason: format!("officer {} is an auditor, who may only read", officer.id),
-            });
+            return Err(RequestFault::Auditor { officer: officer.id.clone() }.into());
         }
         Ok(())
     }

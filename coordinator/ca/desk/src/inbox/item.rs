@@ -6,7 +6,7 @@ use warifu_protocol::{
     Posting, Reference, Sha256, UnixMillis, batch_of,
 };
 
-use crate::orders::{OrderError, OrderFile};
+use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus};
 
 /// An order in the inbox.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -62,10 +62,10 @@ impl Item {
             order: None,
         };
         let Some(mut order) = entry.order else {
-            return if item.state.is_open() { Err(false_entry("an open entry has no order")) } else { Ok(item) };
+            return if item.state.is_open() { Err(false_entry(InboxFault::NoOrder)) } else { Ok(item) };
         };
         if order.body.digest() != digest || order.body.cluster != cluster.cluster {
-            return Err(false_entry("an order does not match its hash, or is for another cluster"));
+            return Err(false_entry(InboxFault::OtherOrder));
         }
         let (body, command) = (&order.body, &order.body.command);
         (item.id, item.not_after, item.credential) = (body.id, body.not_after, command.credential());
@@ -113,31 +113,16 @@ impl Item {
     /// Describes the state in one line, with who must act.
     #[must_use]
     pub fn status(&self) -> String {
-        match &self.state {
-            InboxState::Waiting => {
-                let approvals =
-                    self.missing.iter().map(|rule| format!("{} approval(s) (role: {})", rule.count, rule.role));
-                let consents =
-                    (self.consents_missing > 0).then(|| format!("the consent of {} site(s)", self.consents_missing));
-                let missing: Vec<String> = approvals.chain(consents).collect();
-                if missing.is_empty() {
-                    "complete under the current policy: an officer must submit it".to_owned()
-                } else {
-                    format!("waits for {}", missing.join(" and "))
-                }
-            }
-            InboxState::Submitting => "approved: the nodes are applying it".to_owned(),
-            InboxState::NeedsFiles => "approved: whoever has its files must submit it".to_owned(),
-            InboxState::Dealing { dealer, left, in_progress } => {
-                format!("approved: officer {dealer} must deal {} key(s)", left.len() + *in_progress as usize)
-            }
-            InboxState::Blocked { reason } => format!("blocked: {reason}"),
-            InboxState::Outdated { written, current } => format!(
-                "outdated: its object has changed from version {written} to {current}; decline it and write a new order"
-            ),
-            InboxState::Done { at } => format!("done at {at}"),
-            InboxState::Declined { by, reason } => format!("declined by {by}: {reason}"),
-            InboxState::Expired => "expired: write a new order".to_owned(),
+        self.order_status().to_string()
+    }
+
+    /// Returns the values that [`Self::status`] describes.
+    #[must_use]
+    pub fn order_status(&self) -> OrderStatus {
+        OrderStatus {
+            state: self.state.clone(),
+            missing: self.missing.clone(),
+            consents_missing: self.consents_missing,
         }
     }
 }
@@ -159,8 +144,8 @@ pub fn is_shown_in_full(reference: &Reference, items: &[Item]) -> bool {
     reference.matches(batch_of(&digests)) && items.iter().all(|item| item.order.is_some())
 }
 
-pub(super) fn false_entry(reason: &str) -> OrderError {
-    OrderError::InboxFalse { reason: reason.to_owned() }
+pub(super) const fn false_entry(reason: InboxFault) -> OrderError {
+    OrderError::InboxFalse { reason }
 }
 
 #[cfg(test)]

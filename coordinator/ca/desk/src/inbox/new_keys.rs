@@ -13,7 +13,9 @@ use warifu_threshold::rsa::KeySize;
 use super::changes::done_claims;
 use super::item::{Item, false_entry};
 use super::reads::Inbox;
-use crate::orders::{Attachment, OrderError, OrderFile, Plan, RsaKeys, StopWait, generate_keys};
+use crate::orders::{
+    Attachment, DealingFault, InboxFault, OrderError, OrderFile, Plan, RequestFault, RsaKeys, StopWait, generate_keys,
+};
 use crate::progress::{Activity, Progress};
 
 /// Keys that exist whole at one time. Each part costs a round of one-time keys, and an interruption loses one part.
@@ -38,7 +40,7 @@ impl Inbox {
             match after.state {
                 InboxState::Done { .. } => claims.extend(done_claims(item.digest, item.order.as_ref())),
                 InboxState::Waiting | InboxState::Submitting | InboxState::NeedsFiles => {
-                    return Err(false_entry("an order that was applied waits again"));
+                    return Err(false_entry(InboxFault::WaitsAgain));
                 }
                 _ => {}
             }
@@ -49,14 +51,10 @@ impl Inbox {
     }
 
     async fn deal_all(&self, item: &Item, officer: &OfficerKey, progress: &dyn Progress) -> Result<Item, OrderError> {
-        let not_ordered = || false_entry("it asks this officer for keys that the officers have not ordered");
+        let not_ordered = || false_entry(InboxFault::KeysNotOrdered);
         let order = item.order.as_ref().ok_or_else(not_ordered)?;
         if !self.is_complete(order) {
-            let reason = format!(
-                "order {} lacks approvals under the current roster and policy: decline it, and order the keys again",
-                Reference::of(item.digest)
-            );
-            return Err(OrderError::Unfit { reason });
+            return Err(RequestFault::ApprovalsOutdated { reference: Reference::of(item.digest) }.into());
         }
         let OrderCommand::NewRsaKeys { enrolments, bits, dealer } = &order.0.body.command else {
             return Err(not_ordered());
@@ -78,7 +76,10 @@ impl Inbox {
                 let _activity = Activity::start(progress, "waiting for the cluster to finish or abandon a dealing");
                 tokio::time::sleep(PAUSE).await;
             } else {
-                return Err(OrderError::KeysNotDealt { done: tried.len(), faults: vec![current.status()] });
+                return Err(OrderError::KeysNotDealt {
+                    done: tried.len(),
+                    faults: vec![DealingFault::Stalled(current.order_status())],
+                });
             }
         }
     }

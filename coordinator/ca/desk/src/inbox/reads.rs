@@ -9,7 +9,7 @@ use warifu_protocol::{InboxQuery, InboxSelection, InboxState, Reference, Sha256}
 
 use super::item::{Item, false_entry};
 use crate::facts::{Fact, Sites};
-use crate::orders::{Desk, OrderError, OrderFile};
+use crate::orders::{Desk, InboxFault, OrderError, OrderFile, RequestFault};
 
 /// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.
 const PAGES_MAX: u64 = 10 * INBOX_ORDERS_PER_OFFICER_MAX;
@@ -68,7 +68,7 @@ impl Inbox {
             let found = self.read(InboxSelection::Orders(part.to_vec())).await?;
             let mut asked = part.iter();
             if !found.iter().all(|item| asked.any(|digest| *digest == item.digest)) {
-                return Err(false_entry("it returned an order that was not asked for"));
+                return Err(false_entry(InboxFault::NotAskedFor));
             }
             items.extend(found);
         }
@@ -121,16 +121,14 @@ impl Inbox {
                 Some(_) => break,
             }
         }
-        Err(false_entry("its pages do not end"))
+        Err(false_entry(InboxFault::Endless))
     }
 }
 
 /// Explains the response of a coordinator of an earlier release.
 pub(super) fn unsupported(error: ApiError) -> OrderError {
     if error.is(ProblemCode::NotFound) {
-        return OrderError::Unfit {
-            reason: "this coordinator has no inbox: upgrade it, or use order files".to_owned(),
-        };
+        return RequestFault::NoInbox.into();
     }
     error.into()
 }

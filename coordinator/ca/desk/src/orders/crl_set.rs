@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, ApiError, CrlPieceAnswer, OrderAnswer, ProblemCode, RefusedCrl};
-use warifu_client::error::chain;
 use warifu_pki::Crl;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CrlSet, OrderCommand, OrderId, Sha256};
 
 use super::error::OrderError;
+use super::faults::{CrlFault, RequestFault};
 use super::file::OrderFile;
-use super::send::{other_crls, send_order};
+use super::send::send_order;
 
 /// Submits an order that announces CRLs, then the CRLs, which are concatenated in `der`. A repeated call resumes where
 /// the log is.
@@ -24,7 +24,7 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
     let ders = CrlSet::objects(der).unwrap_or_default();
     let set = CrlSet::pack(ders.iter().copied());
     if !is_announced(&order.0.body.command, &set) {
-        return Err(other_crls());
+        return Err(RequestFault::OtherCrls.into());
     }
     send_order(client, order).await?;
     let (mut piece, mut index, mut refused) = (0, None, Vec::new());
@@ -50,8 +50,7 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
     if refused.is_empty() {
         return Ok(OrderAnswer { index, applied: Applied::CrlActive, stop: None });
     }
-    let reasons = refused.into_iter().map(|one| format!("{}: {}", named(&ders, one.hash), one.problem.detail));
-    Err(OrderError::CrlsRefused { taken, refused: reasons.collect() })
+    Err(OrderError::CrlsRefused { taken, refused: refused.into_iter().map(|one| fault(&ders, one)).collect() })
 }
 
 /// Drops the refusals of CRLs that a newer CRL of the same set supersedes. A directory of CRLs often has both, and the
@@ -96,13 +95,9 @@ async fn are_active(client: &ApiClient, ders: &[&[u8]]) -> Result<bool, ApiError
     Ok(ders.iter().all(|der| active.contains(&Sha256::new(sha256(der)))))
 }
 
-/// Names the CRL with this hash for a message.
-fn named(ders: &[&[u8]], hash: Sha256) -> String {
-    match ders.iter().find(|der| Sha256::new(sha256(der)) == hash).map(|der| Crl::parse(der)) {
-        Some(Ok(crl)) => crl_name(&crl),
-        Some(Err(error)) => format!("CRL {hash} ({})", chain(&error)),
-        None => format!("CRL {hash}"),
-    }
+fn fault(ders: &[&[u8]], RefusedCrl { hash, problem, .. }: RefusedCrl) -> CrlFault {
+    let crl = ders.iter().find(|der| Sha256::new(sha256(der)) == hash).map(|der| Crl::parse(der));
+    CrlFault { hash, crl, problem }
 }
 
 /// Names a CRL by its number, its issuer and, if it is partitioned, its distribution points.

@@ -10,14 +10,15 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use rand_core::OsRng;
 use warifu_api::{ApiClient, ApiError, DealKeyBody, OrderAnswer, ProblemCode};
-use warifu_client::error::chain;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
-    Blob, ClusterRecord, CredentialId, DealingView, KeyPacket, KeyToDeal, NodeId, OrderBody, OrderCommand, seal_packet,
+    Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyPacket, KeyToDeal, Name, NodeId, OrderBody,
+    OrderCommand, seal_packet,
 };
 use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
 
-use super::error::{AttachmentKind, OrderError};
+use super::error::{AttachmentKind, OrderError, joined};
+use super::faults::{DealingFault, OneTimeKeyFault, RequestFault};
 use super::file::OrderFile;
 use super::send::send_order;
 use crate::facts::Sites;
@@ -49,19 +50,14 @@ pub(super) async fn submit_dealing(
     let activity = Activity::start(progress, "the nodes are generating one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
     let recipients = Recipients::await_all(client, body, cluster, until, progress).await?;
-    let dealt = stream::iter(
-        wanted.iter().map(|(to_deal, key)| recipients.deal(client, to_deal.enrolment.credential, key, until)),
-    );
+    let dealt =
+        stream::iter(wanted.iter().map(|(to_deal, key)| recipients.deal(client, &to_deal.enrolment, key, until)));
     let mut dealt = dealt.buffer_unordered(AT_ONCE);
     let (mut done, mut faults) = (0, Vec::new());
-    while let Some((credential, outcome)) = dealt.next().await {
+    while let Some((holder, outcome)) = dealt.next().await {
         match outcome {
             Ok(()) => done += 1,
-            Err(error) => {
-                let holder = wanted.iter().find(|(to_deal, _)| to_deal.enrolment.credential == credential);
-                let holder = holder.map(|(to_deal, _)| to_deal.enrolment.holder.to_string()).unwrap_or_default();
-                faults.push(format!("holder {holder}: {}", chain(&error)));
-            }
+            Err(error) => faults.push(DealingFault::Key { holder, error }),
         }
         activity.update(&format!("{done} of {} keys are dealt", wanted.len()));
     }
@@ -104,13 +100,12 @@ fn keys_of<'a>(
     let missing: Vec<_> = wanted
         .iter()
         .filter(|to_deal| keys.get(to_deal.key).is_none())
-        .map(|to_deal| &to_deal.enrolment.holder)
+        .map(|to_deal| to_deal.enrolment.holder.clone())
         .collect();
     if missing.is_empty() {
         return Ok(found);
     }
-    let names = missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    Err(OrderError::KeysMissing { holders: names })
+    Err(OrderError::KeysMissing { holders: missing })
 }
 
 /// The nodes of a dealing, each with the one-time key that its packets are sealed for.
@@ -131,32 +126,28 @@ impl<'a> Recipients<'a> {
     ) -> Result<Self, OrderError> {
         let mut warn_at = Some(Instant::now() + WARN_AFTER);
         let dealing = loop {
-            let (faults, has_ended): (Vec<String>, _) = match client.dealing(order.id).await {
+            let (faults, has_ended) = match client.dealing(order.id).await {
                 Ok(view) => {
                     let missing = nodes_without_key(&view, order, cluster)?;
                     if missing.is_empty() {
                         break view;
                     }
-                    (
-                        missing.iter().map(|node| format!("node {node} has not generated a one-time key")).collect(),
-                        view.ended,
-                    )
+                    (missing.into_iter().map(|node| DealingFault::NoOneTimeKey { node }).collect(), view.ended)
                 }
-                Err(error) => (vec![chain(&error)], false),
+                Err(error) => (vec![DealingFault::Api(error)], false),
             };
             if has_ended || Instant::now() >= until {
                 return Err(OrderError::KeysNotDealt { done: 0, faults });
             }
             if warn_at.take_if(|at| Instant::now() >= *at).is_some() {
-                let (faults, minutes) = (faults.join("; "), DEALING_MILLIS_MAX.div_ceil(60_000));
+                let (faults, minutes) = (joined(&faults, "; "), DEALING_MILLIS_MAX.div_ceil(60_000));
                 progress.warn(&format!("a dealing needs every node, and waits up to {minutes} minutes: {faults}"));
             }
             tokio::time::sleep(PAUSE).await;
         };
-        let unfit = |error: &dyn std::error::Error| OrderError::Unfit { reason: chain(error) };
         let numbers: Vec<u8> = dealing.nodes.iter().map(|node| node.get()).collect();
-        let sites = SiteSet::new(&numbers).map_err(|error| unfit(&error))?;
-        let members = Members::new(cluster.threshold.0, sites).map_err(|error| unfit(&error))?;
+        let sites = SiteSet::new(&numbers).map_err(RequestFault::Sites)?;
+        let members = Members::new(cluster.threshold.0, sites).map_err(RequestFault::Members)?;
         Ok(Self { cluster, dealing, members })
     }
 
@@ -164,11 +155,11 @@ impl<'a> Recipients<'a> {
     async fn deal(
         &self,
         client: &ApiClient,
-        credential: CredentialId,
+        enrolment: &Enrolment,
         key: &SecretKey,
         until: Instant,
-    ) -> (CredentialId, Result<(), OrderError>) {
-        (credential, self.try_deal(client, credential, key, until).await)
+    ) -> (Name, Result<(), OrderError>) {
+        (enrolment.holder.clone(), self.try_deal(client, enrolment.credential, key, until).await)
     }
 
     async fn try_deal(
@@ -180,14 +171,7 @@ impl<'a> Recipients<'a> {
     ) -> Result<(), OrderError> {
         match self.dealing.keys.iter().find(|known| known.credential == credential) {
             Some(known) if known.in_use => return Ok(()),
-            Some(known) if known.state.is_some() => {
-                let minutes = DEALING_MILLIS_MAX.div_ceil(60_000);
-                let reason = format!(
-                    "another run started dealing this key and did not finish; the cluster abandons it within \
-                     {minutes} minutes, and you can then deal it again"
-                );
-                return Err(OrderError::Unfit { reason });
-            }
+            Some(known) if known.state.is_some() => return Err(RequestFault::DealingUnfinished.into()),
             Some(_) | None => {}
         }
         let body = self.split(credential, key)?;
@@ -205,15 +189,13 @@ impl<'a> Recipients<'a> {
         let order = self.dealing.order;
         let seal = |one_time_key: &warifu_protocol::NodeSigned<warifu_protocol::OneTimeKey>| {
             let node = one_time_key.node;
-            let packet =
-                dealt.packets.get(&node.get()).ok_or_else(|| format!("node {node} is not part of the dealing"))?;
+            let packet = dealt.packets.get(&node.get()).ok_or(RequestFault::NotInDealing { node })?;
             let context = KeyPacket::context(self.cluster.cluster, order, credential, node);
             let sealed = seal_packet(one_time_key.body.public.as_slice(), &context, &packet.encode())
-                .map_err(|error| chain(&error))?;
+                .map_err(RequestFault::Packet)?;
             Ok(KeyPacket { order, credential, node, sealed })
         };
-        let packets: Result<Vec<KeyPacket>, String> = self.dealing.one_time_keys.iter().map(seal).collect();
-        let packets = packets.map_err(|reason| OrderError::Unfit { reason })?;
+        let packets = self.dealing.one_time_keys.iter().map(seal).collect::<Result<_, RequestFault>>()?;
         Ok(DealKeyBody { credential, dealing: Blob(dealt.order.encode()), packets })
     }
 }
@@ -225,24 +207,24 @@ fn nodes_without_key(
     order: &OrderBody,
     cluster: &ClusterRecord,
 ) -> Result<BTreeSet<NodeId>, OrderError> {
-    let refused = |reason: String| Err(OrderError::OneTimeKeysRefused { reason });
+    let refused = |reason| Err(OrderError::OneTimeKeysRefused { reason });
     if view.order != order.id {
-        return refused(format!("the coordinator returned the dealing of order {}", view.order));
+        return refused(OneTimeKeyFault::OtherDealing { order: view.order });
     }
     if view.nodes != cluster.node_ids() {
-        return refused("the coordinator lists different nodes than the roster".to_owned());
+        return refused(OneTimeKeyFault::OtherNodes);
     }
     let (mut missing, digest) = (BTreeSet::from_iter(cluster.node_ids()), order.digest());
     for key in &view.one_time_keys {
         let node = key.node;
         if cluster.node(node).is_none_or(|entry| key.verify(cluster.cluster, &entry.identity).is_err()) {
-            return refused(format!("a one-time key is not signed by node {node} of the roster"));
+            return refused(OneTimeKeyFault::Unsigned { node });
         }
         if key.body.order != digest {
-            return refused(format!("the one-time key of node {node} was generated for another order"));
+            return refused(OneTimeKeyFault::OtherOrder { node });
         }
         if !missing.remove(&node) {
-            return refused(format!("node {node} has two one-time keys"));
+            return refused(OneTimeKeyFault::Repeated { node });
         }
     }
     Ok(missing)

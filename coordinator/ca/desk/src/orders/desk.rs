@@ -15,6 +15,7 @@ use warifu_protocol::{
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::OrderError;
+use super::faults::RequestFault;
 use super::file::OrderFile;
 use super::plan::{Attachment, Plan, RsaKeys};
 use crate::directory::CredentialRef;
@@ -149,8 +150,7 @@ impl Desk {
             }
             Request::NewRsaKeys { enrolments, size, dealer } => {
                 if self.cluster.officer(&dealer).is_none_or(|officer| officer.role == OfficerRole::Auditor) {
-                    let reason = format!("{dealer} cannot deal keys: name an officer of the roster who is no auditor");
-                    return Err(OrderError::Unfit { reason });
+                    return Err(RequestFault::NoDealer { dealer }.into());
                 }
                 let order = |part: &[Enrolment]| {
                     let (enrolments, bits, dealer) = (part.to_vec(), size.bits() as u16, dealer.clone());

@@ -9,6 +9,8 @@ use warifu_client::keys::LocalKeyError;
 use warifu_pages::{Explain, Language, glossary};
 use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, Reference, UnixMillis};
 
+use super::faults::{CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault};
+use super::status::OrderStatus;
 use crate::facts::FactsError;
 use crate::rsa_keys::RsaKeyError;
 
@@ -36,12 +38,12 @@ pub enum OrderError {
     #[error("the inbox has no order or batch with the reference {reference}; list the inbox to see the references")]
     NotInInbox { reference: Reference },
     #[error("order {reference} needs no approval from officer {officer} ({status})")]
-    NotWaiting { reference: Reference, officer: Name, status: String },
+    NotWaiting { reference: Reference, officer: Name, status: Box<OrderStatus> },
     /// A coordinator's inbox contradicts itself or the officers' signatures.
     #[error(
         "the coordinator's inbox is refused: {reason}; report it to the security officers and use another coordinator"
     )]
-    InboxFalse { reason: String },
+    InboxFalse { reason: InboxFault },
     #[error("the nodes have not confirmed the change to the inbox; list the inbox, and repeat what is missing")]
     InboxUnconfirmed,
     /// The roster has changed since the dealing was planned.
@@ -52,7 +54,7 @@ pub enum OrderError {
         "no key was dealt: {reason}; if the local roster is current, the coordinator is misbehaving: report it to \
          the security officers and use another coordinator"
     )]
-    OneTimeKeysRefused { reason: String },
+    OneTimeKeysRefused { reason: OneTimeKeyFault },
     #[error("the order expired at {not_after}; write a new order")]
     Expired { not_after: UnixMillis },
     /// An order may not be changed once it is approved.
@@ -71,14 +73,11 @@ pub enum OrderError {
     #[error("the {0} belong to a single order: submit that order separately")]
     AttachmentShared(AttachmentKind),
     /// Some keys of a dealing were not provided.
-    #[error("the order deals keys that were not provided, for these holders: {holders}")]
-    KeysMissing { holders: String },
+    #[error("the order deals keys that were not provided, for these holders: {}", joined(holders, ", "))]
+    KeysMissing { holders: Vec<Name> },
     /// The request cannot be made into an order, or its attachment does not match it.
-    #[error("{reason}")]
-    Unfit {
-        /// The cause and the remedy.
-        reason: String,
-    },
+    #[error(transparent)]
+    Unfit(#[from] RequestFault),
     #[error(transparent)]
     Key(#[from] LocalKeyError),
     #[error(transparent)]
@@ -87,11 +86,11 @@ pub enum OrderError {
     #[error(
         "the stop is not complete: {}; it is or will be in the log, and the cluster keeps working on it: run the \
          same command again to check",
-        missing.join("; ")
+        joined(missing, "; ")
     )]
     StopIncomplete {
         /// The missing nodes, each with the reason.
-        missing: Vec<String>,
+        missing: Vec<ReceiptFault>,
         /// The last response, with the receipts so far.
         answer: Box<OrderAnswer>,
     },
@@ -99,30 +98,30 @@ pub enum OrderError {
     #[error(
         "the stop is NOT PROVED, and signing may go on: the receipts from the coordinator at {url} do not verify ({}); \
          send the stop through another coordinator at once, and report this one to the security officers",
-        faults.join("; ")
+        joined(faults, "; ")
     )]
-    StopUnproved { url: String, faults: Vec<String> },
+    StopUnproved { url: String, faults: Vec<ReceiptFault> },
     #[error("the stop was sent, but is NOT PROVED: its receipts cannot be counted without the roster")]
     StopUncounted { source: FactsError },
     /// The cluster has abandoned an import.
     #[error(
         "the import failed ({}): the cluster has removed its credential and deleted its shares; start a new import",
-        reasons.join("; ")
+        joined(reasons, "; ")
     )]
     ImportFailed {
         /// The reasons that the nodes reported.
-        reasons: Vec<String>,
+        reasons: Vec<MissingShare>,
     },
     /// Some keys of a dealing did not become usable.
     #[error(
         "{done} keys were dealt; {} were not:\n  {}\nRun the same command again to continue with the remaining keys",
-        faults.len(), faults.join("\n  ")
+        faults.len(), joined(faults, "\n  ")
     )]
     KeysNotDealt {
         /// The number of keys that were dealt.
         done: usize,
         /// The reasons for the other keys.
-        faults: Vec<String>,
+        faults: Vec<DealingFault>,
     },
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),
@@ -138,11 +137,11 @@ pub enum OrderError {
     /// Not all nodes have confirmed an import in time.
     #[error(
         "the import is not complete: {}; submit the same files again, or wait until the cluster abandons the import",
-        missing.join("; ")
+        joined(missing, "; ")
     )]
     ImportIncomplete {
         /// The missing nodes, each with the reason.
-        missing: Vec<String>,
+        missing: Vec<MissingShare>,
     },
     /// The cluster refused some CRLs of a set.
     #[error("{taken} CRLs are active; {} are refused:\n  {}", refused.len(), shortened(refused))]
@@ -150,7 +149,7 @@ pub enum OrderError {
         /// The number of CRLs that it accepted.
         taken: usize,
         /// The refused CRLs, each with the reason.
-        refused: Vec<String>,
+        refused: Vec<CrlFault>,
     },
     #[error(transparent)]
     Facts(FactsError),
@@ -206,7 +205,7 @@ impl OrderError {
             | Self::StopUncounted { .. }
             | Self::StopIncomplete { .. }
             | Self::InboxUnconfirmed => ErrorKind::Unknown,
-            Self::Unfit { .. }
+            Self::Unfit(_)
             | Self::RosterUnknown { .. }
             | Self::AttachmentMissing(_)
             | Self::AttachmentUnexpected(_)
@@ -236,10 +235,14 @@ impl fmt::Display for AttachmentKind {
     }
 }
 
+pub(super) fn joined(values: &[impl ToString], separator: &str) -> String {
+    values.iter().map(ToString::to_string).collect::<Vec<_>>().join(separator)
+}
+
 /// Joins as many lines as fit on a screen, and counts the rest.
-fn shortened(texts: &[String]) -> String {
-    let shown = texts.iter().take(REFUSED_SHOWN_MAX).map(String::as_str).collect::<Vec<_>>().join("\n  ");
-    match texts.len().saturating_sub(REFUSED_SHOWN_MAX) {
+fn shortened(faults: &[CrlFault]) -> String {
+    let shown = joined(&faults[..faults.len().min(REFUSED_SHOWN_MAX)], "\n  ");
+    match faults.len().saturating_sub(REFUSED_SHOWN_MAX) {
         0 => shown,
         more => format!("{shown}\n  and {more} more"),
     }

@@ -11,6 +11,7 @@ use warifu_protocol::wire::CeremonyView;
 use warifu_protocol::{CeremonyId, ImportPacket, NodeId, OrderCommand, Sha256};
 
 use super::error::{AttachmentKind, OrderError};
+use super::faults::{MissingShare, RequestFault};
 use super::file::OrderFile;
 use super::send::send_order;
 use crate::progress::{Activity, Progress};
@@ -49,39 +50,31 @@ async fn deliver(
 ) -> Result<(), OrderError> {
     let id = order.0.body.id;
     let until = Instant::now() + CONFIRM_DEADLINE;
-    let mut missing: Vec<(NodeId, String)> =
-        packets.iter().map(|packet| (packet.node, "its packet was not sent".to_owned())).collect();
+    let mut missing: Vec<NodeId> = packets.iter().map(|packet| packet.node).collect();
     loop {
-        let due: Vec<ImportPacket> =
-            packets.iter().filter(|packet| missing.iter().any(|(node, _)| *node == packet.node)).cloned().collect();
+        let due: Vec<ImportPacket> = packets.iter().filter(|packet| missing.contains(&packet.node)).cloned().collect();
         let mut reasons = Vec::new();
         if !due.is_empty() {
             // A node loses its packet if it restarts, so the packet is sent again until the node confirms.
             for delivery in client.bring_packets(id, due).await?.deliveries {
-                let reason = delivery
-                    .problem
-                    .map_or_else(|| "its confirmation is not in the log yet".to_owned(), |problem| problem.detail);
-                let refused = if delivery.state == PacketState::Refused { "refused: " } else { "" };
-                reasons.push((delivery.node, format!("{refused}{reason}")));
+                let is_refused = delivery.state == PacketState::Refused;
+                reasons.push(MissingShare { node: delivery.node, is_refused, problem: delivery.problem });
             }
         }
         let view = client.ceremony(CeremonyId::new(*id.as_bytes())).await?;
         progress(view.confirmed.len());
         let CeremonyView { confirmed, done, failed, .. } = view;
-        reasons.retain(|(node, _)| !confirmed.contains(node));
+        reasons.retain(|share| !confirmed.contains(&share.node));
         if done {
             return Ok(());
         }
-        let describe = |reasons: &[(NodeId, String)]| {
-            reasons.iter().map(|(node, reason)| format!("node {node}: {reason}")).collect()
-        };
         if failed {
-            return Err(OrderError::ImportFailed { reasons: describe(&reasons) });
+            return Err(OrderError::ImportFailed { reasons });
         }
         if Instant::now() >= until {
-            return Err(OrderError::ImportIncomplete { missing: describe(&reasons) });
+            return Err(OrderError::ImportIncomplete { missing: reasons });
         }
-        missing = reasons;
+        missing = reasons.iter().map(|share| share.node).collect();
         tokio::time::sleep(PAUSE).await;
     }
 }
@@ -94,11 +87,7 @@ fn check_packets(order: &OrderFile, packets: &[ImportPacket]) -> Result<(), Orde
     };
     let found = packets.iter().map(|packet| (packet.node, Sha256::new(sha256(packet.sealed.as_slice()))));
     let same_order = packets.iter().all(|packet| packet.order == order.0.body.id);
-    if same_order && found.eq(import.packets.iter().copied()) {
-        Ok(())
-    } else {
-        Err(OrderError::Unfit { reason: "the packets do not belong to this order".to_owned() })
-    }
+    if same_order && found.eq(import.packets.iter().copied()) { Ok(()) } else { Err(RequestFault::OtherPackets.into()) }
 }
 
 /// The time for all nodes to confirm. The cluster waits equally long under its default policy.

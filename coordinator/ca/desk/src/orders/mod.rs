@@ -6,12 +6,14 @@ mod dealing;
 mod departures;
 mod desk;
 mod error;
+mod faults;
 mod file;
 mod holder_lookup;
 mod holder_sources;
 mod import;
 mod plan;
 mod send;
+mod status;
 mod stop;
 
 pub use approval::{Review, approvals_text};
@@ -20,10 +22,14 @@ pub use dealing::check_recipients;
 pub(crate) use desk::generate_keys;
 pub use desk::{Desk, Request};
 pub use error::{AttachmentKind, OrderError};
+pub use faults::{
+    CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault, RosterEntry,
+};
 pub use file::OrderFile;
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
 pub(crate) use send::send_order;
+pub use status::OrderStatus;
 pub(crate) use stop::{STOP_DEADLINE, SentStop, StopVerifier};
 pub use stop::{StopWait, stop_report, stop_text};

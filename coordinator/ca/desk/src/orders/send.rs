@@ -8,6 +8,7 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, OrderCommand, OrderId, Sha256};
 
 use super::error::OrderError;
+use super::faults::RequestFault;
 use super::file::OrderFile;
 
 /// Submits an order that announces one CRL with this hash, and then the CRL.
@@ -19,7 +20,7 @@ pub(super) async fn submit_crl(
 ) -> Result<OrderAnswer, OrderError> {
     // An announced CRL that never arrives blocks other uploads.
     if hash != Sha256::new(sha256(der)) {
-        return Err(other_crls());
+        return Err(RequestFault::OtherCrls.into());
     }
     send_order(client, order).await?;
     Ok(upload_crl(client, order.0.body.id, der).await?)
@@ -42,12 +43,6 @@ async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<Or
         answer = again;
     }
     answer
-}
-
-/// Returns the error for CRLs that differ from those that the order announces.
-pub(super) fn other_crls() -> OrderError {
-    let reason = "these are not the CRLs that the order announces: provide the files that the order was written with";
-    OrderError::Unfit { reason: reason.to_owned() }
 }
 
 /// Sends an order until its outcome is known. An order that was applied before counts as applied, and has no index. A

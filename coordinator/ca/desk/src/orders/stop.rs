@@ -9,6 +9,7 @@ use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_protocol::{ClusterRecord, ReceiptQuorum, StopCommand, StopKind};
 
 use super::error::OrderError;
+use super::faults::{ReceiptFault, RequestFault};
 use super::file::OrderFile;
 use crate::facts::Sites;
 use crate::progress::{Activity, Progress};
@@ -74,8 +75,7 @@ impl<'a> StopVerifier<'a> {
             self.roster = Some(roster.map_err(|source| OrderError::StopUncounted { source })?);
         }
         let Some(Some(cluster)) = &self.roster else { return Ok(None) };
-        let no_stop = || OrderError::Unfit { reason: "the order is no stop, so it has no receipts".to_owned() };
-        StopProgress::new(rules(cluster), stop).map(Some).ok_or_else(no_stop)
+        StopProgress::new(rules(cluster), stop).map(Some).ok_or_else(|| RequestFault::NoStop.into())
     }
 }
 
@@ -187,13 +187,13 @@ fn recount(counted: Option<&mut StopProgress>, claimed: StopReport) -> StopRepor
 }
 
 fn unproved(sites: &Sites, report: Option<&StopReport>) -> OrderError {
-    let mut faults = report.map_or_else(|| vec!["it returned no receipts".to_owned()], reasons);
-    faults.extend(sites.recalled().map(|path| format!("the genesis is the one remembered in `{}`", path.display())));
+    let mut faults = report.map_or_else(|| vec![ReceiptFault::NoReceipts], reasons);
+    faults.extend(sites.recalled().map(|path| ReceiptFault::RememberedGenesis { path: path.to_owned() }));
     OrderError::StopUnproved { url: sites.client().url().to_owned(), faults }
 }
 
-fn reasons(report: &StopReport) -> Vec<String> {
-    report.missing.iter().map(|missing| format!("node {}: {}", missing.node, missing.reason)).collect()
+fn reasons(report: &StopReport) -> Vec<ReceiptFault> {
+    report.missing.iter().cloned().map(ReceiptFault::Missing).collect()
 }
 
 /// Describes the state of a stop in one line.

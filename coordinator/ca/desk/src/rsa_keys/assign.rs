@@ -5,7 +5,6 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use warifu_client::clock::now;
-use warifu_client::error::chain;
 use warifu_pki::Certificate;
 use warifu_protocol::{Blob, Name, SubjectFields};
 use warifu_sheet::ListedHolder;
@@ -14,6 +13,7 @@ use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
 use super::files::{CheckedKey, KeyFile, stem};
+use super::reason::KeyReason;
 use crate::Remedy;
 
 /// The source of the holders, apart from certificates.
@@ -28,8 +28,8 @@ pub(super) enum Holders<'a> {
 struct Claim {
     holder: Name,
     subject: Option<SubjectFields>,
-    /// The origin of the subject, for messages.
-    origin: String,
+    /// The line of the holder list, unless the caller specified the holder.
+    line: Option<usize>,
 }
 
 /// The keys seen so far, to detect a repeated holder, key or prime.
@@ -76,10 +76,10 @@ pub(super) fn assign(
         let claim = holders.of(&place.1);
         faults.extend(earlier.check(source, &key, claim.as_ref().ok().map(|claim| &claim.holder)));
         let mut refuse =
-            |reason: String, remedy: Option<Remedy>| faults.push(KeyFault::file(source, reason).with(remedy));
+            |reason: KeyReason, remedy: Option<Remedy>| faults.push(KeyFault::file(source, reason).with(remedy));
         let named = given.iter().find(|file| !file.faults.is_empty()).map(|file| &file.path);
         if let Some(other) = unread.get(&place).or(named) {
-            refuse(format!("`{}` may belong to it, but cannot be read", other.display()), None);
+            refuse(KeyReason::OtherUnreadable { other: other.clone() }, None);
         }
         let beside = certificates.get(&place).map(Vec::as_slice).unwrap_or_default();
         let given: Vec<&Given> =
@@ -107,7 +107,7 @@ pub(super) fn assign(
     if let Holders::Listed(list, listed) = holders {
         let without_key = listed.iter().filter(|(holder, _)| !stems.contains(*holder));
         for ListedHolder { holder, line, .. } in without_key.filter_map(|(_, lines)| lines.first()) {
-            let reason = format!("holder {holder} has no key file: no file is named `{holder}` plus an extension");
+            let reason = KeyReason::NoKeyFile { holder: holder.clone() };
             faults.push(KeyFault::line(list, *line, reason));
         }
     }
@@ -115,35 +115,23 @@ pub(super) fn assign(
 }
 
 impl Holders<'_> {
-    fn of(&self, stem: &str) -> Result<Claim, String> {
+    fn of(&self, stem: &str) -> Result<Claim, KeyReason> {
         match self {
             Self::Listed(list, listed) => {
                 let Some([found, others @ ..]) = listed.get(stem).map(Vec::as_slice) else {
-                    return Err(format!(
-                        "the file is named after holder `{stem}`, but no valid line of `{}` has that holder: add a \
-                         line, rename the file, or remove it",
-                        list.display()
-                    ));
+                    return Err(KeyReason::NotListed { stem: stem.to_owned(), list: list.to_path_buf() });
                 };
                 if others.iter().any(|other| other.subject != found.subject) {
-                    return Err(
-                        "the holder list has its holder more than once, with different names or numbers".to_owned()
-                    );
+                    return Err(KeyReason::LinesDiffer);
                 }
-                let origin = format!("line {} of the holder list", found.line);
-                Ok(Claim { holder: found.holder.clone(), subject: Some(found.subject.clone()), origin })
+                Ok(Claim { holder: found.holder.clone(), subject: Some(found.subject.clone()), line: Some(found.line) })
             }
             Self::Specified(holder, subject) => {
                 let holder = match holder {
                     Some(holder) => (*holder).clone(),
-                    None => stem.parse().map_err(|error| {
-                        format!(
-                            "the file name is not a holder identifier: {error}. Rename the file, specify the \
-                             holder, or use a holder list"
-                        )
-                    })?,
+                    None => stem.parse().map_err(KeyReason::FileName)?,
                 };
-                Ok(Claim { holder, subject: subject.cloned(), origin: "the request".to_owned() })
+                Ok(Claim { holder, subject: subject.cloned(), line: None })
             }
         }
     }
@@ -152,27 +140,21 @@ impl Holders<'_> {
 impl Claim {
     /// Returns the certificate's subject, which must match the claimed one. Otherwise one holder's file may have been
     /// given another holder's name.
-    fn subject(&self, certificate: Option<&Certificate>) -> Result<SubjectFields, String> {
+    fn subject(&self, certificate: Option<&Certificate>) -> Result<SubjectFields, KeyReason> {
         let Some(certificate) = certificate else {
-            return self.subject.clone().ok_or_else(|| {
-                "no certificate was found for this key, so its subject is unknown: put the certificate beside the \
-                 key, with the same name and the extension `.crt`; if there is none, specify the subject or use a \
-                 holder list"
-                    .to_owned()
-            });
+            return self.subject.clone().ok_or(KeyReason::NoCertificate);
         };
-        let subject = certificate.subject().to_subject_fields();
-        let subject = subject
-            .map_err(|error| format!("its certificate does not have an HPKI holder's subject: {}", chain(&error)))?;
+        let subject = certificate.subject().to_subject_fields().map_err(KeyReason::NoHolderSubject)?;
         let is_same = |claimed: &SubjectFields| {
             claimed.common_name().eq_ignore_ascii_case(subject.common_name())
                 && claimed.serial_number() == subject.serial_number()
         };
         match &self.subject {
-            Some(claimed) if !is_same(claimed) => Err(format!(
-                "its certificate names `{subject}`, but {} has `{claimed}`: correct the wrong one, or the file name",
-                self.origin
-            )),
+            Some(claimed) if !is_same(claimed) => Err(KeyReason::OtherSubject {
+                subject: Box::new(subject),
+                claimed: Box::new(claimed.clone()),
+                line: self.line,
+            }),
             _ => Ok(subject),
         }
     }
@@ -181,25 +163,17 @@ impl Claim {
 impl<'a> Earlier<'a> {
     /// Refuses both files of a conflicting pair, because either could be the wrong one.
     fn check(&mut self, path: &'a Path, key: &CheckedKey, holder: Option<&Name>) -> Vec<KeyFault> {
-        let both = |first: &Path, fault: &str, advice: &str| {
+        let both = |first: &Path, reason: fn(PathBuf) -> KeyReason| {
             let pair = [(path, first), (first, path)];
-            pair.map(|(one, other)| KeyFault::file(one, format!("{fault} `{}`{advice}", other.display()))).into()
+            pair.map(|(one, other)| KeyFault::file(one, reason(other.to_owned()))).into()
         };
         let same_key = self.keys.insert(key.public.id().0, path);
         let same_prime = key.primes.map(|prime| self.primes.insert(prime, path)).into_iter().flatten().next();
         let same_holder = holder.and_then(|holder| self.holders.insert(holder.clone(), path));
         match (same_key, same_prime, same_holder) {
-            (Some(first), ..) => {
-                both(first, "it has the same key as", ": if both belong to the same holder, remove one file")
-            }
-            (None, Some(first), _) => both(
-                first,
-                "its key shares a prime factor with the key in",
-                ", so anybody can compute both private keys: replace both immediately",
-            ),
-            (None, None, Some(first)) => {
-                both(first, "there is another key of this holder in", ": remove the key that is not in use")
-            }
+            (Some(first), ..) => both(first, |other| KeyReason::SameKey { other }),
+            (None, Some(first), _) => both(first, |other| KeyReason::SamePrime { other }),
+            (None, None, Some(first)) => both(first, |other| KeyReason::SameHolder { other }),
             (None, None, None) => Vec::new(),
         }
     }

@@ -14,6 +14,7 @@ use super::assign::{Holders, assign};
 use super::error::{KeyFault, RsaKeyError};
 use super::files::{KeyFile, find, read};
 use super::passphrase::{KeyPassphrase, Passphrases};
+use super::reason::KeyReason;
 use super::store::KeyStore;
 use crate::Remedy;
 use crate::progress::{Activity, Progress};
@@ -141,14 +142,14 @@ fn holders_in(
 ) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
     let list = read_holders(bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
     progress.note(&format!("{}: {}", path.display(), list.reading));
-    faults.extend(
-        list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason).with(Remedy::of_line(fault))),
-    );
+    faults.extend(list.faults.iter().map(|fault| {
+        KeyFault::line(path, fault.line, KeyReason::Row(fault.reason.clone())).with(Remedy::of_line(fault))
+    }));
     let mut holders = BTreeMap::<String, Vec<ListedHolder>>::new();
     for one in list.holders {
         let lines = holders.entry(one.holder.to_string()).or_default();
         if let Some(first) = lines.first() {
-            let reason = format!("holder {} is already listed in line {}", one.holder, first.line);
+            let reason = KeyReason::ListedBefore { holder: one.holder.clone(), line: first.line };
             faults.push(KeyFault::line(path, one.line, reason));
         }
         lines.push(one);

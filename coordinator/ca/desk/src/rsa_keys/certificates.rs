@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use der::Decode as _;
 use pkcs1::RsaPublicKey;
-use warifu_client::error::chain;
 use warifu_pki::{Certificate, CertificateError, CertificateKey};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{CertificateHash, UnixMillis};
 use warifu_threshold::rsa::PublicKey;
+
+use super::reason::KeyReason;
 
 /// CA certificates from all files. In a directory one file with them serves every key.
 #[derive(Default)]
@@ -45,7 +46,11 @@ pub(super) struct Chosen<'a> {
 /// Finds the certificate of a key. If several are currently valid, it returns the one that expires last.
 ///
 /// `None` if there are only certificates of CAs, or none.
-pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given], now: UnixMillis) -> Result<Option<Chosen<'a>>, String> {
+pub(super) fn of_key<'a>(
+    key: &PublicKey,
+    given: &[&'a Given],
+    now: UnixMillis,
+) -> Result<Option<Chosen<'a>>, KeyReason> {
     let modulus = key.modulus();
     let is_its = |certificate: &&Certificate| match certificate.key() {
         CertificateKey::Rsa { pkcs1, .. } => {
@@ -62,14 +67,10 @@ pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given], now: UnixMillis) 
         return Ok(Some(Chosen { certificate, renewal }));
     }
     if let Some(error) = read().find_map(|one| one.as_ref().err()) {
-        return Err(format!("a certificate beside the key is refused: {}", chain(error)));
+        return Err(KeyReason::CertificateMalformed(error.clone()));
     }
     match read().flatten().find(|one| !one.is_ca()) {
-        Some(other) => Err(format!(
-            "the certificate beside the key belongs to another key: it names `{}`. Replace it with the correct one, \
-             or remove it",
-            other.subject()
-        )),
+        Some(other) => Err(KeyReason::CertificateOfOtherKey { subject: other.subject().to_string() }),
         None => Ok(None),
     }
 }

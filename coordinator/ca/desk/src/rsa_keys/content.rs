@@ -13,7 +13,7 @@ use warifu_client::files::{ber, certificates_in_der, pem};
 use warifu_threshold::rsa::SecretKey;
 use x509_cert::Certificate;
 
-use super::error::KeyFileError;
+use super::error::{FilePart, KeyFileError, OtherKey};
 use super::old_ciphers;
 use super::passphrase::Passphrase;
 use super::pkcs12::Container;
@@ -54,7 +54,7 @@ impl Content {
             return Ok(found);
         }
         if bytes.starts_with(&LONG_DER) {
-            return Err(KeyFileError::Damaged { what: "DER".to_owned() });
+            return Err(KeyFileError::Damaged { what: FilePart::Structure("DER") });
         }
         for block in pem::blocks(bytes)? {
             let der = match &block.encryption {
@@ -69,12 +69,14 @@ impl Content {
                 }
                 "PRIVATE KEY" | "ENCRYPTED PRIVATE KEY" | "RSA PRIVATE KEY" | "PKCS12" => {
                     found.add_object(&der, passphrase).map_err(|error| match error {
-                        KeyFileError::Nothing => KeyFileError::Damaged { what: format!("PEM block `{}`", block.label) },
+                        KeyFileError::Nothing => {
+                            KeyFileError::Damaged { what: FilePart::PemBlock { label: block.label.clone() } }
+                        }
                         error => error,
                     })?;
                 }
                 label if label.ends_with("PRIVATE KEY") => {
-                    return Err(KeyFileError::OtherKey { kind: format!("`{label}`") });
+                    return Err(KeyFileError::OtherKey { kind: OtherKey::PemBlock { label: label.to_owned() } });
                 }
                 // Requests, parameters, public keys.
                 _ => {}
@@ -104,8 +106,9 @@ impl Content {
 
     /// Adds one certificate, or those of a PKCS#7 file.
     fn add_certificates(&mut self, der: &[u8]) -> Result<(), KeyFileError> {
-        self.certificates
-            .extend(certificates_in_der(der).map_err(|_| KeyFileError::Damaged { what: "PKCS#7".to_owned() })?);
+        self.certificates.extend(
+            certificates_in_der(der).map_err(|_| KeyFileError::Damaged { what: FilePart::Structure("PKCS#7") })?,
+        );
         Ok(())
     }
 
@@ -127,8 +130,8 @@ impl Content {
 
     fn add_rsa(&mut self, pkcs1: &[u8]) -> Result<(), KeyFileError> {
         let secret = SecretKey::from_der(pkcs1)?;
-        let read =
-            RsaPrivateKey::from_der(pkcs1).map_err(|_| KeyFileError::Damaged { what: "RSA PRIVATE KEY".to_owned() })?;
+        let read = RsaPrivateKey::from_der(pkcs1)
+            .map_err(|_| KeyFileError::Damaged { what: FilePart::Structure("RSA PRIVATE KEY") })?;
         let primes = [read.prime1, read.prime2].map(|prime| Sha256::digest(prime.as_bytes()).into());
         self.keys.push(RsaKey { secret, primes });
         Ok(())
@@ -151,10 +154,10 @@ fn is_sec1(der: &[u8]) -> bool {
 fn other_key(algorithm: ObjectIdentifier) -> KeyFileError {
     let kind = match algorithm {
         ID_ED_25519 => return KeyFileError::Ed25519Key,
-        ID_EC_PUBLIC_KEY => "an elliptic-curve key".to_owned(),
-        ID_RSASSA_PSS => "an RSA key that is restricted to PSS signatures".to_owned(),
-        ID_DSA => "a DSA key".to_owned(),
-        other => format!("a key of the algorithm {other}"),
+        ID_EC_PUBLIC_KEY => OtherKey::EllipticCurve,
+        ID_RSASSA_PSS => OtherKey::RsaPss,
+        ID_DSA => OtherKey::Dsa,
+        other => OtherKey::Algorithm(other),
     };
     KeyFileError::OtherKey { kind }
 }

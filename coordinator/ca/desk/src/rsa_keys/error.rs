@@ -2,9 +2,12 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use const_oid::ObjectIdentifier;
 use const_oid::db::DB;
+use serde::ser::{Serialize, SerializeStruct as _, Serializer};
+use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_client::files::pem::PemFault;
 use warifu_protocol::printable;
@@ -12,6 +15,8 @@ use warifu_sheet::ListError;
 use warifu_threshold::rsa::SecretKeyError;
 
 use super::files::FILES_MAX;
+use super::passphrase::KeyPassphraseError;
+use super::reason::KeyReason;
 use crate::Remedy;
 
 /// An error that prevents the import of RSA keys.
@@ -51,22 +56,23 @@ pub enum RsaKeyError {
 }
 
 /// A fault in a key file or in a line of the holder list.
-#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
+#[derive(Clone, Debug)]
 pub struct KeyFault {
-    /// The file, or the line of the list.
-    pub place: String,
-    /// The cause and the remedy.
-    pub reason: String,
-    /// The file at fault; `None` for a line of the list.
-    #[serde(skip)]
-    pub file: Option<PathBuf>,
-    #[serde(skip)]
+    pub place: Place,
+    pub reason: KeyReason,
     pub remedy: Option<Remedy>,
+}
+
+/// A file, or a line of the holder list.
+#[derive(Clone, Debug)]
+pub struct Place {
+    pub path: PathBuf,
+    pub line: Option<usize>,
 }
 
 /// An error in one key file. Messages put the file name before it.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum KeyFileError {
+pub enum KeyFileError {
     #[error(transparent)]
     File(#[from] FileError),
     #[error(
@@ -82,9 +88,9 @@ pub(super) enum KeyFileError {
     #[error("its PEM block `{label}` is truncated: copy the file again")]
     CutOff { label: String },
     #[error("its {what} is damaged: copy the file again, or use a backup")]
-    Damaged { what: String },
+    Damaged { what: FilePart },
     #[error("it holds {kind}, which cannot be imported as an RSA signing key")]
-    OtherKey { kind: String },
+    OtherKey { kind: OtherKey },
     #[error("it holds an Ed25519 key, not an RSA key: import it as a seed")]
     Ed25519Key,
     #[error("it holds {count} keys: put each key in a separate file")]
@@ -98,7 +104,7 @@ pub(super) enum KeyFileError {
         "it is protected by {algorithm}, which is not supported: convert a key with `openssl pkcs8 -topk8 -in OLD \
          -out NEW`, or a PKCS#12 file with `openssl pkcs12 -legacy -in OLD -out NEW.pem`"
     )]
-    Cipher { algorithm: String },
+    Cipher { algorithm: CipherName },
     #[error("its key derivation is too expensive: encrypt the key again with fewer rounds or less memory")]
     TooSlow,
     #[error(
@@ -108,74 +114,132 @@ pub(super) enum KeyFileError {
     WrongPassphrase,
     #[error("it is encrypted")]
     Encrypted,
-    #[error("there is no passphrase for it: {reason}")]
-    NoPassphrase { reason: String },
+    #[error("there is no passphrase for it: {}", chain(reason))]
+    NoPassphrase { reason: Arc<KeyPassphraseError> },
     #[error(transparent)]
     Key(#[from] SecretKeyError),
+}
+
+/// The part of a key file that is damaged.
+#[derive(Debug, thiserror::Error)]
+pub enum FilePart {
+    #[error("PEM block `{label}`")]
+    PemBlock { label: String },
+    /// A structure by its standard name, such as PKCS#12.
+    #[error("{0}")]
+    Structure(&'static str),
+    #[error("encryption")]
+    Encryption,
+}
+
+/// A key that is not an RSA signing key.
+#[derive(Debug, thiserror::Error)]
+pub enum OtherKey {
+    #[error("an elliptic-curve key")]
+    EllipticCurve,
+    #[error("an RSA key that is restricted to PSS signatures")]
+    RsaPss,
+    #[error("a DSA key")]
+    Dsa,
+    #[error("a key of the algorithm {0}")]
+    Algorithm(ObjectIdentifier),
+    #[error("`{label}`")]
+    PemBlock { label: String },
+}
+
+/// An algorithm that protects a key file.
+#[derive(Debug, thiserror::Error)]
+pub enum CipherName {
+    #[error("`{0}`")]
+    Named(String),
+    #[error("the algorithm {0}")]
+    Unknown(ObjectIdentifier),
 }
 
 impl From<PemFault> for KeyFileError {
     fn from(fault: PemFault) -> Self {
         match fault {
             PemFault::CutOff { label } => Self::CutOff { label },
-            PemFault::Damaged { label } => Self::Damaged { what: format!("PEM block `{label}`") },
+            PemFault::Damaged { label } => Self::Damaged { what: FilePart::PemBlock { label } },
         }
     }
 }
 
 impl KeyFault {
-    pub(crate) fn file(path: &Path, reason: impl fmt::Display) -> Self {
-        let reason = printable::line(&reason.to_string());
-        Self { place: Self::place_of(path), reason, file: Some(path.to_owned()), remedy: None }
+    pub(crate) fn file(path: &Path, reason: KeyReason) -> Self {
+        Self { place: Place { path: path.to_owned(), line: None }, reason, remedy: None }
     }
 
-    pub(super) fn unreadable(path: &Path, error: &KeyFileError) -> Self {
-        Self::file(path, error).with(match error {
+    pub(super) fn line(list: &Path, line: usize, reason: KeyReason) -> Self {
+        Self { place: Place { path: list.to_owned(), line: Some(line) }, reason, remedy: None }
+    }
+
+    pub(super) fn unreadable(path: &Path, error: KeyFileError) -> Self {
+        let remedy = match error {
             KeyFileError::Ed25519Key => Some(Remedy::ImportAsSeed),
             KeyFileError::WrongPassphrase => Some(Remedy::ProvidePassphrase),
             _ => None,
-        })
+        };
+        Self::file(path, KeyReason::Unreadable(Arc::new(error))).with(remedy)
     }
 
     pub(crate) fn with(self, remedy: Option<Remedy>) -> Self {
         Self { remedy, ..self }
     }
 
-    /// Formats a path for a fault.
-    pub(crate) fn place_of(path: &Path) -> String {
-        format!("`{}`", printable::line(&path.to_string_lossy()))
+    /// Returns the file at fault, or `None` for a line of the list.
+    pub(crate) fn faulty_file(&self) -> Option<PathBuf> {
+        self.place.line.is_none().then(|| self.place.path.clone())
     }
 
-    pub(super) fn line(list: &Path, line: usize, reason: impl fmt::Display) -> Self {
-        Self {
-            place: format!("{} line {line}", Self::place_of(list)),
-            reason: printable::line(&reason.to_string()),
-            file: None,
-            remedy: None,
-        }
+    /// A reason may quote a file's name or content.
+    fn printable_reason(&self) -> String {
+        printable::line(&self.reason.to_string())
+    }
+}
+
+impl fmt::Display for KeyFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.place, self.printable_reason())
+    }
+}
+
+impl Serialize for KeyFault {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("KeyFault", 2)?;
+        fields.serialize_field("place", &self.place.to_string())?;
+        fields.serialize_field("reason", &self.printable_reason())?;
+        fields.end()
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}`", printable::line(&self.path.to_string_lossy()))?;
+        self.line.map_or(Ok(()), |line| write!(f, " line {line}"))
     }
 }
 
 impl KeyFileError {
     pub(super) fn cipher(oid: ObjectIdentifier) -> Self {
         Self::Cipher {
-            algorithm: DB.by_oid(&oid).map_or_else(|| format!("the algorithm {oid}"), |name| format!("`{name}`")),
+            algorithm: DB.by_oid(&oid).map_or(CipherName::Unknown(oid), |name| CipherName::Named(name.to_owned())),
         }
     }
 }
 
 /// Formats one line for each reason, with the places that it applies to.
 fn in_lines(faults: &[KeyFault]) -> String {
-    let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
+    let mut reasons: Vec<(String, Vec<String>)> = Vec::new();
     let mut places = std::collections::HashMap::new();
-    for KeyFault { place, reason, .. } in faults {
-        let index = *places.entry(reason.as_str()).or_insert_with(|| {
-            reasons.push((reason, Vec::new()));
+    for fault in faults {
+        let index = *places.entry(fault.printable_reason()).or_insert_with_key(|reason| {
+            reasons.push((reason.clone(), Vec::new()));
             reasons.len() - 1
         });
-        reasons[index].1.push(place);
+        reasons[index].1.push(fault.place.to_string());
     }
-    let line = |(reason, places): &(&str, Vec<&str>)| {
+    let line = |(reason, places): &(String, Vec<String>)| {
         let more = places.len().saturating_sub(PLACES_MAX);
         let more = if more == 0 { String::new() } else { format!(" and {more} more") };
         format!("{}{more}: {reason}", places[..places.len().min(PLACES_MAX)].join(", "))
@@ -192,14 +256,18 @@ mod tests {
 
     #[test]
     fn places_with_the_same_fault_are_named_together() {
-        let fault = |place: &str, reason: &str| KeyFault {
-            file: None,
-            remedy: None,
-            place: place.to_owned(),
-            reason: reason.to_owned(),
-        };
-        assert_eq!(in_lines(&[fault("1", "a"), fault("2", "b"), fault("3", "a")]), "1, 3: a\n  2: b");
-        let many = vec![fault("1", "a"); PLACES_MAX + 2];
-        assert!(in_lines(&many).ends_with("1, 1 and 2 more: a"));
+        let fault = |place: &str, reason: &KeyReason| KeyFault::file(Path::new(place), reason.clone());
+        let (a, b) = (KeyReason::LinesDiffer, KeyReason::NoCertificate);
+        assert_eq!(in_lines(&[fault("1", &a), fault("2", &b), fault("3", &a)]), format!("`1`, `3`: {a}\n  `2`: {b}"));
+        let many = vec![fault("1", &a); PLACES_MAX + 2];
+        assert!(in_lines(&many).ends_with(&format!("`1`, `1` and 2 more: {a}")));
+    }
+
+    #[test]
+    fn a_fault_is_written_as_two_printable_texts() {
+        let fault = KeyFault::line(Path::new("list"), 2, KeyReason::OtherUnreadable { other: "a\nb".into() });
+        let reason = printable::line("`a\nb` may belong to it, but cannot be read");
+        assert_eq!(serde_json::json!(fault), serde_json::json!({ "place": "`list` line 2", "reason": reason }));
+        assert_eq!(fault.to_string(), format!("`list` line 2: {reason}"));
     }
 }

@@ -133,7 +133,7 @@ impl Source {
             Err(error) => (Some(error), true),
         };
         let exposed = exposed.filter(|_| has_secret).map(|mode| KeyFileError::Exposed { mode });
-        file.faults.extend(exposed.into_iter().chain(error).map(|error| KeyFault::unreadable(path, &error)));
+        file.faults.extend(exposed.into_iter().chain(error).map(|error| KeyFault::unreadable(path, error)));
         file
     }
 }

@@ -19,6 +19,7 @@ mod in_memory;
 mod old_ciphers;
 mod passphrase;
 mod pkcs12;
+mod reason;
 mod sealed;
 mod store;
 #[cfg(all(test, unix))]
@@ -27,10 +28,11 @@ mod tests;
 use std::path::PathBuf;
 
 pub use batch::{KeyBatch, KeyFiles};
-pub use error::{KeyFault, RsaKeyError};
+pub use error::{CipherName, FilePart, KeyFault, KeyFileError, OtherKey, Place, RsaKeyError};
 pub use in_memory::KeysInMemory;
 pub(crate) use in_memory::key_to_deal;
-pub use passphrase::KeyPassphrase;
+pub use passphrase::{KeyPassphrase, KeyPassphraseError};
+pub use reason::{KeyReason, KnownCredential, PathCertificate};
 pub use store::KeyStore;
 use warifu_protocol::{Blob, Name, SubjectFields, UnixMillis};
 use warifu_threshold::rsa::PublicKey;

@@ -17,7 +17,7 @@ use rc2::Rc2;
 use sha1::Sha1;
 use zeroize::Zeroizing;
 
-use super::error::KeyFileError;
+use super::error::{CipherName, KeyFileError};
 use super::passphrase::Encoded;
 use super::sealed::{OLD_BLOCK_BYTES, checked_rounds, damaged};
 
@@ -67,7 +67,7 @@ pub(super) fn open_pem(dek_info: &str, buffer: &mut [u8], passphrase: &Encoded) 
         "AES-256-CBC" => (cbc::<Aes256>, 32),
         "DES-EDE3-CBC" => (cbc::<TdesEde3>, 24),
         "DES-CBC" => (cbc::<Des>, 8),
-        other => return Err(KeyFileError::Cipher { algorithm: format!("`{other}`") }),
+        other => return Err(KeyFileError::Cipher { algorithm: CipherName::Named(other.to_owned()) }),
     };
     let vector = hex::decode(vector.trim()).map_err(|_| damaged())?;
     let salt = vector.get(..OLD_BLOCK_BYTES).ok_or_else(damaged)?;

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
-use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
 use zeroize::Zeroizing;
 
@@ -30,7 +29,7 @@ pub enum KeyPassphrase {
 
 /// An error in obtaining the common passphrase.
 #[derive(Debug, thiserror::Error)]
-enum KeyPassphraseError {
+pub enum KeyPassphraseError {
     #[error(transparent)]
     File(#[from] FileError),
     #[error(
@@ -98,7 +97,7 @@ impl Encoded {
 pub(super) struct Passphrases {
     own: BTreeMap<String, Passphrase>,
     source: KeyPassphrase,
-    common: OnceLock<Result<Passphrase, KeyPassphraseError>>,
+    common: OnceLock<Result<Passphrase, Arc<KeyPassphraseError>>>,
 }
 
 impl Passphrases {
@@ -123,18 +122,18 @@ impl Passphrases {
         let candidates = [own, common.and_then(Result::ok), Some(&empty)].into_iter().flatten();
         match (first_fitting(candidates.map(|passphrase| read(Some(passphrase)))), common) {
             (Err(KeyFileError::WrongPassphrase), Some(Err(error))) => {
-                Err(KeyFileError::NoPassphrase { reason: chain(error) })
+                Err(KeyFileError::NoPassphrase { reason: Arc::clone(error) })
             }
             (outcome, _) => outcome,
         }
     }
 
-    fn common(&self) -> Result<&Passphrase, &KeyPassphraseError> {
+    fn common(&self) -> Result<&Passphrase, &Arc<KeyPassphraseError>> {
         let find = || match &self.source {
             KeyPassphrase::File(path) => Passphrase::read(path),
             KeyPassphrase::Prompt(prompt) => Passphrase::new(&prompt().map_err(KeyPassphraseError::Prompt)?),
         };
-        self.common.get_or_init(find).as_ref()
+        self.common.get_or_init(|| find().map_err(Arc::new)).as_ref()
     }
 }
 

@@ -19,7 +19,7 @@ use warifu_client::files::ber;
 use zeroize::Zeroizing;
 
 use super::content::Content;
-use super::error::KeyFileError;
+use super::error::{FilePart, KeyFileError};
 use super::passphrase::{Encoded, Passphrase};
 use super::sealed::{self, Pbkdf2, Sealed};
 
@@ -220,5 +220,5 @@ fn damaged(_: der::Error) -> KeyFileError {
 }
 
 fn container() -> KeyFileError {
-    KeyFileError::Damaged { what: "PKCS#12".to_owned() }
+    KeyFileError::Damaged { what: FilePart::Structure("PKCS#12") }
 }

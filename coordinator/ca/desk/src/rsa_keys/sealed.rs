@@ -7,7 +7,7 @@ use spki::AlgorithmIdentifierRef;
 use warifu_client::files::ber;
 use zeroize::Zeroizing;
 
-use super::error::KeyFileError;
+use super::error::{FilePart, KeyFileError};
 use super::old_ciphers;
 use super::passphrase::{Encoded, Passphrase};
 
@@ -135,5 +135,5 @@ pub(super) fn checked_rounds(rounds: u32) -> Result<i32, KeyFileError> {
 }
 
 pub(super) fn damaged() -> KeyFileError {
-    KeyFileError::Damaged { what: "encryption".to_owned() }
+    KeyFileError::Damaged { what: FilePart::Encryption }
 }

@@ -37,9 +37,10 @@ impl KeyStore {
     pub fn load(&self, wanted: &[KeyToDeal]) -> Result<KeysInMemory, RsaKeyError> {
         let paths: Vec<&Path> = wanted.iter().filter_map(|one| self.path(one.key)).collect();
         let read = in_parallel(&paths, |path| {
-            read_key(path, &self.passphrases).map_err(|error| KeyFault::unreadable(path, &error))
+            read_key(path, &self.passphrases).map_err(|error| Box::new(KeyFault::unreadable(path, error)))
         });
-        let faults: Vec<KeyFault> = read.iter().filter_map(|key| key.as_ref().err().cloned()).collect();
+        let faults: Vec<KeyFault> =
+            read.iter().filter_map(|key| key.as_ref().err()).map(|fault| KeyFault::clone(fault)).collect();
         if faults.is_empty() { Ok(read.into_iter().flatten().collect()) } else { Err(RsaKeyError::Refused { faults }) }
     }
 }

@@ -2,6 +2,8 @@
 
 mod holder;
 mod needs;
+mod obstacle;
 
 pub use holder::{cards, has_card, has_licence, has_number, placement};
 pub use needs::{Changes, Need, needs};
+pub use obstacle::{Doubts, IssuedFault, Obstacle};

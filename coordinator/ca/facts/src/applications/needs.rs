@@ -2,7 +2,6 @@
 
 use warifu_application::{Application, Dossier, Issued, Stage, Task};
 use warifu_client::clock::now;
-use warifu_client::error::chain;
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate};
 use warifu_protocol::directory::Annotation;
 use warifu_protocol::wire::CredentialState;
@@ -10,6 +9,7 @@ use warifu_protocol::{Blob, ClusterRecord, CredentialChange};
 use warifu_threshold::Suite;
 
 use super::holder::{has_card, has_latin_name, has_number};
+use super::obstacle::{IssuedFault, Obstacle};
 use crate::directory::{HolderRow, Lookup};
 use crate::{Claim, Fact, FactsError, Sites, key_id};
 
@@ -25,7 +25,7 @@ pub enum Need {
     /// These orders, which may be none.
     Orders(Changes),
     /// A person, for this reason.
-    Blocked(String),
+    Blocked(Obstacle),
 }
 
 /// The changes that a credential still lacks.
@@ -55,15 +55,11 @@ pub async fn needs(
         needs.push(match rows[0].first() {
             Some(row) => need(dossier, row, suite, &anchors),
             None if rows[1].iter().all(|row| row.state == CredentialState::Destroyed) => Need::Key,
-            None => blocked("the holder has got another credential meanwhile"),
+            None => Need::Blocked(Obstacle::OtherCredential),
         });
     }
     find_notes(sites, dossiers, &mut needs).await?;
     Ok(needs)
-}
-
-fn blocked(reason: &str) -> Need {
-    Need::Blocked(format!("{reason}; refuse the application"))
 }
 
 /// The dossier's task and stage are the registrar's word. They can hold a step back, but never waive a check.
@@ -72,36 +68,38 @@ fn need(dossier: &Dossier, row: &Fact<HolderRow>, suite: Suite, anchors: &[Trust
     let is_own = row.holder == application.holder();
     let is_new = dossier.task == Task::New || (is_own && row.certificate.is_none());
     if is_new && !is_own {
-        return blocked("another holder has got its credential identifier meanwhile");
+        return Need::Blocked(Obstacle::OtherHolder);
     }
     if !has_number(row, application.licence, &application.registration_number)
         || (is_new && application.subject().as_ref() != Ok(&row.subject))
     {
-        return blocked(&format!("its credential was enrolled for another subject ({}, {})", row.holder, row.subject));
+        return Need::Blocked(Obstacle::OtherSubject {
+            holder: row.holder.clone(),
+            subject: Box::new(row.subject.clone()),
+        });
     }
     if row.state == CredentialState::Generating {
         return Need::Generation;
     }
     if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) {
-        return blocked("its credential has been revoked or destroyed");
+        return Need::Blocked(Obstacle::CredentialEnded);
     }
     let install = row.certificate.is_none() || dossier.task == Task::Renewal { replaces: row.certificate };
     let bind = !has_card(row, application.binding.card);
     if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(suite) {
-        return blocked(&format!("its credential was enrolled with another suite than {suite}"));
+        return Need::Blocked(Obstacle::OtherSuite { suite });
     }
     if install {
         if !has_latin_name(row, application) {
-            let name = row.subject.common_name();
-            return Need::Blocked(format!("its credential has the name {name}; rename it, or refuse the application"));
+            return Need::Blocked(Obstacle::OtherName { name: row.subject.common_name().to_owned() });
         }
         let Some(issued) = &dossier.issued else { return Need::Certificate(row.clone()) };
         if let Err(reason) = check_issued(issued, application, row, anchors) {
-            return blocked(&format!("the registrar's certificate cannot be installed: {reason}"));
+            return Need::Blocked(Obstacle::Certificate(Box::new(reason)));
         }
     }
     if bind && dossier.standing.stage == Stage::Notice {
-        return blocked("the card's binding was cancelled during its notice period");
+        return Need::Blocked(Obstacle::BindingCancelled);
     }
     Need::Orders(Changes { annotate: true, install, bind, row: row.clone() })
 }
@@ -112,21 +110,21 @@ fn check_issued(
     application: &Application,
     row: &HolderRow,
     anchors: &[TrustAnchor],
-) -> Result<(), String> {
-    let parse = |der: &Blob| Certificate::parse(der.as_slice()).map_err(|error| chain(&error));
+) -> Result<(), IssuedFault> {
+    let parse = |der: &Blob| Certificate::parse(der.as_slice());
     let certificate = parse(&issued.certificate)?;
     let intermediates = issued.intermediates.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let key = certificate.key();
     let checked = check_signing_certificate(&certificate, key, &row.subject, &intermediates, anchors, now());
-    let roles = checked.map_err(|error| chain(&error))?.roles;
+    let roles = checked?.roles;
     let is_superseded = certificate.not_before() < application.created_at
         && row.certificate_ends.is_some_and(|end| certificate.not_after() < end);
     let faults = [
-        (key_id(key) != row.key, "it is for another key"),
-        (!roles.iter().any(|role| role == application.licence.role()), "it is for another licence"),
-        (is_superseded, "it begins before the application and ends before the installed one"),
+        (key_id(key) != row.key, IssuedFault::OtherKey),
+        (!roles.iter().any(|role| role == application.licence.role()), IssuedFault::OtherLicence),
+        (is_superseded, IssuedFault::Superseded),
     ];
-    faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, fault)| Err(fault.to_owned()))
+    faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, fault)| Err(fault))
 }
 
 /// Clears [`Changes::annotate`] where the credential's history names the application.

@@ -64,7 +64,7 @@ pub(super) async fn import_rsa(
         }
         return Err(CredentialError::from(RsaKeyError::Refused { faults }).into());
     }
-    faults.iter().for_each(|fault| console.warn(format!("skipping {}: {}", fault.place, fault.reason)));
+    faults.iter().for_each(|fault| console.warn(format!("skipping {fault}")));
     for (key, from) in keys.iter().filter_map(|key| Some((key, key.renewal?))) {
         console.warn(format!(
             "`{}` comes with a renewed certificate, which is not imported: keep it, and install it from {from}",

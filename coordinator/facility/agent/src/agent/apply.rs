@@ -17,7 +17,7 @@ use warifu_client::card::{CardError, Pin, kind_of_card, open_card, open_signatur
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
-use warifu_pages::Language;
+use warifu_pages::{Language, Localize as _, Text, messages, text};
 use warifu_protocol::{Blob, Sha256};
 use zeroize::Zeroizing;
 
@@ -28,18 +28,20 @@ use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{localized, page};
 use crate::shared::page_texts::Texts;
 
-/// A text in Japanese and in English.
-type Text = (&'static str, &'static str);
-
-const TITLE: Text = ("署名用の鍵を申請する", "Apply for a signing key");
-const NAME: Text = ("氏名", "Name");
-const LATIN_NAME: Text = ("ローマ字氏名", "Name in Latin letters");
-const LICENCE: Text = ("資格", "Licence");
-const NUMBER: Text = ("登録番号", "Registration number");
-const REGISTERED: Text = ("登録年月日", "Date of registration");
-const BORN: Text = ("生年月日", "Date of birth");
-const PIN: Text = ("利用者証明用の暗証番号", "PIN for user authentication");
-const PASSWORD: Text = ("署名用パスワード", "Signature password");
+messages! {
+    /// The title of the form and the labels of its fields.
+    enum Label {
+        Title => "署名用の鍵を申請する", "Apply for a signing key";
+        Name => "氏名", "Name";
+        LatinName => "ローマ字氏名", "Name in Latin letters";
+        Licence => "資格", "Licence";
+        Number => "登録番号", "Registration number";
+        Registered => "登録年月日", "Date of registration";
+        Born => "生年月日", "Date of birth";
+        Pin => "利用者証明用の暗証番号", "PIN for user authentication";
+        Password => "署名用パスワード", "Signature password";
+    }
+}
 
 /// Longer than the registrar waits for a licence register.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -65,7 +67,7 @@ pub(crate) struct Fields {
 /// Renders the link to the page, if a registrar is configured.
 pub(crate) fn link(app: &App, language: Language) -> Markup {
     html! {
-        @if app.agent.config.registrar.is_some() { p { a href={ "/apply?lang=" (language.code()) } { (language.of_pair(TITLE)) } } }
+        @if app.agent.config.registrar.is_some() { p { a href={ "/apply?lang=" (language.code()) } { (Label::Title.localize(language)) } } }
     }
 }
 
@@ -92,11 +94,9 @@ pub(crate) async fn send(State(app): State<Arc<App>>, headers: HeaderMap, Form(f
 }
 
 async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standing, String> {
-    let wrong = |field: Text| {
-        language.of_pair((
-            format!("「{}」の入力内容を確認してください。", field.0),
-            format!("Check the field “{}”.", field.1),
-        ))
+    let wrong = |field: Label| {
+        let field = field.localize(language);
+        text!("「{field}」の入力内容を確認してください。", "Check the field “{field}”.").localize(language)
     };
     let unknown = || localized(language, &ErrorBody::new(Code::HolderUnknown));
     let path = &match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
@@ -107,33 +107,35 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     let applicant = Applicant::new(
         &fields.name,
         &fields.latin_name,
-        fields.licence.parse().map_err(|_| wrong(LICENCE))?,
-        fields.number.parse().map_err(|_| wrong(NUMBER))?,
-        fields.registered.parse().map_err(|_| wrong(REGISTERED))?,
+        fields.licence.parse().map_err(|_| wrong(Label::Licence))?,
+        fields.number.parse().map_err(|_| wrong(Label::Number))?,
+        fields.registered.parse().map_err(|_| wrong(Label::Registered))?,
         Some(fields.born.trim())
             .filter(|text| !text.is_empty())
             .map(str::parse)
             .transpose()
-            .map_err(|_| wrong(BORN))?,
+            .map_err(|_| wrong(Label::Born))?,
     );
-    let applicant = applicant.map_err(|error| wrong(if error == FieldError::Name { NAME } else { LATIN_NAME }))?;
-    let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(PIN))?;
-    let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(PASSWORD))?;
+    let applicant =
+        applicant.map_err(|error| wrong(if error == FieldError::Name { Label::Name } else { Label::LatinName }))?;
+    let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
+    let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(Label::Password))?;
     // The registrar is asked first, so that no PIN is tried while it is unreachable.
     let registrar = registrar(app, language)?;
     let credential = registrar.credential_of(applicant.licence, &applicant.registration_number).await;
     let credential = credential.map_err(|error| failure(language, &error))?;
-    let of_card = |field: Text, error: &CardError| {
-        format!("{}: {}", language.of_pair(field), localized(language, &ErrorBody::from(error)))
+    let of_card = |field: Label, error: &CardError| {
+        format!("{}: {}", field.localize(language), localized(language, &ErrorBody::from(error)))
     };
     let application = block_in_place(|| {
         let mut card = open_card(path, None)?;
         let kind = kind_of_card(path, card.as_ref());
         applicant.fill_in(app.agent.cluster.cluster, credential, kind, card.as_mut(), &pin, now())
     });
-    let file = application.map_err(|error| of_card(PIN, &error))?.to_bytes();
+    let file = application.map_err(|error| of_card(Label::Pin, &error))?.to_bytes();
     let signed = block_in_place(|| cms::sign(&file, open_signature_card(path, &password)?.as_mut(), &password));
-    let submission = Submission { cms: Blob(signed.map_err(|error| of_card(PASSWORD, &error))?), application: None };
+    let submission =
+        Submission { cms: Blob(signed.map_err(|error| of_card(Label::Password, &error))?), application: None };
     registrar.submit(&submission).await.map_err(|error| failure(language, &error))
 }
 
@@ -172,16 +174,16 @@ pub(crate) async fn standing(
 
 fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -> Markup {
     let by_card = app.agent.config.holders_by_card;
-    let caption = |title: Text, help: Text| html! { (language.of_pair(title)) span.quiet { (language.of_pair(help)) } };
-    let input = |title: Text, help: Text, name: &str, value: &str| {
-        html! { label { (caption(title, help)) input name=(name) value=(value) maxlength="100" required[title != BORN]; } }
+    let caption = |title: &Label, help: Text| html! { (title.localize(language)) span.quiet { (help.get(language)) } };
+    let input = |title: Label, help: Text, name: &str, value: &str| {
+        html! { label { (caption(&title, help)) input name=(name) value=(value) maxlength="100" required[title != Label::Born]; } }
     };
-    let secret = |title: Text, help: Text, name: &str| {
-        html! { label { (caption(title, help)) input type="password" name=(name) maxlength="64" autocomplete="off" required; } }
+    let secret = |title: Label, help: Text, name: &str| {
+        html! { label { (caption(&title, help)) input type="password" name=(name) maxlength="64" autocomplete="off" required; } }
     };
     let content = html! {
         @if let Some(text) = failure { p.banner.bad role="alert" { (text) } }
-        h2 { (language.of_pair(TITLE)) }
+        h2 { (Label::Title.localize(language)) }
         form.sheet.apply method="post" action="/apply" autocomplete="off" {
             p { (language.of_pair((
                 "カードで申請書に電子署名し、登録局に送ります。署名用電子証明書に記録された住所と生年月日も登録局に届きます。",
@@ -199,10 +201,10 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
                     }
                 }
             }
-            (input(NAME, ("免許証のとおりに", "As on your licence"), "name", &fields.name))
-            (input(LATIN_NAME, ("例：Hanako Shiken", "For example, Hanako Shiken"), "latin_name", &fields.latin_name))
+            (input(Label::Name, text!("免許証のとおりに", "As on your licence"), "name", &fields.name))
+            (input(Label::LatinName, text!("例：Hanako Shiken", "For example, Hanako Shiken"), "latin_name", &fields.latin_name))
             label {
-                (language.of_pair(LICENCE))
+                (Label::Licence.localize(language))
                 select name="licence" required {
                     option value="" {}
                     @for licence in Licence::ALL {
@@ -210,11 +212,11 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
                     }
                 }
             }
-            (input(NUMBER, ("例：123456", "For example, 123456"), "number", &fields.number))
-            (input(REGISTERED, ("例：平成22年4月1日、2010/4/1", "For example, 2010-04-01"), "registered", &fields.registered))
-            (input(BORN, ("HPKI カードの場合のみ", "Only with an HPKI card"), "born", &fields.born))
-            (secret(PIN, ("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
-            (secret(PASSWORD, ("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
+            (input(Label::Number, text!("例：123456", "For example, 123456"), "number", &fields.number))
+            (input(Label::Registered, text!("例：平成22年4月1日、2010/4/1", "For example, 2010-04-01"), "registered", &fields.registered))
+            (input(Label::Born, text!("HPKI カードの場合のみ", "Only with an HPKI card"), "born", &fields.born))
+            (secret(Label::Pin, text!("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
+            (secret(Label::Password, text!("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
             button { (language.pick("署名して申請する", "Sign and apply")) }
         }
         p { a href=(home_address(language)) { (Texts::of(language).go_back) } }

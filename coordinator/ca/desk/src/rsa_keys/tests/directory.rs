@@ -165,7 +165,7 @@ fn a_list_gives_each_file_its_own_passphrase_for_both_readings() {
     let [(_, first), (_, second)] = KEPT;
     let list = desk.put("list.csv", format!("holder;name;serial;パスワード\ndr-0;A;7;{first}\ndr-1;B;8;{second}\n"));
     let KeyBatch { keys, faults, store } = desk.batch("./ list.csv", &[]).expect("read");
-    assert_eq!((keys.len(), faults), (2, Vec::new()));
+    assert_eq!((keys.len(), faults.len()), (2, 0), "{faults:?}");
     let enrolment =
         Enrolment { credential: CredentialId::new([1; 16]), holder: keys[1].holder.clone(), subject: subject(1) };
     let wanted = key_to_deal(enrolment, &keys[1].key, KeyMaking::Imported);
