@@ -47,3 +47,26 @@ impl Drop for Activity<'_> {
         self.0.activity(None);
     }
 }
+
+/// An activity that counts its items.
+pub(crate) struct Counter<'a> {
+    progress: &'a dyn Progress,
+    activity: Activity<'a>,
+    what: &'static str,
+    done: usize,
+    total: usize,
+}
+
+impl<'a> Counter<'a> {
+    pub(crate) fn start(progress: &'a dyn Progress, what: &'static str, total: usize) -> Self {
+        let mut counter = Self { progress, activity: Activity::start(progress, what), what, done: 0, total };
+        counter.add(0);
+        counter
+    }
+
+    pub(crate) fn add(&mut self, items: usize) {
+        self.done += items;
+        self.activity.update(&format!("{} of {} {}", self.done, self.total, self.what));
+        self.progress.count(self.done, self.total);
+    }
+}

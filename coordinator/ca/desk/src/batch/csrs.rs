@@ -19,9 +19,10 @@ use super::error::BatchError;
 use super::input::Input;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
-use super::run::{AT_ONCE, Counter};
 use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
 use crate::Progress;
+use crate::orders::AT_ONCE;
+use crate::progress::Counter;
 
 /// The time for which a batch waits for keys that the nodes are still generating.
 const KEYS_DEADLINE: Duration = Duration::from_secs(60);

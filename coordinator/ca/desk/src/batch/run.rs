@@ -1,11 +1,8 @@
 //! The approval and submission of a batch.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Instant;
+use std::collections::BTreeMap;
 
-use futures::future::join_all;
-use warifu_api::retry::patiently;
-use warifu_api::{ApiClient, ApiError, ProblemCode, StopReport, StopReportState};
+use warifu_api::StopReportState;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
@@ -18,15 +15,9 @@ use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
 use crate::facts::{Claim, Sites};
-use crate::orders::{
-    Attachment, OrderError, OrderFile, STOP_DEADLINE, SentStop, StopVerifier, approvals_text, send_order, stop_text,
-};
-use crate::progress::Activity;
+use crate::orders::{Attachment, OrderError, Pace, Sent, SentStop, approvals_text, stop_text};
 use crate::receipts::ReceiptsFile;
 use crate::{Desk, Plan, Progress, StopWait};
-
-/// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
-pub(super) const AT_ONCE: usize = 8;
 
 /// A planned batch.
 #[derive(Debug)]
@@ -88,7 +79,7 @@ impl Batch {
                 continue;
             }
             match desk.cluster.check_approvals(&order.0, order.0.body.command.class()) {
-                Ok(()) => ready.push(order),
+                Ok(()) => ready.push(order.clone()),
                 Err(refusal) => {
                     results.insert(
                         id,
@@ -101,33 +92,37 @@ impl Batch {
             }
         }
         let repeated = repeats.iter().filter_map(|repeat| lines[repeat.line].orders.first().copied()).collect();
-        let mut stops = send_all(sites, &ready, &repeated, &mut results, progress).await;
-        if wait == StopWait::UntilDone {
-            await_stops(sites, &mut stops, progress).await;
-        }
-        let mut receipts = Vec::new();
-        for (order, SentStop { report, .. }) in stops {
-            let result = match (report.state, wait) {
-                (StopReportState::Done, _) => (Status::Done, Text::default()),
-                (StopReportState::Draining, StopWait::No) => (Status::Done, Text::untranslated(stop_text(&report))),
-                (StopReportState::Draining | StopReportState::Incomplete, _) => {
-                    (Status::Unknown, Text::untranslated(stop_text(&report)))
-                }
-            };
+        let plan = Plan::new(ready, Attachment::None);
+        let sent = plan.deliver(sites, Pace::Together { repeated: &repeated }, wait, progress).await;
+        let (mut done, mut receipts) = (Vec::new(), Vec::new());
+        for (order, sent) in plan.orders().iter().zip(sent) {
+            let result = result_of(&sent, wait);
+            done.extend((result.0 == Status::Done).then_some(order));
             results.insert(order.0.body.id, result);
-            receipts.push(ReceiptsFile {
-                stop: StopCommand::Order(order.0.clone()),
-                receipts: report.receipts,
-                gone: report.gone,
-            });
+            if let Ok(Sent { stop: Some(SentStop { report, .. }), .. }) = sent {
+                let stop = StopCommand::Order(order.0.clone());
+                receipts.push(ReceiptsFile { stop, receipts: report.receipts, gone: report.gone });
+            }
         }
-        ready.retain(|order| matches!(results.get(&order.0.body.id), Some((Status::Done, _))));
-        for (place, error) in plan.unconfirmed(sites, &ready).await {
-            results.insert(ready[place].0.body.id, (Status::Unknown, error.text()));
+        for (place, error) in plan.unconfirmed(sites, &done).await {
+            results.insert(done[place].0.body.id, (Status::Unknown, error.text()));
         }
         lines.iter_mut().for_each(|line| conclude(line, &results));
         conclude_repeats(sites, repeats, &mut lines).await;
         Ok(Report { lines, receipts })
+    }
+}
+
+/// Returns the status of an order that was sent. The report of a stop whose wait failed is still incomplete or draining.
+fn result_of(sent: &Result<Sent, OrderError>, wait: StopWait) -> (Status, Text) {
+    match sent {
+        Ok(Sent { stop: Some(SentStop { report, .. }), .. }) if report.state != StopReportState::Done => {
+            let is_enough = report.state == StopReportState::Draining && wait == StopWait::No;
+            (if is_enough { Status::Done } else { Status::Unknown }, Text::untranslated(stop_text(report)))
+        }
+        Ok(_) => (Status::Done, Text::default()),
+        Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),
+        Err(error) => (Status::Failed, error.text()),
     }
 }
 
@@ -157,99 +152,5 @@ pub(super) fn conclude(line: &mut Line, results: &BTreeMap<OrderId, (Status, Tex
         line.detail = Reason::NotRecorded { reason: reason.clone() }.text();
     } else if !reason.en.is_empty() {
         line.detail.clone_from(reason);
-    }
-}
-
-/// Sends the orders, one kind after the other, and returns the reports of the stops.
-async fn send_all<'a>(
-    sites: &Sites,
-    orders: &[&'a OrderFile],
-    repeated: &BTreeSet<OrderId>,
-    results: &mut BTreeMap<OrderId, (Status, Text)>,
-    progress: &dyn Progress,
-) -> Vec<(&'a OrderFile, SentStop)> {
-    let mut verifier = StopVerifier::new(sites);
-    let (mut counter, mut stops) = (Counter::start(progress, "orders sent", orders.len()), Vec::new());
-    let kinds: Vec<&[&OrderFile]> =
-        orders.chunk_by(|one, other| one.0.body.command.kind() == other.0.body.command.kind()).collect();
-    let parts: Vec<&[&OrderFile]> = kinds.into_iter().flat_map(|kind| kind.chunks(AT_ONCE)).collect();
-    for part in parts {
-        let calls: Vec<_> =
-            part.iter().map(|order| send(sites.client(), order, repeated.contains(&order.0.body.id))).collect();
-        let answers = join_all(calls).await;
-        let mut is_available = false;
-        for (order, answer) in part.iter().zip(answers) {
-            is_available |= !answer.as_ref().is_err_and(|error| ErrorKind::of_api(error) == ErrorKind::Unknown);
-            let sent = match answer {
-                Ok(claimed) if order.0.body.command.is_stopping() => {
-                    verifier.verify(order, claimed).await.map(|stop| stops.push((*order, stop)))
-                }
-                answer => answer.map(drop).map_err(OrderError::from),
-            };
-            let result = match sent {
-                Ok(()) => (Status::Done, Text::default()),
-                Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),
-                Err(error) => (Status::Failed, error.text()),
-            };
-            results.insert(order.0.body.id, result);
-        }
-        counter.add(part.len());
-        if !is_available {
-            break;
-        }
-    }
-    stops
-}
-
-async fn send(client: &ApiClient, order: &OrderFile, is_repeat: bool) -> Result<Option<StopReport>, ApiError> {
-    match send_order(client, order).await {
-        // The log refuses to stop a credential that has ended, but the nodes give receipts.
-        Err(ApiError::Problem(problem)) if is_repeat && problem.is(ProblemCode::CredentialState) => {
-            let stop = StopCommand::Order(order.0.clone()).id();
-            match patiently(|| client.stop(stop)).await {
-                Ok(report) if !report.receipts.is_empty() => Ok(Some(report)),
-                Ok(_) | Err(_) => Err(ApiError::Problem(problem)),
-            }
-        }
-        answer => Ok(answer?.stop),
-    }
-}
-
-/// The stops began together, so the others are complete or nearly so once the first is.
-async fn await_stops(sites: &Sites, stops: &mut [(&OrderFile, SentStop)], progress: &dyn Progress) {
-    let until = Instant::now() + STOP_DEADLINE;
-    let mut counter =
-        Counter::start(progress, "stops complete; signatures that had begun expire within 30 s", stops.len());
-    for (_, stop) in stops {
-        // The report of a stop whose wait fails stays incomplete or draining.
-        if let Err(OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) =
-            stop.wait(sites, until, |_| {}).await
-        {
-            return;
-        }
-        counter.add(1);
-    }
-}
-
-/// An activity that counts its items.
-pub(super) struct Counter<'a> {
-    progress: &'a dyn Progress,
-    activity: Activity<'a>,
-    what: &'static str,
-    done: usize,
-    total: usize,
-}
-
-impl<'a> Counter<'a> {
-    pub(super) fn start(progress: &'a dyn Progress, what: &'static str, total: usize) -> Self {
-        let mut counter = Self { progress, activity: Activity::start(progress, what), what, done: 0, total };
-        counter.add(0);
-        counter
-    }
-
-    pub(super) fn add(&mut self, items: usize) {
-        self.done += items;
-        self.activity.update(&format!("{} of {} {}", self.done, self.total, self.what));
-        self.progress.count(self.done, self.total);
     }
 }

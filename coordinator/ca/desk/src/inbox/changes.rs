@@ -16,7 +16,7 @@ use warifu_protocol::{
 use super::item::Item;
 use super::reads::{Inbox, unsupported};
 use crate::facts::Claim;
-use crate::orders::{Attachment, OrderError, OrderFile, Plan, RequestFault, StopVerifier, StopWait, send_order};
+use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -238,15 +238,9 @@ impl Inbox {
 
     /// Sends complete stops, and verifies their receipts. All of them begin before the first is waited for.
     async fn stop(&self, stops: &[OrderFile], wait: StopWait, progress: &dyn Progress) -> Result<(), OrderError> {
-        let (mut verifier, mut sent) = (StopVerifier::new(&self.sites), Vec::new());
-        for stop in stops {
-            let mut answer = send_order(self.sites.client(), stop).await?;
-            sent.push((verifier.verify(stop, answer.stop.take()).await, answer));
-        }
-        for (stop, answer) in sent {
-            stop?.follow(&self.sites, answer, wait, progress).await?;
-        }
-        Ok(())
+        let (plan, repeated) = (Plan::new(stops.to_vec(), Attachment::None), &BTreeSet::new());
+        let sent = plan.send_all(&self.sites, Pace::Together { repeated }, wait, progress).await;
+        sent.map(drop).map_err(|failure| failure.error)
     }
 
     async fn settle(&self, expected: &[Expected], progress: &dyn Progress) -> Result<Vec<Item>, OrderError> {

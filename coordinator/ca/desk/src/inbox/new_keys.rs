@@ -14,7 +14,8 @@ use super::changes::done_claims;
 use super::item::{Item, false_entry};
 use super::reads::Inbox;
 use crate::orders::{
-    Attachment, DealingFault, InboxFault, OrderError, OrderFile, Plan, RequestFault, RsaKeys, StopWait, generate_keys,
+    Attachment, DealingFault, InboxFault, OrderError, OrderFile, Pace, Plan, RequestFault, RsaKeys, StopWait,
+    generate_keys,
 };
 use crate::progress::{Activity, Progress};
 
@@ -101,7 +102,7 @@ impl Inbox {
         dealing.approve(officer, now())?;
         let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
         let plan = Plan::new(vec![dealing], attachment);
-        plan.send_all(&self.sites, StopWait::No, progress).await.map_err(|failure| failure.error)?;
+        plan.send_all(&self.sites, Pace::InSequence, StopWait::No, progress).await.map_err(|failure| failure.error)?;
         progress.note(&format!("{count} new key(s) of order {} were dealt", item.id));
         Ok(())
     }

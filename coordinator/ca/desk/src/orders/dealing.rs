@@ -50,9 +50,9 @@ pub(super) async fn submit_dealing(
     let activity = Activity::start(progress, "the nodes are generating one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
     let recipients = Recipients::await_all(client, body, cluster, until, progress).await?;
-    let dealt =
-        stream::iter(wanted.iter().map(|(to_deal, key)| recipients.deal(client, &to_deal.enrolment, key, until)));
-    let mut dealt = dealt.buffer_unordered(AT_ONCE);
+    let calls =
+        Vec::from_iter(wanted.iter().map(|(to_deal, key)| recipients.deal(client, &to_deal.enrolment, key, until)));
+    let mut dealt = stream::iter(calls).buffer_unordered(AT_ONCE);
     let (mut done, mut faults) = (0, Vec::new());
     while let Some((holder, outcome)) = dealt.next().await {
         match outcome {

@@ -1,19 +1,17 @@
 //! A plan, and the last step of its orders: submission.
 
-use std::time::{Duration, Instant};
-
-use warifu_api::{ApiClient, OrderAnswer, StopReportState};
+use warifu_api::OrderAnswer;
 use warifu_pki::Crl;
-use warifu_protocol::wire::Applied;
-use warifu_protocol::{CeremonyId, ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
+use warifu_protocol::{ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
 
 use super::crl_set::submit_set;
 use super::dealing::submit_dealing;
+use super::delivery::Pace;
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::import::submit_import;
 use super::send::{send_order, submit_crl};
-use super::stop::{StopVerifier, StopWait};
+use super::stop::StopWait;
 use crate::facts::{Claim, FactsError, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::{KeyStore, KeysInMemory};
@@ -98,7 +96,7 @@ impl Plan {
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Outcome>, SubmitError> {
-        let (mut applied, failure) = match self.send_all(sites, wait, progress).await {
+        let (mut applied, failure) = match self.send_all(sites, Pace::InSequence, wait, progress).await {
             Ok(applied) => (applied, None),
             Err(SubmitError { applied, order, error }) => (applied, Some((order, error))),
         };
@@ -149,50 +147,28 @@ impl Plan {
     pub(crate) async fn send_all(
         &self,
         sites: &Sites,
+        pace: Pace<'_>,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Outcome>, SubmitError> {
-        let mut applied: Vec<Outcome> = Vec::new();
-        let (mut verifier, mut draining) = (StopVerifier::new(sites), Vec::new());
-        for (place, order) in self.orders.iter().enumerate() {
-            let (id, command) = (order.0.body.id, &order.0.body.command);
-            let submitted = async {
-                // Ceremonies that queue behind each other would run out of time.
-                if let (Some(Applied::CeremonyStarted(ceremony)), Attachment::None) =
-                    (applied.last().map(|last| &last.answer.applied), &self.attachment)
-                {
-                    await_keys(sites.client(), *ceremony, progress).await?;
-                }
-                let mut answer = self.send(sites, order, progress).await?;
-                let claimed = answer.stop.take();
-                if !command.is_stopping() {
-                    return Ok(answer);
-                }
-                let stop = verifier.verify(order, claimed).await?;
-                // Stops that follow each other are waited for together.
-                let is_draining = stop.report.state == StopReportState::Draining;
-                if is_draining && self.orders.get(place + 1).is_some_and(|next| next.0.body.command.is_stopping()) {
-                    draining.push((place, stop));
-                    return Ok(answer);
-                }
-                stop.follow(sites, answer, wait, progress).await
-            };
-            let answer = match submitted.await {
-                Ok(answer) => answer,
-                Err(error) => return Err(SubmitError { applied, order: id, error }),
-            };
-            applied.push(Outcome { order: id, answer });
-        }
-        for (place, stop) in draining {
-            match stop.follow(sites, applied[place].answer.clone(), wait, progress).await {
-                Ok(answer) => applied[place].answer = answer,
-                Err(error) => return Err(SubmitError { order: applied[place].order, applied, error }),
+        let mut applied = Vec::new();
+        for (order, sent) in self.orders.iter().zip(self.deliver(sites, pace, wait, progress).await) {
+            let order = order.0.body.id;
+            match sent.and_then(|sent| sent.into_answer(progress)) {
+                Ok(answer) => applied.push(Outcome { order, answer }),
+                Err(error) => return Err(SubmitError { applied, order, error }),
             }
         }
         Ok(applied)
     }
 
-    async fn send(&self, sites: &Sites, order: &OrderFile, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
+    /// Sends one order with its attachment.
+    pub(super) async fn send(
+        &self,
+        sites: &Sites,
+        order: &OrderFile,
+        progress: &dyn Progress,
+    ) -> Result<OrderAnswer, OrderError> {
         use AttachmentKind as Kind;
 
         let (client, is_shared) = (sites.client(), self.orders.len() > 1);
@@ -227,23 +203,3 @@ impl Plan {
         }
     }
 }
-
-/// Waits until a ceremony has finished. Failed queries are retried until the deadline.
-async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Progress) -> Result<(), OrderError> {
-    let _activity = Activity::start(progress, "the nodes are generating the keys of the previous order");
-    let until = Instant::now() + KEYS_DEADLINE;
-    loop {
-        match client.ceremony(ceremony).await {
-            Ok(view) if view.failed => return Err(OrderError::KeysNotMade { ceremony }),
-            Ok(view) if view.done => break,
-            Err(error) if Instant::now() >= until => return Err(error.into()),
-            Ok(_) | Err(_) => tokio::time::sleep(KEYS_PAUSE).await,
-        }
-    }
-    Ok(())
-}
-
-/// Longer than an election and a restart take. A ceremony always finishes, because the cluster abandons it after
-/// several attempts.
-const KEYS_DEADLINE: Duration = Duration::from_secs(120);
-const KEYS_PAUSE: Duration = Duration::from_millis(500);

@@ -1,11 +1,11 @@
 //! Sending one order, in a way that may be repeated when the outcome is unknown.
 
-use warifu_api::retry::until_known;
+use warifu_api::retry::{patiently, until_known};
 use warifu_api::{ApiClient, ApiError, OrderAnswer, ProblemCode};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{CeremonyId, OrderCommand, OrderId, Sha256};
+use warifu_protocol::{CeremonyId, OrderCommand, OrderId, Sha256, StopCommand};
 
 use super::error::OrderError;
 use super::faults::RequestFault;
@@ -47,10 +47,27 @@ async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<Or
 
 /// Sends an order until its outcome is known. An order that was applied before counts as applied, and has no index. A
 /// replayed stop stays an error: the log refuses it only if the stop has been lifted since.
-pub(crate) async fn send_order(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, ApiError> {
+pub(super) async fn send_order(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, ApiError> {
     match until_known(|| client.order(&order.0)).await {
         Err(error) if error.is(ProblemCode::OrderReplayed) && !order.0.body.command.is_stopping() => {
             Ok(applied_before(order))
+        }
+        answer => answer,
+    }
+}
+
+/// Sends a stop for a credential that is stopped already. The log refuses it if the credential has ended, but the nodes
+/// give receipts.
+pub(super) async fn repeat_stop(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, ApiError> {
+    match send_order(client, order).await {
+        Err(error) if error.is(ProblemCode::CredentialState) => {
+            let stop = StopCommand::Order(order.0.clone()).id();
+            match patiently(|| client.stop(stop)).await {
+                Ok(report) if !report.receipts.is_empty() => {
+                    Ok(OrderAnswer { stop: Some(report), ..applied_before(order) })
+                }
+                Ok(_) | Err(_) => Err(error),
+            }
         }
         answer => answer,
     }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use warifu_api::retry::patiently;
-use warifu_api::{MissingReceipt, OrderAnswer, ProblemCode, StopReport, StopReportState};
+use warifu_api::{ApiError, MissingReceipt, OrderAnswer, ProblemCode, StopReport, StopReportState};
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_protocol::{ClusterRecord, ReceiptQuorum, StopCommand, StopKind};
@@ -12,7 +12,7 @@ use super::error::OrderError;
 use super::faults::{ReceiptFault, RequestFault};
 use super::file::OrderFile;
 use crate::facts::Sites;
-use crate::progress::{Activity, Progress};
+use crate::progress::{Counter, Progress};
 
 /// The wait after an order that stops a credential, card, session or terminal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +24,7 @@ pub enum StopWait {
 }
 
 /// Verifies the stops that were sent. It fetches the roster once, and only after the first of them is on its way.
-pub(crate) struct StopVerifier<'a> {
+pub(super) struct StopVerifier<'a> {
     sites: &'a Sites,
     roster: Option<Option<ClusterRecord>>,
 }
@@ -35,10 +35,12 @@ pub(crate) struct SentStop {
     pub(crate) report: StopReport,
     /// Absent without a genesis.
     counted: Option<StopProgress>,
+    /// The error that ended the wait.
+    failure: Option<OrderError>,
 }
 
 impl<'a> StopVerifier<'a> {
-    pub(crate) const fn new(sites: &'a Sites) -> Self {
+    pub(super) const fn new(sites: &'a Sites) -> Self {
         Self { sites, roster: None }
     }
 
@@ -46,7 +48,7 @@ impl<'a> StopVerifier<'a> {
     ///
     /// # Errors
     /// [`OrderError::StopUnproved`] if the coordinator claims more than all receipts prove.
-    pub(crate) async fn verify(
+    pub(super) async fn verify(
         &mut self,
         OrderFile(order, _): &OrderFile,
         claimed: Option<StopReport>,
@@ -64,7 +66,7 @@ impl<'a> StopVerifier<'a> {
             }
         }
         match report {
-            Some(report) if is_admitted || holds(&report) => Ok(SentStop { report, counted }),
+            Some(report) if is_admitted || holds(&report) => Ok(SentStop::new(report, counted)),
             report => Err(unproved(self.sites, report.as_ref())),
         }
     }
@@ -82,28 +84,48 @@ impl<'a> StopVerifier<'a> {
 /// Fetches the report of an earlier stop, with the receipts that verify.
 pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<StopReport, OrderError> {
     let claimed = sites.client().stop(stop.id()).await?;
-    let mut sent = SentStop { report: claimed.clone(), counted: StopVerifier::new(sites).counter(stop.clone()).await? };
+    let mut sent = SentStop::new(claimed.clone(), StopVerifier::new(sites).counter(stop.clone()).await?);
     sent.update(sites, claimed)?;
     Ok(sent.report)
 }
 
+/// Waits until the stops are complete. They began together, so the others are complete or nearly so once the first is.
+pub(super) async fn await_stops(sites: &Sites, stops: Vec<&mut SentStop>, progress: &dyn Progress) {
+    let (until, total) = (Instant::now() + STOP_DEADLINE, stops.len());
+    let mut counter = Counter::start(progress, "stops complete; signatures that had begun expire within 30 s", total);
+    let show = |report: &StopReport| {
+        if total == 1 {
+            progress.activity(Some(&stop_text(report)));
+        }
+    };
+    for stop in stops {
+        show(&stop.report);
+        stop.failure = stop.wait(sites, until, show).await.err();
+        if let Some(OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) = stop.failure {
+            return;
+        }
+        counter.add(1);
+    }
+}
+
 impl SentStop {
-    /// Waits until the stop is complete, and returns `answer` with the latest receipts.
+    const fn new(report: StopReport, counted: Option<StopProgress>) -> Self {
+        Self { report, counted, failure: None }
+    }
+
+    /// Returns true if [`Self::into_answer`] fails.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure.is_some() || self.report.state == StopReportState::Incomplete
+    }
+
+    /// Notes the state of the stop, and returns `answer` with the latest receipts.
     ///
     /// # Errors
-    /// [`OrderError::StopIncomplete`] when nodes are missing past the deadline, and those of [`Self::wait`].
-    pub(crate) async fn follow(
-        mut self,
-        sites: &Sites,
-        answer: OrderAnswer,
-        wait: StopWait,
-        progress: &dyn Progress,
-    ) -> Result<OrderAnswer, OrderError> {
-        let activity = Activity::start(progress, &stop_text(&self.report));
-        if wait == StopWait::UntilDone {
-            self.wait(sites, Instant::now() + STOP_DEADLINE, |report| activity.update(&stop_text(report))).await?;
+    /// The error that ended the wait, or [`OrderError::StopIncomplete`] when nodes are missing.
+    pub(super) fn into_answer(self, answer: OrderAnswer, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
+        if let Some(error) = self.failure {
+            return Err(error);
         }
-        drop(activity);
         progress.note(&stop_text(&self.report));
         let (state, missing) = (self.report.state, reasons(&self.report));
         let answer = OrderAnswer { stop: Some(self.report), ..answer };
@@ -115,12 +137,7 @@ impl SentStop {
 
     /// Updates the report until the stop is complete or `until` has passed. The first query is immediate and is made even
     /// after `until`, because a stop that was sent long before may be over already.
-    pub(crate) async fn wait(
-        &mut self,
-        sites: &Sites,
-        until: Instant,
-        updated: impl Fn(&StopReport),
-    ) -> Result<(), OrderError> {
+    async fn wait(&mut self, sites: &Sites, until: Instant, updated: impl Fn(&StopReport)) -> Result<(), OrderError> {
         // A destruction is complete when every node has reported that its shares are gone.
         let is_over = |report: &StopReport| {
             let nodes = report.receipts.len() + report.missing.len();
@@ -213,5 +230,5 @@ pub fn stop_text(report: &StopReport) -> String {
 }
 
 /// Longer than a nonce lives, with time for nodes that are slow to respond.
-pub(crate) const STOP_DEADLINE: Duration = Duration::from_secs(60);
+const STOP_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_PAUSE: Duration = Duration::from_secs(1);

@@ -13,7 +13,7 @@ use crate::batch::{BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportedFile, Standing, standings};
 use crate::directory::CredentialRef;
 use crate::facts::{Claim, key_id};
-use crate::orders::{Attachment, OrderFile};
+use crate::orders::{Attachment, OrderFile, Pace};
 use crate::{Desk, Plan, Silent, StopWait};
 
 async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
@@ -105,6 +105,20 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
     batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, &Silent).await;
     let line = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines.remove(0);
     assert!(line.status == Status::Failed && line.detail.en.starts_with("expired"), "{line:?}");
+}
+
+#[tokio::test]
+async fn an_unproved_stop_ends_a_sequence_but_not_a_batch() {
+    let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
+    let [first, second] = holders.map(|holder| holder.credential);
+    let commands = [OrderCommand::Suspend { credential: first }, OrderCommand::Revoke { credential: second }];
+    let plan = Plan::new(commands.map(|command| world.order(command).into()).into(), Attachment::None);
+    for (pace, calls) in [(Pace::InSequence, 1), (Pace::Together { repeated: &[].into() }, 2)] {
+        let liar = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
+        let desk = desk(&world, &tls, &[&liar]);
+        let sent = plan.send_all(desk.sites().expect("a client"), pace, StopWait::No, &Silent).await;
+        assert_eq!((sent.expect_err("unproved").applied.len(), liar.calls(paths::ORDERS)), (0, calls));
+    }
 }
 
 #[tokio::test]

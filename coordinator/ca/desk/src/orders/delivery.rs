@@ -1,0 +1,164 @@
+//! The loop that sends orders, verifies the receipts of stops and waits for them. Commands, batches and the inbox use it.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use warifu_api::{ApiClient, OrderAnswer, StopReportState};
+use warifu_client::error::ErrorKind;
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{CeremonyId, OrderId};
+
+use super::error::OrderError;
+use super::file::OrderFile;
+use super::plan::{Attachment, Plan};
+use super::send::repeat_stop;
+use super::stop::{SentStop, StopVerifier, StopWait, await_stops};
+use crate::facts::Sites;
+use crate::progress::{Activity, Counter, Progress, Silent};
+
+/// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
+pub(crate) const AT_ONCE: usize = 8;
+
+/// How the orders of a plan follow each other.
+#[derive(Clone, Copy)]
+pub(crate) enum Pace<'a> {
+    /// Each order waits for the one before it, and a failure ends the run. Adjacent stops are waited for together.
+    InSequence,
+    /// Adjacent orders of one kind are sent concurrently, and all stops are waited for at the end. The run ends early
+    /// only if the cluster is unavailable.
+    Together {
+        /// The stops whose credentials are stopped already.
+        repeated: &'a BTreeSet<OrderId>,
+    },
+}
+
+/// An order that a coordinator has accepted.
+pub(crate) struct Sent {
+    /// The response, without the coordinator's unverified report of a stop.
+    answer: OrderAnswer,
+    pub(crate) stop: Option<SentStop>,
+}
+
+impl Sent {
+    async fn verify(
+        verifier: &mut StopVerifier<'_>,
+        order: &OrderFile,
+        answer: Result<OrderAnswer, OrderError>,
+    ) -> Result<Self, OrderError> {
+        let mut answer = answer?;
+        let claimed = answer.stop.take();
+        let stop = if order.0.body.command.is_stopping() { Some(verifier.verify(order, claimed).await?) } else { None };
+        Ok(Self { answer, stop })
+    }
+
+    fn is_draining(&self) -> bool {
+        self.stop.as_ref().is_some_and(|stop| stop.report.state == StopReportState::Draining)
+    }
+
+    /// Returns the response, with the verified receipts if the order is a stop.
+    pub(super) fn into_answer(self, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
+        match self.stop {
+            Some(stop) => stop.into_answer(self.answer, progress),
+            None => Ok(self.answer),
+        }
+    }
+}
+
+impl Plan {
+    /// Sends the orders, and returns their results in sequence. Orders beyond the last result were not sent. The caller
+    /// must have the sites confirm the orders that are no stops.
+    pub(crate) async fn deliver(
+        &self,
+        sites: &Sites,
+        pace: Pace<'_>,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Vec<Result<Sent, OrderError>> {
+        let is_together = matches!(pace, Pace::Together { .. });
+        let kinds = self.orders.chunk_by(|one, other| one.0.body.command.kind() == other.0.body.command.kind());
+        let parts: Vec<_> = kinds.flat_map(|kind| kind.chunks(if is_together { AT_ONCE } else { 1 })).collect();
+        let mut counter =
+            (is_together && !parts.is_empty()).then(|| Counter::start(progress, "orders sent", self.orders.len()));
+        let (mut verifier, mut awaited) = (StopVerifier::new(sites), 0);
+        let mut results: Vec<Result<Sent, OrderError>> = Vec::new();
+        for part in parts {
+            let previous = results.last().and_then(|last| Some(&last.as_ref().ok()?.answer.applied));
+            let calls: Vec<_> =
+                part.iter().map(|order| self.send_after(previous, sites, order, pace, progress)).collect();
+            let answers = join_all(calls).await;
+            let is_unavailable =
+                answers.iter().all(|answer| answer.as_ref().is_err_and(|error| error.kind() == ErrorKind::Unknown));
+            for (order, answer) in part.iter().zip(answers) {
+                results.push(Sent::verify(&mut verifier, order, answer).await);
+            }
+            if let Some(counter) = &mut counter {
+                counter.add(part.len());
+            }
+            let next = self.orders.get(results.len());
+            let goes_on = match results.last() {
+                _ if is_together => next.is_some() && !is_unavailable,
+                Some(Ok(last)) => last.is_draining() && next.is_some_and(|next| next.0.body.command.is_stopping()),
+                Some(Err(_)) | None => break,
+            };
+            if goes_on {
+                continue;
+            }
+            let stops: Vec<_> = results[awaited..].iter_mut().flatten().filter_map(|sent| sent.stop.as_mut()).collect();
+            if wait == StopWait::UntilDone && !stops.is_empty() {
+                await_stops(sites, stops, progress).await;
+            }
+            if is_unavailable
+                || results[awaited..].iter().flatten().flat_map(|sent| &sent.stop).any(SentStop::has_failed)
+            {
+                break;
+            }
+            awaited = results.len();
+        }
+        results
+    }
+
+    async fn send_after(
+        &self,
+        previous: Option<&Applied>,
+        sites: &Sites,
+        order: &OrderFile,
+        pace: Pace<'_>,
+        progress: &dyn Progress,
+    ) -> Result<OrderAnswer, OrderError> {
+        let progress = match pace {
+            Pace::Together { repeated } if repeated.contains(&order.0.body.id) => {
+                return Ok(repeat_stop(sites.client(), order).await?);
+            }
+            Pace::Together { .. } => &Silent,
+            Pace::InSequence => {
+                // Ceremonies that queue behind each other would run out of time.
+                if let (Some(Applied::CeremonyStarted(ceremony)), Attachment::None) = (previous, self.attachment()) {
+                    await_keys(sites.client(), *ceremony, progress).await?;
+                }
+                progress
+            }
+        };
+        self.send(sites, order, progress).await
+    }
+}
+
+/// Waits until a ceremony has finished. Failed queries are retried until the deadline.
+async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Progress) -> Result<(), OrderError> {
+    let _activity = Activity::start(progress, "the nodes are generating the keys of the previous order");
+    let until = Instant::now() + KEYS_DEADLINE;
+    loop {
+        match client.ceremony(ceremony).await {
+            Ok(view) if view.failed => return Err(OrderError::KeysNotMade { ceremony }),
+            Ok(view) if view.done => break,
+            Err(error) if Instant::now() >= until => return Err(error.into()),
+            Ok(_) | Err(_) => tokio::time::sleep(KEYS_PAUSE).await,
+        }
+    }
+    Ok(())
+}
+
+/// Longer than an election and a restart take. A ceremony always finishes, because the cluster abandons it after
+/// several attempts.
+const KEYS_DEADLINE: Duration = Duration::from_secs(120);
+const KEYS_PAUSE: Duration = Duration::from_millis(500);
