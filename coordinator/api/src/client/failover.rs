@@ -12,14 +12,16 @@ use crate::{ApiError, ProblemCode};
 pub(super) type Outcome = Result<(StatusCode, Value), Failure>;
 pub(super) type Failure = (ApiError, Value);
 
-/// Asks each coordinator until one succeeds or refuses, and also returns the index of that one.
-pub(super) async fn ask_each<F: Future<Output = Outcome>>(
+/// Asks each coordinator until one succeeds or refuses, and also returns the index of that one. A response that
+/// `read` rejects is a failure like any other.
+pub(super) async fn ask_each<A, F: Future<Output = Outcome>>(
     indexes: impl Iterator<Item = usize>,
     ask: impl Fn(usize) -> F,
-) -> (Option<usize>, Outcome) {
+    read: fn((StatusCode, Value)) -> Result<A, Failure>,
+) -> (Option<usize>, Result<A, Failure>) {
     let (mut failures, mut refused_by) = (Vec::new(), None);
     for index in indexes {
-        let failure = match ask(index).await {
+        let failure = match ask(index).await.and_then(read) {
             Err(failure) => failure,
             response => return (Some(index), response),
         };
@@ -110,7 +112,7 @@ mod tests {
             (["busy", "outcome-unknown", "order-replayed"], Some(2), "outcome-unknown"),
             (["busy", "lost", "down"], None, "lost"),
         ] {
-            let (found, Ok((_, name)) | Err((_, name))) = ask_each(0..3, |index| outcome(attempts[index])).await;
+            let (found, Ok((_, name)) | Err((_, name))) = ask_each(0..3, |index| outcome(attempts[index]), Ok).await;
             assert_eq!((found, name), (index, expected.into()), "{attempts:?}");
         }
     }

@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use super::connect::Connector;
 use super::error::{ApiError, NOT_CONNECTED, causes};
-use super::failover::{Outcome, ask_each, resend};
+use super::failover::{Failure, Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
@@ -184,7 +184,7 @@ impl ApiClient {
         body: &B,
     ) -> Result<A, (ApiError, Value)> {
         let bytes = serde_json::to_vec(body).expect("bodies of calls serialize to JSON");
-        read(self.send(Method::POST, path, Some("application/json"), bytes.into(), check::<A>).await?)
+        self.send(Method::POST, path, Some("application/json"), bytes.into()).await
     }
 
     /// Sends a request unchanged and reads a JSON response.
@@ -195,40 +195,45 @@ impl ApiClient {
         content_type: Option<&str>,
         body: Bytes,
     ) -> Result<A, ApiError> {
-        self.send(method, path, content_type, body, check::<A>).await.and_then(read).map_err(|(error, _)| error)
+        self.send(method, path, content_type, body).await.map_err(|(error, _)| error)
+    }
+
+    async fn send<A: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        content_type: Option<&str>,
+        body: Bytes,
+    ) -> Result<A, Failure> {
+        let ask = |index: usize| self.send_to(&self.bases[index], method.clone(), path, content_type, body.clone());
+        let (responder, outcome) = ask_each(self.sequence(), ask, read).await;
+        if let Some(index) = responder {
+            self.first.store(index, Ordering::Relaxed);
+        }
+        outcome
     }
 
     /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
-    fn send<'a>(
+    fn send_to<'a>(
         &'a self,
+        base: &'a str,
         method: Method,
         path: &'a str,
         content_type: Option<&'a str>,
         body: Bytes,
-        check: fn((StatusCode, Value)) -> Outcome,
     ) -> Exchange<'a> {
         Box::pin(async move {
-            let ask = |index: usize| {
-                let url = format!("{}{path}", self.bases[index]);
-                let mut request = Request::builder()
-                    .method(method.clone())
-                    .uri(&url)
-                    .header(ACCEPT, "application/json")
-                    .header(API_VERSION_HEADER, INTERFACE_VERSION.number());
-                if let Some(content_type) = content_type {
-                    request = request.header(CONTENT_TYPE, content_type);
-                }
-                let request = request.body(Full::new(body.clone())).map_err(|_| (ApiError::Url { url }, Value::Null));
-                async move {
-                    let response = self.ask(&self.bases[index], request?).await?;
-                    if self.bases.len() > 1 { check(response) } else { Ok(response) }
-                }
-            };
-            let (responder, outcome) = ask_each(self.sequence(), ask).await;
-            if let Some(index) = responder {
-                self.first.store(index, Ordering::Relaxed);
+            let url = format!("{base}{path}");
+            let mut request = Request::builder()
+                .method(method)
+                .uri(&url)
+                .header(ACCEPT, "application/json")
+                .header(API_VERSION_HEADER, INTERFACE_VERSION.number());
+            if let Some(content_type) = content_type {
+                request = request.header(CONTENT_TYPE, content_type);
             }
-            outcome
+            let request = request.body(Full::new(body)).map_err(|_| (ApiError::Url { url }, Value::Null));
+            self.ask(base, request?).await
         })
     }
 
@@ -286,11 +291,6 @@ impl ApiClient {
 fn read<A: DeserializeOwned>((status, body): (StatusCode, Value)) -> Result<A, (ApiError, Value)> {
     lenient::read(body)
         .map_err(|error| (ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() }, Value::Null))
-}
-
-/// Turns a response of the wrong form into a failure, so that the next coordinator is asked.
-fn check<A: DeserializeOwned>(response: (StatusCode, Value)) -> Outcome {
-    read::<A>(response.clone()).map(|_| response)
 }
 
 fn empty_pool(connector: &HttpsConnector<Connector>) -> Pool {

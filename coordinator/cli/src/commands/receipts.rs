@@ -68,8 +68,8 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
         ReceiptsCommand::Update { file: path, trust, connection } => {
             let file = read(&path)?;
             let sites = trust.sites(&connection)?;
-            let report = stop_report(&sites, &file.stop).await?;
-            let updated = match sites.roster_for_receipts().await? {
+            let (report, roster) = stop_report(&sites, &file.stop).await?;
+            let updated = match roster {
                 Some(cluster) => retire(&path, &file, &cluster, console)?,
                 None => file,
             }

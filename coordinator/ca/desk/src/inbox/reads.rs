@@ -92,18 +92,26 @@ impl Inbox {
     /// Returns true if one of these orders waits for consents in the log. The coordinator's word only chooses the way
     /// and the display: nodes refuse a replacement without its consents on every way.
     pub async fn needs_logged_consents(&self, orders: &[OrderFile]) -> Result<bool, OrderError> {
-        Ok(orders.iter().any(|order| order.0.body.command.replaces_store())
-            && self.sites.client().consent_rule().await?.is_some_and(|rule| rule.holds))
+        Ok(orders.iter().any(|order| order.0.body.command.replaces_store()) && self.consent_rule_holds().await?)
+    }
+
+    async fn consent_rule_holds(&self) -> Result<bool, OrderError> {
+        Ok(self.sites.client().consent_rule().await?.is_some_and(|rule| rule.holds))
     }
 
     async fn with_logged_consents(&self, mut items: Vec<Item>) -> Result<Vec<Item>, OrderError> {
-        for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
-            if self.needs_logged_consents(item.order.as_slice()).await? {
-                // Without facts no consent is shown, and the rest of the inbox stays readable.
-                let signed = self.sites.consents(&[item.digest]).await.ok().flatten().unwrap_or_default();
-                item.consented_by = signed.into_iter().flat_map(Fact::into_inner).collect();
-                item.consents_missing = self.desk.cluster.threshold.0.saturating_sub(item.consented_by.len() as u8);
-            }
+        let replaces_store = |item: &Item| item.order.iter().any(|order| order.0.body.command.replaces_store());
+        let waiting: Vec<&mut Item> =
+            items.iter_mut().filter(|item| item.state == InboxState::Waiting && replaces_store(item)).collect();
+        if waiting.is_empty() || !self.consent_rule_holds().await? {
+            return Ok(items);
+        }
+        let digests: Vec<Sha256> = waiting.iter().map(|item| item.digest).collect();
+        // Without facts no consent is shown, and the rest of the inbox stays readable.
+        let mut signed = self.sites.consents(&digests).await.ok().flatten().unwrap_or_default().into_iter();
+        for item in waiting {
+            item.consented_by = signed.next().map(Fact::into_inner).unwrap_or_default();
+            item.consents_missing = self.desk.cluster.threshold.0.saturating_sub(item.consented_by.len() as u8);
         }
         Ok(items)
     }

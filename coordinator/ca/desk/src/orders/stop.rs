@@ -81,12 +81,14 @@ impl<'a> StopVerifier<'a> {
     }
 }
 
-/// Fetches the report of an earlier stop, with the receipts that verify.
-pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<StopReport, OrderError> {
+/// Fetches the report of an earlier stop, with the receipts that verify. Also returns the roster that they verify
+/// under, unless there is no genesis.
+pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<(StopReport, Option<ClusterRecord>), OrderError> {
     let claimed = sites.client().stop(stop.id()).await?;
-    let mut sent = SentStop::new(claimed.clone(), StopVerifier::new(sites).counter(stop.clone()).await?);
+    let mut verifier = StopVerifier::new(sites);
+    let mut sent = SentStop::new(claimed.clone(), verifier.counter(stop.clone()).await?);
     sent.update(sites, claimed)?;
-    Ok(sent.report)
+    Ok((sent.report, verifier.roster.flatten()))
 }
 
 /// Waits until the stops are complete. They began together, so the others are complete or nearly so once the first is.
