@@ -73,12 +73,14 @@ pub enum FieldError {
     Name,
     #[error("the Latin name must have 1 to 64 ASCII letters, spaces, hyphens, periods, commas or apostrophes")]
     LatinName,
+    #[error("the date of birth is in the future")]
+    BirthDate,
 }
 
 const FORMAT: &str = "warifu-application-v1";
 
 impl Applicant {
-    /// Checks the names. Full-width Latin letters and stray spaces are corrected.
+    /// Checks the names and the date of birth. Full-width Latin letters and stray spaces are corrected.
     pub fn new(
         name: &str,
         latin_name: &str,
@@ -91,6 +93,9 @@ impl Applicant {
         let latin_name: String = latin_name.chars().map(half_width).collect();
         let latin_name = latin_name.split_whitespace().collect::<Vec<_>>().join(" ");
         subject(&latin_name, &registration_number)?;
+        if birth_date.is_some_and(|date| date.is_after(warifu_client::clock::now())) {
+            return Err(FieldError::BirthDate);
+        }
         Ok(Self { name, latin_name, licence, registration_number, registration_date, birth_date })
     }
 

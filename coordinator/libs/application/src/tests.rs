@@ -59,6 +59,16 @@ fn typed_fields_are_corrected_or_refused() {
 }
 
 #[test]
+fn a_birth_date_in_the_future_is_refused() {
+    let date = |text: &str| text.parse().expect("a date");
+    for (born, expected) in [("S60.4.1", None), ("R99.4.1", Some(FieldError::BirthDate))] {
+        let number = "123".parse().expect("a number");
+        let applicant = Applicant::new("花子", "Hanako", Licence::Dentist, number, date("H22.4.1"), Some(date(born)));
+        assert_eq!(applicant.err(), expected, "{born}");
+    }
+}
+
+#[test]
 fn a_binding_belongs_to_one_application() {
     let good = application(&mut SelfSigned::new());
     assert_eq!(Application::parse(&good.to_bytes()).as_ref(), Ok(&good));

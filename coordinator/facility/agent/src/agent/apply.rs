@@ -116,8 +116,11 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
             .transpose()
             .map_err(|_| wrong(Label::Born))?,
     );
-    let applicant =
-        applicant.map_err(|error| wrong(if error == FieldError::Name { Label::Name } else { Label::LatinName }))?;
+    let applicant = applicant.map_err(|error| match error {
+        FieldError::Name => wrong(Label::Name),
+        FieldError::LatinName => wrong(Label::LatinName),
+        FieldError::BirthDate => wrong(Label::Born),
+    })?;
     let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
     let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(Label::Password))?;
     // The registrar is asked first, so that no PIN is tried while it is unreachable.

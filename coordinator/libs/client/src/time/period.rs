@@ -40,6 +40,12 @@ pub fn parse_month(text: &str) -> Option<Period> {
 }
 
 impl Date {
+    /// Returns true if this day has not begun in Japan at that instant.
+    #[must_use]
+    pub fn is_after(self, instant: UnixMillis) -> bool {
+        instant.in_japan().is_some_and(|time| self.0 > time.date())
+    }
+
     /// Reads a typed day. Unlike a date in a file, it may be relative to now, such as `today`, or have a time.
     pub fn parse_typed(text: &str) -> Result<Self, DateError> {
         let within_a_day = |(start, end): &(UnixMillis, UnixMillis)| start.distance(*end) <= DAY_MILLIS;
@@ -93,6 +99,12 @@ mod tests {
 
     /// 2026-01-01 00:30 in Japan, when it is still 2025 in UTC.
     const NOW: UnixMillis = UnixMillis(1_767_195_000_000);
+
+    #[test]
+    fn a_day_is_in_the_future_until_it_begins_in_japan() {
+        let is_future = |text: &str| text.parse::<Date>().expect(text).is_after(NOW);
+        assert_eq!(["1950-01-01", "2026-01-01", "2026-01-02"].map(is_future), [false, false, true]);
+    }
 
     #[test]
     fn a_month_has_the_forms_of_a_day_but_is_never_one() {
