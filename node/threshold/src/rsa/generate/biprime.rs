@@ -1,6 +1,6 @@
 //! Step 10: the test of Boneh and Franklin that p and q are prime.
 
-use crypto_bigint::{BoxedUint, U3072};
+use crypto_bigint::{BoxedUint, Odd};
 
 use super::rounds::{Bodies, Outgoing};
 use super::search::Chosen;
@@ -20,11 +20,10 @@ pub(super) struct Bases(pub(super) Vec<Element>);
 impl Bases {
     pub(super) fn of(key: &PublicKey) -> Self {
         let (group, bytes, width) = (key.group(), key.modulus(), key.bits() + 128);
-        let modulus = widened(group.modulus()).to_odd().expect("a modulus is odd");
         let bases = (0..=u32::MAX)
             .map(|counter| expand("gen-base", &[&bytes, &counter.to_be_bytes()], width, width))
             .map(|drawn| drawn.rem_vartime(group.modulus().as_nz_ref()))
-            .filter(|base| widened(base).jacobi_symbol_vartime(&modulus).is_one().to_bool());
+            .filter(|base| has_jacobi_symbol_one(base, group.modulus()));
         Self(bases.take(BASES).map(|base| group.element(base)).collect())
     }
 
@@ -61,9 +60,18 @@ pub(super) fn passes(group: &Group, base: &Element, powers: &[Element]) -> bool 
     group.product(powers) == group.power_vartime(base, &group.modulus().as_ref().wrapping_shr_vartime(2))
 }
 
-/// crypto-bigint has the Jacobi symbol for fixed widths only.
-fn widened(value: &BoxedUint) -> U3072 {
-    let mut wide = U3072::ZERO;
-    wide.as_mut_words()[..value.as_words().len()].copy_from_slice(value.as_words());
-    wide
+/// Runs the binary algorithm on public numbers of one width. That of crypto-bigint takes about as long as the powers.
+pub(super) fn has_jacobi_symbol_one(value: &BoxedUint, modulus: &Odd<BoxedUint>) -> bool {
+    let (mut upper, mut lower, mut is_negative) = (value.clone(), modulus.as_ref().clone(), false);
+    while upper.as_words().iter().any(|word| *word != 0) {
+        let twos = upper.trailing_zeros_vartime();
+        upper.wrapping_shr_assign_vartime(twos);
+        is_negative ^= twos % 2 == 1 && matches!(lower.as_words()[0] % 8, 3 | 5);
+        if upper.as_words().iter().rev().lt(lower.as_words().iter().rev()) {
+            is_negative ^= upper.as_words()[0] % 4 == 3 && lower.as_words()[0] % 4 == 3;
+            std::mem::swap(&mut upper, &mut lower);
+        }
+        upper.wrapping_sub_assign(&lower);
+    }
+    !is_negative && lower == BoxedUint::one()
 }

@@ -2,13 +2,13 @@
 
 use std::sync::LazyLock;
 
-use crypto_bigint::{BoxedUint, Limb, NonZero, Reciprocal, Word};
+use crypto_bigint::{BoxedUint, WideWord, Word};
 
 /// The primes below this are tried. They leave 7 in 100 candidates for the exponentiations.
 const BOUND: usize = 1 << 16;
 
 /// The primes in ascending runs whose product fits a word, so that one long division serves a whole run.
-static RUNS: LazyLock<Vec<(Reciprocal, Vec<Word>)>> = LazyLock::new(|| {
+static RUNS: LazyLock<Vec<(Word, Vec<Word>)>> = LazyLock::new(|| {
     let mut is_composite = vec![false; BOUND];
     let mut runs: Vec<(Word, Vec<Word>)> = Vec::new();
     for number in 2..BOUND {
@@ -25,14 +25,15 @@ static RUNS: LazyLock<Vec<(Reciprocal, Vec<Word>)>> = LazyLock::new(|| {
             _ => runs.push((prime, vec![prime])),
         }
     }
-    let reciprocal = |product| Reciprocal::new(NonZero::new(Limb(product)).expect("no prime is zero"));
-    runs.into_iter().map(|(product, primes)| (reciprocal(product), primes)).collect()
+    runs
 });
 
 /// Returns whether a prime below 2^16 divides `number`. The time shows which.
 pub(super) fn has_small_factor(number: &BoxedUint) -> bool {
     RUNS.iter().any(|(product, primes)| {
-        let rest = number.rem_limb_with_reciprocal(product).0;
+        let divide =
+            |rest: WideWord, word: &Word| (rest << Word::BITS | WideWord::from(*word)) % WideWord::from(*product);
+        let rest = number.as_words().iter().rev().fold(0, divide) as Word;
         primes.iter().any(|prime| rest.is_multiple_of(*prime))
     })
 }
