@@ -1,8 +1,13 @@
 //! Keys of full length that honest sites generate. The lies are in `src/rsa/generate/tests`, on short keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
+use std::process::{Command, Stdio};
 
 use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
+use crypto_bigint::BoxedUint;
+use pkcs1::UintRef;
+use pkcs1::der::Encode as _;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256, Sha512};
 use warifu_threshold::rsa::generate::{BODY_BYTES_MAX, Generation, Mail, Next, OneTimeKey, Parameters, Unsupported};
@@ -135,9 +140,7 @@ fn every_round_has_the_bytes_of_the_separate_implementation() {
     }
 }
 
-#[test]
-fn generated_shares_sign_after_a_repair_and_after_a_refresh() {
-    let mut cluster = Run::of_vector(&vectors()[0]).stored();
+fn assert_signs_after_repair_and_refresh(mut cluster: Cluster) {
     let mut repaired = Shares::empty(&cluster.state, 3).unwrap();
     for share in repaired.check(&cluster.state).unwrap() {
         let sent = cluster.shares[&share.first().unwrap()].for_repair(&cluster.state, set(&[3]), 3, share).unwrap();
@@ -163,4 +166,51 @@ fn only_the_rosters_and_sizes_that_the_refusal_names_are_served() {
         }
     }
     assert_eq!(BODY_BYTES_MAX, most_sets * 16 * 384);
+}
+
+#[test]
+fn a_generated_key_of_3072_bits_signs_also_after_a_repair_and_a_refresh() {
+    // With this label, the first batch has a pair of primes.
+    let run = Run::new(Parameters::new(members(2, 3), KeySize::Rsa3072).unwrap(), "9");
+    assert_eq!((run.batches, run.made[&1].0.key().bits()), (1, 3072));
+    assert_signs(&run.stored());
+    assert_signs_after_repair_and_refresh(run.stored());
+}
+
+fn openssl(arguments: &[&str], input: &[u8]) -> String {
+    let mut child =
+        Command::new("openssl").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    child.stdin.take().unwrap().write_all(input).unwrap();
+    String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
+}
+
+#[test]
+#[ignore = "needs openssl"]
+fn openssl_accepts_the_primes_of_all_seeds_and_the_sum_of_all_shares_as_a_key() {
+    let vector = &vectors()[0];
+    let run = Run::of_vector(vector);
+    let (order, cluster) = (&run.made[&1].0, run.stored());
+    let number = |bytes: &[u8]| BoxedUint::from_be_slice(bytes, 2048).unwrap();
+
+    let packets: Vec<_> = run.made.values().map(|(_, packet)| packet.encode()).collect();
+    let seeds: BTreeSet<_> = packets.iter().flat_map(|packet| packet.chunks(32)).collect();
+    let index = (vector["j"].as_u64().unwrap() as u32).to_be_bytes();
+    let [p, q] = [("gen-p", "p0"), ("gen-q", "q0")].map(|(tag, offset)| {
+        let drawn = seeds.iter().map(|seed| number(&xof(tag, &[seed, &index], 125)));
+        drawn.fold(number(&bytes(&vector[offset])), |sum, drawn| sum + drawn.wrapping_mul(BoxedUint::from(60_060_u32)))
+    });
+    for prime in [&p, &q] {
+        assert!(openssl(&["prime", "-hex", &hex::encode(prime.to_be_bytes())], &[]).ends_with(" is prime\n"));
+    }
+
+    // A record has a header of 43 bytes, then 5 for a set and 147 for its share. delta follows members, N and e.
+    let records: Vec<_> = cluster.shares.values().map(Shares::encode).collect();
+    let shares: BTreeSet<_> = records.iter().flat_map(|record| record[43..].chunks(5 + 147)).collect();
+    let d = shares.iter().fold(number(&order.encode()[8 + 256 + 4..][..256]), |sum, share| sum + number(&share[5..]));
+    let reduced = |prime: &BoxedUint| d.rem_vartime(&(prime - number(&[1])).to_nz().unwrap());
+    let inverse = q.invert_odd_mod(&p.to_odd().unwrap()).unwrap();
+    let (n, e) = (number(&order.key().modulus()), number(&[1, 0, 1]));
+    let fields = [&number(&[0]), &n, &e, &d, &p, &q, &reduced(&p), &reduced(&q), &inverse].map(BoxedUint::to_be_bytes);
+    let key = fields.each_ref().map(|field| UintRef::new(field).unwrap()).to_der().unwrap();
+    assert_eq!(openssl(&["rsa", "-inform", "DER", "-check", "-noout"], &key), "RSA key ok\n");
 }

@@ -3,6 +3,7 @@
 use std::fmt::{Debug, Display};
 
 use rand_core::{CryptoRng, RngCore, SeedableRng as _};
+use warifu_threshold::rsa::generate::Generation;
 use warifu_threshold::rsa::{
     CombineError, KeyState, Members, MembersError, Packet, PartialSignature, RepairError, RepairShare, SecretKey,
     Shares, SharesError, SignError,
@@ -30,6 +31,7 @@ fn secrets_are_wiped_and_cannot_be_printed_or_copied() {
     is_wiped::<Shares>();
     is_wiped::<RepairShare>();
     assert_has_none_of!(SecretKey: Debug, Display, Clone);
+    assert_has_none_of!(Generation<()>: Display, Clone);
     assert_has_none_of!(Packet: Debug, Display, Clone);
     assert_has_none_of!(Shares: Debug, Display, Clone);
     assert_has_none_of!(RepairShare: Debug, Display, Clone);
