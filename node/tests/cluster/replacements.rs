@@ -211,6 +211,8 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
 
         let file = roster_file(&cluster, &format!("roster-{site}.json"), &chain)?;
         cluster.config_mut(node).node.roster = Some(file.clone());
+        cluster.config_mut(node).node.roster_pin = None;
+        ensure!(check_notes(&cluster, node)?.contains("consents.json is missing"));
         for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
             cluster.config_mut(node).node.roster_pin = Some(pin);
             start_fails(&mut cluster, node, words).await?;
@@ -222,6 +224,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
             export(&cluster, 1, &file).await?;
             ensure!(ConsentsFile::beside(&file).exists());
         }
+        ensure!(!check_notes(&cluster, node)?.contains("consents.json"));
         cluster.start_node(node, false);
         cluster.until_confirmed(&[node]).await?;
         let (installed, _) = newest_snapshot(&cluster, node).context("the new store got a snapshot")?;
@@ -234,6 +237,10 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
     cluster.config_mut(first).node.roster = Some(old);
     cluster.start_node(first, false);
     until_pinned(&cluster, nodes, &chain).await.map(drop)
+}
+
+fn check_notes(cluster: &TestCluster, node: NodeId) -> anyhow::Result<String> {
+    Ok(warifu_node::start_files::check(cluster.config(node))?.notes.join("\n"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
