@@ -562,3 +562,24 @@ groups:
         annotations:
           summary: "The cluster has not confirmed {{ $value }} logouts at gateway {{ $labels.gateway }}."
           runbook: "deploy/runbooks/gateway-down.md"
+
+  # Signing does not depend on the registrar, so these are tickets.
+  - name: warifu-registrar
+    rules:
+      - alert: WarifuRegistrarDown
+        expr: up{job="warifu-registrar"} == 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The registrar is not responding. Nobody can apply, and accepted applications do not advance."
+          runbook: "coordinator/ca/registrar/README.md"
+
+      - alert: WarifuRegistrarNotReady
+        expr: >-
+          warifu_registrar_ready == 0
+          unless on () (max(warifu_coordinator_signing_possible) == 0 or max(up{job="warifu-coordinator"}) == 0)
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The registrar cannot take some or all applications. Its /readyz gives the reason."
+          runbook: "coordinator/ca/registrar/README.md"

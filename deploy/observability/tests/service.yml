@@ -392,6 +392,31 @@ tests:
               runbook: "deploy/runbooks/change-roster.md"
       - { eval_time: 17m, alertname: WarifuMembersChanging }
 
+  - name: a registrar that is down, and one that is not ready during an outage of the cluster and after it
+    interval: 1m
+    input_series:
+      - { series: 'up{job="warifu-registrar"}', values: "1 0x10" }
+      - { series: 'warifu_registrar_ready{instance="r2"}', values: "0x10" }
+      - { series: 'warifu_registrar_ready{instance="r3"}', values: "1x10" }
+      - { series: 'warifu_coordinator_signing_possible{instance="c1"}', values: "0x3 1x6" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: WarifuRegistrarDown }
+      - eval_time: 6m
+        alertname: WarifuRegistrarDown
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: "warifu-registrar" }
+            exp_annotations:
+              summary: "The registrar is not responding. Nobody can apply, and accepted applications do not advance."
+              runbook: "coordinator/ca/registrar/README.md"
+      - { eval_time: 8m, alertname: WarifuRegistrarNotReady }
+      - eval_time: 9m
+        alertname: WarifuRegistrarNotReady
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "r2" }
+            exp_annotations:
+              summary: "The registrar cannot take some or all applications. Its /readyz gives the reason."
+              runbook: "coordinator/ca/registrar/README.md"
+
   - name: a gateway that is down, and one that is not ready during an outage of the cluster and after it
     interval: 1m
     input_series:
