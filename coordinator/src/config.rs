@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use warifu_daemon::LogSettings;
+use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_protocol::{Name, NodeId, SpkiHash, text};
 
 /// Largest configuration file that is read: a thousand clients with facilities fit.
@@ -138,11 +139,20 @@ pub struct Limits {
     pub requests_burst: u32,
     /// Open connections of clients; default 1,024. Further ones are closed.
     pub connections: u32,
+    /// See [`CLIENT_HEAD_DEADLINE`]. Only a program that embeds the coordinator can change it.
+    #[serde(skip)]
+    pub head_deadline: Duration,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { documents_in_flight: 1_024, requests_per_second: 200, requests_burst: 400, connections: 1_024 }
+        Self {
+            documents_in_flight: 1_024,
+            requests_per_second: 200,
+            requests_burst: 400,
+            connections: 1_024,
+            head_deadline: CLIENT_HEAD_DEADLINE,
+        }
     }
 }
 

@@ -174,8 +174,15 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
 
     let (handle, lingering) = (Handle::new(), TaskTracker::new());
     let routes = router(Arc::clone(&app));
-    let server =
-        tokio::spawn(serve(listener, tls, config.limits.connections, handle.clone(), lingering.clone(), routes));
+    let server = tokio::spawn(serve(
+        listener,
+        tls,
+        config.limits.connections,
+        config.limits.head_deadline,
+        handle.clone(),
+        lingering.clone(),
+        routes,
+    ));
 
     let (router, ended) = (pages(Arc::clone(&app)), background.clone());
     let pages = tokio::spawn(async move {

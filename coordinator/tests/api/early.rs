@@ -5,11 +5,16 @@ use std::time::Duration;
 use warifu_api::limits::BODY_BYTES_MAX;
 use warifu_api::paths;
 use warifu_coordinator::limits::BODIES_PER_CLIENT_MAX;
-use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 
-use super::support::{Caller, must_signing_fixture};
+use super::support::{Caller, Fixture, must_fixture_with, must_signing_fixture};
 
 const JSON: &str = "content-type: application/json\r\n";
+/// Long enough for five handshakes on a busy machine.
+const HEAD_DEADLINE: Duration = Duration::from_secs(3);
+
+async fn must_impatient_fixture(extra: &str) -> Fixture {
+    must_fixture_with(1, extra, |config| config.limits.head_deadline = HEAD_DEADLINE).await
+}
 
 fn head(method: &str, path: &str, more: &str, length: usize) -> String {
     format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n{more}content-length: {length}\r\n\r\n")
@@ -121,7 +126,7 @@ async fn what_no_handler_serves_gets_a_problem_document_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() {
-    let fixture = must_signing_fixture("limits = { connections = 4 }").await;
+    let fixture = must_impatient_fixture("limits = { connections = 4 }").await;
     let request = head("GET", paths::STATUS, "", 0);
     let mut kept = Vec::new();
     for _ in 0..4 {
@@ -131,27 +136,27 @@ async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() 
         kept.push(connection);
     }
     assert!(fixture.caller("watch").connect().await.is_err(), "there is no room for a fifth");
-    tokio::time::sleep(CLIENT_HEAD_DEADLINE + Duration::from_secs(2)).await;
+    tokio::time::sleep(HEAD_DEADLINE + Duration::from_secs(2)).await;
     assert_eq!(fixture.caller("watch").get(paths::STATUS).await.status, 200);
 
-    let fixture = must_signing_fixture("").await;
+    let fixture = must_impatient_fixture("").await;
     let mut connection = fixture.caller("watch").connect().await.unwrap();
     for part in [request.as_str(), "GET /v1/status HTTP/1.1\r\n"] {
         connection.send(part.as_bytes()).await.unwrap();
-        let answer = tokio::time::timeout(CLIENT_HEAD_DEADLINE + Duration::from_secs(10), connection.answer()).await;
+        let answer = tokio::time::timeout(HEAD_DEADLINE + Duration::from_secs(10), connection.answer()).await;
         assert_eq!(answer.expect("an answer, or the end of the connection").is_ok(), part == request);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_that_was_idle_takes_the_next_request() {
-    let fixture = must_signing_fixture("").await;
+    let fixture = must_impatient_fixture("").await;
     let mut connection = fixture.caller("watch").connect().await.unwrap();
     let request = head("GET", paths::STATUS, "", 0);
     connection.send(request.as_bytes()).await.unwrap();
     assert_eq!(connection.answer().await.unwrap().status, 200);
     // Longer than the head of a first request may take.
-    tokio::time::sleep(CLIENT_HEAD_DEADLINE + Duration::from_secs(1)).await;
+    tokio::time::sleep(HEAD_DEADLINE + Duration::from_secs(1)).await;
     connection.send(request.as_bytes()).await.unwrap();
     assert_eq!(connection.answer().await.unwrap().status, 200);
 }

@@ -15,6 +15,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files;
 use warifu_daemon::{Process, ReloadError, Reloaded};
+use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_https::{Validity, log_renewal, tls_config_for};
 use warifu_protocol::transport::KnownKeys;
 
@@ -59,7 +60,15 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
         tasks.spawn(Arc::clone(&health).follow());
     }
     let routes = http::router(Arc::clone(&registrar));
-    let https = warifu_https::serve(listener, tls.clone(), CONNECTIONS_MAX, handle.clone(), TaskTracker::new(), routes);
+    let https = warifu_https::serve(
+        listener,
+        tls.clone(),
+        CONNECTIONS_MAX,
+        CLIENT_HEAD_DEADLINE,
+        handle.clone(),
+        TaskTracker::new(),
+        routes,
+    );
     server.spawn(async {
         if let Err(error) = https.await {
             tracing::error!(%error, "the HTTPS listener stopped");

@@ -29,7 +29,7 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     let session =
         doctor.log_in(&run.cluster, &run.directory.path().join("doctor.json"), KeyKind::Ed25519, 2_000).await?;
     let load = Load::start(session)?;
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    until("the load runs", async || Ok(load.ended() >= 10)).await?;
 
     let mut credentials = vec![doctor.credential, other];
     credentials.sort_unstable();
@@ -45,15 +45,14 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     let back_at = Instant::now();
     run.cluster.start_node(leader)?;
 
-    // The load has its end; the refresh, with participants that must all be there, may need another attempt or two
-    // after it.
-    tokio::time::sleep(Duration::from_secs(12)).await;
-    let summary = load.stop((killed_at, back_at)).await;
-    ensure!(summary.attempted > 200 && summary.signed_during_outage > 0, "{summary:?}");
-    ensure!(summary.failed == 0, "{summary:?}");
+    // The refresh needs all its participants, so it may take another attempt or two.
     let is_refreshed = |epoch| if algorithm == KeyAlgorithm::Rsa { epoch > newest_epoch } else { epoch == Epoch(2) };
     for credential in credentials {
         until("refreshed", async || Ok(is_refreshed(client.credential(credential).await?.epoch))).await?;
     }
+    until("enough documents", async || Ok(load.ended() > 200)).await?;
+    let summary = load.stop((killed_at, back_at)).await;
+    ensure!(summary.attempted > 200 && summary.signed_during_outage > 0, "{summary:?}");
+    ensure!(summary.failed == 0, "{summary:?}");
     Ok(())
 }

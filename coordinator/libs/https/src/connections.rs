@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use axum_server::accept::Accept;
 use futures::FutureExt as _;
@@ -17,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 use tower::Service;
 
-use crate::limits::{CLIENT_HEAD_DEADLINE, CLIENT_IDLE_MAX};
+use crate::limits::CLIENT_IDLE_MAX;
 
 /// Closes connections beyond a number before any handshake is made for them, and open ones when they are idle for too
 /// long.
@@ -33,12 +34,16 @@ struct Slots {
     free: Arc<Semaphore>,
     /// With fewer, idle connections are closed soon.
     wanted: usize,
+    head_deadline: Duration,
 }
 
 impl<A> LimitConnections<A> {
-    pub(crate) fn new(inner: A, connections: u32) -> Self {
+    pub(crate) fn new(inner: A, connections: u32, head_deadline: Duration) -> Self {
         let connections = usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS);
-        Self { inner, room: Slots { free: Arc::new(Semaphore::new(connections)), wanted: connections.div_ceil(4) } }
+        Self {
+            inner,
+            room: Slots { free: Arc::new(Semaphore::new(connections)), wanted: connections.div_ceil(4), head_deadline },
+        }
     }
 }
 
@@ -146,13 +151,13 @@ impl<S> IdleTimeout<S> {
     fn is_over(&mut self, context: &mut Context<'_>) -> bool {
         let idle = self
             .idle
-            .get_or_insert_with(|| Idle { since: Instant::now(), look: Box::pin(sleep(CLIENT_HEAD_DEADLINE)) });
+            .get_or_insert_with(|| Idle { since: Instant::now(), look: Box::pin(sleep(self.room.head_deadline)) });
         while idle.look.as_mut().poll(context).is_ready() {
             let is_crowded = self.room.free.available_permits() < self.room.wanted;
             if self.has_begun || is_crowded || idle.since.elapsed() >= CLIENT_IDLE_MAX {
                 return true;
             }
-            idle.look.as_mut().reset(Instant::now() + CLIENT_HEAD_DEADLINE);
+            idle.look.as_mut().reset(Instant::now() + self.room.head_deadline);
         }
         false
     }

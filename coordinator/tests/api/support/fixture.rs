@@ -61,6 +61,11 @@ pub async fn must_fixture_with_session() -> Fixture {
 
 /// Five sites, three of which sign, so many of which may lie.
 pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
+    must_fixture_with(liars, extra, |_| {}).await
+}
+
+/// As [`must_fixture_with_liars`], with a change to the parsed configuration.
+pub async fn must_fixture_with(liars: u8, extra: &str, change: fn(&mut Config)) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path();
     let anchors =
@@ -97,7 +102,8 @@ pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
         certificate = path.join("server.pem"),
         key = path.join("server.key"),
     );
-    let config = Config::from_toml(&text).expect("a valid configuration");
+    let mut config = Config::from_toml(&text).expect("a valid configuration");
+    change(&mut config);
     let running =
         start(config, ClusterRecord::founded(&genesis), Arc::new(Link(Arc::clone(&sites)))).await.expect("starts");
     let session_key = SigningKey::from_bytes(&[5; 32]);

@@ -1,6 +1,7 @@
 //! A constant-rate load of documents to sign.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -19,6 +20,7 @@ use crate::cluster::{LocalClusterError, OpenSession};
 #[derive(Debug)]
 pub struct Load {
     stop: watch::Sender<bool>,
+    ended: Arc<AtomicU32>,
     running: JoinHandle<Vec<Attempt>>,
 }
 
@@ -65,8 +67,15 @@ impl Load {
     pub fn start(mut session: OpenSession) -> Result<Self, LocalClusterError> {
         let first_seq = session.file.take_seqs(RATE * SECONDS_MAX, now())?;
         let (stop, stopped) = watch::channel(false);
-        let running = tokio::spawn(run(session, first_seq, stopped));
-        Ok(Self { stop, running })
+        let ended = Arc::default();
+        let running = tokio::spawn(run(session, first_seq, stopped, Arc::clone(&ended)));
+        Ok(Self { stop, ended, running })
+    }
+
+    /// Counts the documents that were signed or have failed so far.
+    #[must_use]
+    pub fn ended(&self) -> u32 {
+        self.ended.load(Ordering::Relaxed)
     }
 
     /// Stops sending, waits for the requests in flight, and returns the statistics. `outage` is the start and end of
@@ -80,7 +89,12 @@ impl Load {
     }
 }
 
-async fn run(session: OpenSession, first_seq: u32, stopped: watch::Receiver<bool>) -> Vec<Attempt> {
+async fn run(
+    session: OpenSession,
+    first_seq: u32,
+    stopped: watch::Receiver<bool>,
+    ended: Arc<AtomicU32>,
+) -> Vec<Attempt> {
     let session = Arc::new(session);
     let mut ticks = tokio::time::interval(Duration::from_secs(1) / RATE);
     // A late tick is made up for: the rate is a promise.
@@ -92,9 +106,10 @@ async fn run(session: OpenSession, first_seq: u32, stopped: watch::Receiver<bool
         if *stopped.borrow() || stopped.has_changed().is_err() {
             break;
         }
-        let session = Arc::clone(&session);
+        let (session, ended) = (Arc::clone(&session), Arc::clone(&ended));
         attempts.spawn(async move {
             let outcome = sign(&session, seq).await.map_err(|error| chain(&error));
+            ended.fetch_add(1, Ordering::Relaxed);
             Attempt { scheduled, ended: Instant::now(), outcome }
         });
     }

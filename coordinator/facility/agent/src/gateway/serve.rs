@@ -22,6 +22,7 @@ use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::keys::TerminalKey;
 use warifu_daemon::{Process, ReloadError, Reloaded};
+use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_https::{Validity, log_renewal, tls_config};
 use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_protocol::transport::KnownKeys;
@@ -179,8 +180,15 @@ impl Running {
         self.set_chain(chain);
         let (tls, handle) = (RustlsConfig::from_config(Arc::new(tls)), Handle::new());
         let router = with_fallbacks(routes.with_state(Arc::clone(&self.gateway))).layer(map_response(protect));
-        let server =
-            warifu_https::serve(listener, tls.clone(), CONNECTIONS_MAX, handle.clone(), TaskTracker::new(), router);
+        let server = warifu_https::serve(
+            listener,
+            tls.clone(),
+            CONNECTIONS_MAX,
+            CLIENT_HEAD_DEADLINE,
+            handle.clone(),
+            TaskTracker::new(),
+            router,
+        );
         self.servers.spawn(async move {
             if let Err(error) = server.await {
                 tracing::error!(%error, "an HTTPS listener stopped");
