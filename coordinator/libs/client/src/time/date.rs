@@ -144,6 +144,11 @@ mod tests {
     }
 
     #[test]
+    fn the_year_of_an_era_has_at_most_two_digits() {
+        assert_eq!(["R2026.4.1", "R32767.4.1"].map(read), [Err(DateError), Err(DateError)]);
+    }
+
+    #[test]
     fn whatever_is_read_is_read_again_from_its_text() {
         bolero::check!().with_type::<(u8, u16, u8, u8, String)>().for_each(|(era, year, month, day, noise)| {
             let era = ["", "S", "平成", "令和"][usize::from(era % 4)];
