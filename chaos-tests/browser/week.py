@@ -119,6 +119,7 @@ class Week:
 
         self.sit("security-1", "Batches", "Enrol holders")
         self.upload("doctors.csv", [header, *rows[:DOCTORS]])
+        browser.fill("Who generates the RSA keys", "security-1")
         browser.go("Review")
         self.album.add("enrol-review")
         digests = browser.ask("return [...document.querySelectorAll('.digest')].map(it => it.innerText)")

@@ -56,7 +56,7 @@ inhibit_rules:
     target_matchers: ['alertname =~ "Warifu(NodeUnconfirmed|NodeCutOff)"']
     equal: [cluster, site]
   - source_matchers: ['alertname =~ "Warifu(NodeDown|NodeAlarm|StoreFailed|KekAway|ClockWrong|NodeUnconfirmed|NodeCutOff)"']
-    target_matchers: ['alertname =~ "Warifu(NodeUnreachable|NodeLagging|NodeBehind|LinkDegraded|AuditLogUnwitnessed|RsaRefreshStalled|SharesMissing)"']
+    target_matchers: ['alertname =~ "Warifu(NodeUnreachable|NodeLagging|NodeBehind|LinkDegraded|AuditLogUnwitnessed|RsaRefreshStalled|KeyGenerationWaiting|SharesMissing)"']
     equal: [cluster, site]
   - source_matchers: ['alertname = "WarifuLinkDegraded"']
     target_matchers: ['alertname =~ "Warifu(NodeLagging|NodeBehind)"']

@@ -237,6 +237,39 @@ groups:
           summary: "A node found a one-time key in its name that it did not generate. Its keys may have been stolen."
           runbook: "deploy/runbooks/rsa-refresh-stalled.md"
 
+      - alert: WarifuKeyGenerationWaiting
+        expr: max by (peer) (warifu_node_rsa_generation_waits_for{cause="away"}) == 1
+        for: 10m
+        labels: { severity: ticket, site: "{{ $labels.peer }}" }
+        annotations:
+          summary: "Ordered RSA keys are waiting for node {{ $labels.peer }}. Existing keys keep signing."
+          runbook: "deploy/runbooks/key-generation.md"
+
+      # A restart makes one attempt void.
+      - alert: WarifuKeyGenerationFailing
+        expr: max(warifu_node_rsa_generation_void_attempts and warifu_node_rsa_generation_queued > 0) >= 2
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Several attempts in a row to generate an RSA key were void. Existing keys keep signing."
+          runbook: "deploy/runbooks/key-generation.md"
+
+      - alert: WarifuKeyGenerationAbandoned
+        expr: max(warifu_node_rsa_generation_abandoned) > 0
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Ordered RSA keys were abandoned. Their holders must be enrolled again."
+          runbook: "deploy/runbooks/key-generation.md"
+
+      - alert: WarifuOriginProofsMissing
+        expr: max by (site) (warifu_node_origin_proofs_missing) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The archive of node {{ $labels.site }} lacks proofs of origin, and cannot restore them."
+          runbook: "deploy/runbooks/key-generation.md"
+
       # The rule never ends, so a node that lacks it while another has it is only behind.
       - alert: WarifuReplacementsNeedNoConsent
         expr: max(warifu_node_replacements_need_consent) == 0

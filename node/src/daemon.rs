@@ -11,7 +11,7 @@ use warifu_protocol::transport::{PeerClient, Role, Server};
 use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, Command, Genesis};
 
 use crate::admin::AdminService;
-use crate::archive::{Archiver, Backfill, adopt_raft_log};
+use crate::archive::{Archiver, Backfill, OriginProofs, adopt_raft_log};
 use crate::background::Bulk;
 use crate::background::bulk::BulkThread;
 use crate::background::destroy::DestroyService;
@@ -36,8 +36,8 @@ use crate::metrics::NodeMetrics;
 use crate::raft::{RaftConfig, RaftHandle};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
-    AuditService, CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService,
-    SnapshotOffers, SnapshotVerifier, StopService, WitnessService,
+    AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, Refusals,
+    SignService, SnapshotOffers, SnapshotVerifier, StopService, WitnessService,
 };
 use crate::start_files::{StartFiles, check_entry};
 use crate::state::StateDatabase;
@@ -80,6 +80,8 @@ struct Node {
     witness: Arc<WitnessService>,
     archiver: Arc<Archiver>,
     backfill: Arc<Backfill>,
+    origins: Arc<OriginProofs>,
+    key_generation: Arc<GenerationService>,
     searched: Arc<SearchedLogs>,
     snapshots: Arc<SnapshotOffers>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
@@ -228,6 +230,9 @@ impl Node {
             Arc::clone(&searched),
             kek,
         );
+        let origins = Arc::new(OriginProofs::new(context.clone()));
+        let key_generation = GenerationService::new(context.clone(), Arc::clone(&orders), Arc::clone(&origins), pace);
+        let key_generation = Arc::new(key_generation.context("the thread for key generation")?);
         let rpc = NodeRpc {
             raft: raft.service(),
             signing: Arc::clone(&signing),
@@ -236,6 +241,8 @@ impl Node {
             ceremonies: Arc::clone(&ceremonies),
             witness: Arc::clone(&witness),
             backfill: Arc::clone(&backfill),
+            generation: Arc::clone(&key_generation),
+            origins: Arc::clone(&origins),
             audit: Arc::new(audit),
             refusals,
         };
@@ -255,6 +262,8 @@ impl Node {
             witness,
             archiver: Arc::new(archiver),
             backfill,
+            origins,
+            key_generation,
             searched,
             snapshots,
             confirm: parking_lot::Mutex::new(Some(confirm)),
@@ -304,6 +313,8 @@ impl Node {
             let _ = http_stop.wait_for(|stop| *stop).await;
         });
         tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.origins).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
@@ -350,6 +361,7 @@ impl Node {
             self.context.metrics.vm_generations.with_label_values(&[sign]).inc();
             tracing::warn!(sign, "the VM generation has changed; dropping all nonces");
             self.signing.drop_nonces();
+            self.key_generation.forget().await;
         }
     }
 

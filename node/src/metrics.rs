@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use warifu_core::ceremony::RsaRefreshProgress;
 use warifu_metrics::{GaugeVec, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry, whole};
+use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::RefreshProgress;
 
 /// All metrics of a node.
@@ -111,6 +112,20 @@ pub struct NodeMetrics {
     rsa_refresh_waits_for: IntGaugeVec,
     /// These three, as they were set.
     rsa_refresh: Arc<Mutex<RsaRefreshProgress>>,
+    rsa_generation_queued: IntGauge,
+    rsa_generation_keys: IntGauge,
+    rsa_generation_void_attempts: IntGauge,
+    rsa_generation_key_failures: IntGauge,
+    rsa_generation_abandoned: IntGauge,
+    rsa_generation_waits_for: IntGaugeVec,
+    /// The source of these six; `None` while this node is not confirmed.
+    generation: Arc<Mutex<Option<GenerationStatus>>>,
+    /// Batches of candidates for RSA keys that this node has searched.
+    pub rsa_generation_batches: IntCounter,
+    /// Bytes of its messages in the generation of RSA keys, with repetitions.
+    pub rsa_generation_sent_bytes: IntCounter,
+    /// Proofs of origin that the last check found neither here nor at another node.
+    pub origin_proofs_missing: IntGauge,
     /// 1 while consensus has another membership than the orders lead to, or a member does not vote.
     pub members_changing: IntGauge,
     /// Shares of ended epochs that were deleted.
@@ -198,6 +213,21 @@ impl NodeMetrics {
     /// Takes where the refresh of RSA keys stands.
     pub fn set_rsa_refresh(&self, progress: RsaRefreshProgress) {
         *self.rsa_refresh.lock() = progress;
+    }
+
+    /// Sets the status of the generation of RSA keys, and counts the batches since the last.
+    pub fn set_generation(&self, status: Option<GenerationStatus>) {
+        let batches =
+            |status: &Option<GenerationStatus>| status.as_ref().and_then(|status| status.batches).unwrap_or(0);
+        let mut known = self.generation.lock();
+        self.rsa_generation_batches.inc_by(batches(&status).saturating_sub(batches(&known)).into());
+        *known = status;
+    }
+
+    /// Returns that status.
+    #[must_use]
+    pub fn generation(&self) -> Option<GenerationStatus> {
+        self.generation.lock().clone()
     }
 
     /// Returns the progress of refreshes, for the node's health.
@@ -337,6 +367,41 @@ impl NodeMetrics {
                 &["peer", "cause"],
             ),
             rsa_refresh: Arc::default(),
+            rsa_generation_queued: gauge("rsa_generation_queued", "RSA keys that the nodes still have to generate"),
+            rsa_generation_keys: gauge(
+                "rsa_generation_keys",
+                "RSA keys that the nodes have generated in the cluster's life",
+            ),
+            rsa_generation_void_attempts: gauge(
+                "rsa_generation_void_attempts",
+                "Void attempts since the last RSA key was generated",
+            ),
+            rsa_generation_key_failures: gauge(
+                "rsa_generation_key_failures",
+                "Counted void attempts for the first key of the queue, which is abandoned after 8",
+            ),
+            rsa_generation_abandoned: gauge(
+                "rsa_generation_abandoned",
+                "Ordered RSA keys that were abandoned; 0 after a day without any",
+            ),
+            rsa_generation_waits_for: gauges(
+                "rsa_generation_waits_for",
+                "1 for each node that queued keys wait for, or that the last void attempt names, by cause",
+                &["peer", "cause"],
+            ),
+            generation: Arc::default(),
+            rsa_generation_batches: counter(
+                "rsa_generation_batches_total",
+                "Batches of candidates for RSA keys searched",
+            ),
+            rsa_generation_sent_bytes: counter(
+                "rsa_generation_sent_bytes_total",
+                "Bytes of messages sent to generate RSA keys",
+            ),
+            origin_proofs_missing: gauge(
+                "origin_proofs_missing",
+                "Proofs of origin that the archive lacks and could not get from other nodes",
+            ),
             members_changing: gauge(
                 "members_changing",
                 "1 while the membership is changing or a member is not a voter yet",
@@ -414,6 +479,7 @@ impl NodeMetrics {
         self.registry.render(|| {
             update();
             self.update_rsa_gauges();
+            self.update_generation_gauges();
         })
     }
 
@@ -428,6 +494,21 @@ impl NodeMetrics {
         self.rsa_refresh_waits_for.reset();
         for (site, cause) in &progress.waits_for {
             self.rsa_refresh_waits_for.with_label_values(&[site.to_string().as_str(), cause]).set(1);
+        }
+    }
+
+    fn update_generation_gauges(&self) {
+        let Some(status) = self.generation() else { return };
+        self.rsa_generation_queued.set(status.queued.into());
+        self.rsa_generation_keys.set(whole(status.generated));
+        self.rsa_generation_void_attempts.set(status.void.as_ref().map_or(0, |void| void.count.into()));
+        self.rsa_generation_key_failures.set(status.failed_attempts.into());
+        self.rsa_generation_abandoned.set(status.abandoned.map_or(0, |keys| keys.count.into()));
+        self.rsa_generation_waits_for.reset();
+        let suspects = status.void.iter().flat_map(|void| void.suspects.iter().map(|node| (node, void.cause.as_str())));
+        for (node, cause) in status.away.iter().map(|node| (node, "away")).chain(suspects).filter(|_| status.queued > 0)
+        {
+            self.rsa_generation_waits_for.with_label_values(&[node.to_string().as_str(), cause]).set(1);
         }
     }
 }

@@ -76,6 +76,7 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
         Command::OneTimeKey(signed) => forge_signed(signed, dice),
         Command::KeysReady(signed) => forge_signed(signed, dice),
         Command::DealingOverdue(signed) => forge_signed(signed, dice),
+        Command::RsaGeneration(signed) => forge_signed(signed, dice),
         Command::RsaRefresh(signed) => forge_signed(signed, dice),
         Command::ConsentDemanded(signed) => forge_signed(signed, dice),
         Command::ReplacementConsented(signed) => forge_signed(signed, dice),

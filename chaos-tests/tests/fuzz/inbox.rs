@@ -2,8 +2,9 @@
 
 use anyhow::Context as _;
 use warifu_core::registry::Registry as _;
+use warifu_protocol::generation::{GenerationFailure, GenerationStep, RsaGeneration};
 use warifu_protocol::{
-    Command, Declining, Endorsement, InboxCommand, KeyMaking, KeyToDeal, Note, ObjectVersion, Order, OrderBody,
+    Command, Declining, Endorsement, Epoch, InboxCommand, KeyMaking, KeyToDeal, Note, ObjectVersion, Order, OrderBody,
     OrderCommand, OrderId, Posting, Sha256, SiteDeclining,
 };
 use warifu_testkit::{HOUR, name, order_body, unapproved};
@@ -42,5 +43,14 @@ pub(crate) fn use_inbox(trial: &mut Trial) -> anyhow::Result<()> {
     let body = OrderBody { id, ..draft(0, OrderCommand::DealNewKeys { order, keys }) };
     let approvals = vec![trial.officers.approval(&body, "operator-1")];
     trial.say(Command::Order(Order { approvals, ..unapproved(body) }))?;
+
+    let keys = OrderCommand::GenerateRsaKeys { enrolments: vec![self::enrolment(0x54)?], bits };
+    let body = OrderBody { id: OrderId::of_dealing(cluster.roster_version, [0x74; 8]), ..draft(0, keys) };
+    trial.say(Command::Order(trial.officers.approve(body, &[])))?;
+    let (site, epoch) = (trial.site_ids()[0], Epoch(trial.state.dealing_epoch()?.0 + 1));
+    let abort = GenerationStep::Abort { cause: GenerationFailure::Silence, suspects: vec![site] };
+    for step in [GenerationStep::Start, GenerationStep::Join, abort] {
+        trial.testify(site, RsaGeneration { epoch, step }, Command::RsaGeneration)?;
+    }
     Ok(())
 }

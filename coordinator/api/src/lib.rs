@@ -10,6 +10,7 @@ mod audit;
 mod client;
 mod crls;
 mod facts;
+mod generation;
 mod holders;
 mod inbox;
 mod lenient;
@@ -33,6 +34,7 @@ pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };
 pub use facts::{ConsentRuleAnswer, FactsAnswer, FactsFailure, RosterConsentsAnswer};
+pub use generation::{GenerationAnswer, OriginsAnswer, OriginsBody};
 pub use holders::{CardShown, HolderCredential};
 pub use inbox::InboxChanged;
 pub use messages::*;

@@ -59,6 +59,10 @@ pub const ROSTER: &str = "/v1/roster";
 pub const ROSTER_CONSENTS: &str = "/v1/roster/consents";
 /// `GET`: whether replacing a store needs the consent of t sites.
 pub const CONSENT_RULE: &str = "/v1/consent-rule";
+/// `GET`: the queue of RSA keys that the nodes generate.
+pub const GENERATION: &str = "/v1/generation";
+/// `POST`: the proofs of origin of generated RSA keys.
+pub const ORIGINS: &str = "/v1/origins";
 /// `POST` a `FactQuery` (ca, operations, auditor): the nodes' signed answers to questions.
 pub const FACTS: &str = "/v1/facts";
 /// `GET` (ca, operations, auditor): the current officers, and the policy that sets how many approvals an order needs.

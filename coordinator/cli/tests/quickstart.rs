@@ -182,6 +182,9 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     // What the national service would give: shown, and in what is ours.
     let ids =
         |element: &str| dispensing.split_once(&format!("<{element} Value=\"")).unwrap().1.split_once('"').unwrap().0;
+    assert!(result("generate the doctor's key at the sites").starts_with("RSA-2048, never whole"), "{steps:?}");
+    assert!(result("import the pharmacist's key").starts_with("RSA-2048"), "{steps:?}");
+    assert!(result("generate a FROST key and sign its CSR").starts_with("Ed25519"), "{steps:?}");
     assert!(result("the dentist logs in and signs").starts_with("valid, by Dentist"), "{steps:?}");
     assert!(result("sign and verify the prescription").ends_with(ids("PrescriptionId")), "{steps:?}");
     assert!(result("sign and verify the dispensing").ends_with(ids("DispensingId")), "{steps:?}");

@@ -35,7 +35,7 @@ fn make_executable(path: &Path) {
 }
 
 /// The release's own command, which has both daemons in it.
-fn unpack(commit: &str, directory: &TempDir) -> PathBuf {
+pub(crate) fn unpack(commit: &str, directory: &TempDir) -> PathBuf {
     let program = directory.path().join("warifu-released");
     if !program.exists() {
         let mut xz = Command::new("xz");

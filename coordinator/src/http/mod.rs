@@ -11,6 +11,7 @@ mod dealings;
 mod description;
 mod directory;
 mod facts;
+mod generation;
 mod holders;
 mod imports;
 mod inbox;

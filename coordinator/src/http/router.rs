@@ -89,6 +89,8 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(super::facts::roster_consents))
         .routes(routes!(status::consent_rule))
         .routes(routes!(super::facts::facts))
+        .routes(routes!(super::generation::generation))
+        .routes(routes!(super::generation::origin_proofs))
         .routes(routes!(reads::officers))
         .routes(routes!(reads::revocations))
         .routes(routes!(reads::credentials))
@@ -155,6 +157,8 @@ mod tests {
             paths::ROSTER_CONSENTS,
             paths::CONSENT_RULE,
             paths::FACTS,
+            paths::GENERATION,
+            paths::ORIGINS,
             paths::OFFICERS,
             paths::REVOCATIONS,
             paths::CREDENTIALS,

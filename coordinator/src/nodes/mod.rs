@@ -8,6 +8,7 @@ mod crls;
 mod evidence;
 mod facts;
 mod fleet;
+mod generation;
 mod imports;
 mod probe;
 mod propose;

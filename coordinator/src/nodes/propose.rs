@@ -107,7 +107,7 @@ impl Nodes {
         }
     }
 
-    fn proposal_order(&self) -> Vec<NodeId> {
+    pub(super) fn proposal_order(&self) -> Vec<NodeId> {
         let mut order = self.fleet.lock().by_health(self.clock.now());
         // A node with a wrong clock would refuse a login by it.
         let clocks = self.clocks();

@@ -12,7 +12,7 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 36] = [
+const ROUTES: [(&str, &str, &str, u16); 38] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
@@ -47,6 +47,8 @@ const ROUTES: [(&str, &str, &str, u16); 36] = [
     ("post", paths::AUDIT, "pcoa", 400),
     ("get", paths::STOP, "pcoa", 404),
     ("get", paths::STATUS, "pcoa", 200),
+    ("get", paths::GENERATION, "pcoa", 200),
+    ("post", paths::ORIGINS, "coa", 400),
     ("get", paths::CONSENT_RULE, "pcoa", 200),
     ("get", paths::OPENAPI, "pcoa", 200),
 ];

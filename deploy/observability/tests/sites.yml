@@ -206,6 +206,49 @@ tests:
               runbook: "deploy/runbooks/node-alarm.md"
       - { eval_time: 38m, alertname: WarifuSnapshotForged }
 
+  - name: a key waits for a node, fails and is abandoned, and a proof is lost
+    interval: 1m
+    input_series:
+      - { series: 'warifu_node_rsa_generation_waits_for{job="warifu-node",instance="s1:7500",site="1",peer="5",cause="away"}', values: "1x15 stale" }
+      - { series: 'warifu_node_rsa_generation_void_attempts{job="warifu-node",instance="s1:7500",site="1"}', values: "1x19 2x30" }
+      - { series: 'warifu_node_rsa_generation_queued{job="warifu-node",instance="s1:7500",site="1"}', values: "1x29 0x20" }
+      - { series: 'warifu_node_rsa_generation_abandoned{job="warifu-node",instance="s1:7500",site="1"}', values: "0x29 1x20" }
+      - { series: 'warifu_node_origin_proofs_missing{job="warifu-node",instance="s1:7500",site="1"}', values: "1x50" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WarifuKeyGenerationWaiting }
+      - eval_time: 11m
+        alertname: WarifuKeyGenerationWaiting
+        exp_alerts:
+          - exp_labels: { severity: ticket, peer: "5", site: "5" }
+            exp_annotations:
+              summary: "Ordered RSA keys are waiting for node 5. Existing keys keep signing."
+              runbook: "deploy/runbooks/key-generation.md"
+      - { eval_time: 19m, alertname: WarifuKeyGenerationFailing }
+      - { eval_time: 35m, alertname: WarifuKeyGenerationFailing }
+      - eval_time: 25m
+        alertname: WarifuKeyGenerationFailing
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "Several attempts in a row to generate an RSA key were void. Existing keys keep signing."
+              runbook: "deploy/runbooks/key-generation.md"
+      - { eval_time: 29m, alertname: WarifuKeyGenerationAbandoned }
+      - eval_time: 35m
+        alertname: WarifuKeyGenerationAbandoned
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "Ordered RSA keys were abandoned. Their holders must be enrolled again."
+              runbook: "deploy/runbooks/key-generation.md"
+      - { eval_time: 9m, alertname: WarifuOriginProofsMissing }
+      - eval_time: 11m
+        alertname: WarifuOriginProofsMissing
+        exp_alerts:
+          - exp_labels: { severity: ticket, site: "1" }
+            exp_annotations:
+              summary: "The archive of node 1 lacks proofs of origin, and cannot restore them."
+              runbook: "deploy/runbooks/key-generation.md"
+
   - name: a refresh of RSA keys that waits for one node, and named another once
     interval: 1m
     input_series:

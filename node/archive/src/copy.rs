@@ -27,6 +27,7 @@ impl Archive {
         for store in self.stores()? {
             segments += copy_store(&store, backup.store(*store.info()).directory())?;
         }
+        self.back_up_origin_proofs(backup)?;
         // The keys come after the segments, so that every copied record has its key.
         if let (Some(keys), Some(copies)) = (self.keys(), backup.keys()) {
             for name in files::list(&keys.directory, KeyName::parse)? {

@@ -66,12 +66,17 @@ pub(crate) fn write(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), ArchiveE
 
 /// Reads a text file of at most `limit` bytes.
 pub(crate) fn read_text(path: &Path, limit: usize) -> Result<String, ArchiveError> {
+    String::from_utf8(read(path, limit)?).map_err(|_| ArchiveError::damaged(path, "it is not text"))
+}
+
+/// Reads a file of at most `limit` bytes.
+pub(crate) fn read(path: &Path, limit: usize) -> Result<Vec<u8>, ArchiveError> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(limit as u64 + 1).read_to_end(&mut bytes));
     if read.map_err(ArchiveError::io("read", path))? > limit {
         return Err(ArchiveError::damaged(path, format!("it is larger than {limit} bytes")));
     }
-    String::from_utf8(bytes).map_err(|_| ArchiveError::damaged(path, "it is not text"))
+    Ok(bytes)
 }
 
 /// Creates a directory and its parents. Whoever may read files of this mode may also enter it.

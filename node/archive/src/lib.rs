@@ -9,6 +9,8 @@
 //! | `<size>.checkpoint` | a cosigned checkpoint of the log at that size |
 //! | `store.json`, `genesis.toml`, `roster.json`, `retention.json` | what a reader needs without the cluster |
 //!
+//! Beside them, `origins/` has the proof of origin of each RSA key that the nodes generated. No order erases these.
+//!
 //! The archive keys are in a separate directory. Every function of this crate may block.
 
 mod check;
@@ -23,6 +25,7 @@ mod item_file;
 mod kept;
 mod keys;
 mod log;
+mod origins;
 pub mod query;
 mod segment;
 mod store;

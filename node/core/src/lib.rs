@@ -8,6 +8,7 @@ pub mod directory;
 pub mod identity;
 pub mod import;
 pub mod officer_reserve;
+pub mod origin;
 pub mod registry;
 pub mod signer;
 pub mod site;

@@ -439,6 +439,7 @@ impl Command {
                 ..AuditSubject::default()
             },
             Self::RsaRefresh(signed) => AuditSubject::of_statement(signed, None),
+            Self::RsaGeneration(signed) => AuditSubject::of_statement(signed, None),
             Self::Inbox(crate::InboxCommand::Object(signed)) => AuditSubject::of_statement(signed, None),
             Self::Inbox(_) => AuditSubject::default(),
             Self::ConsentDemanded(signed) => AuditSubject::of_statement(signed, None),
@@ -507,6 +508,7 @@ impl Command {
             Self::KeyTested(_) => "key-tested",
             Self::DealingOverdue(_) => "dealing-overdue",
             Self::RsaRefresh(signed) => signed.body.message.kind(),
+            Self::RsaGeneration(signed) => signed.body.step.kind(),
             Self::Inbox(command) => command.kind(),
             Self::ConsentDemanded(_) => "consent-demanded",
             Self::ReplacementConsented(_) => "replacement-consented",

@@ -112,6 +112,8 @@ pub const TAG_TERMS: &str = "warifu-terms-v1";
 pub const TAG_SECRET_BINDING: &str = "warifu-secret-binding-v1";
 /// A site's message in a refresh of RSA keys.
 pub const TAG_RSA_REFRESH: &str = "warifu-rsa-refresh-v1";
+/// A node's log entry in the generation of an RSA key.
+pub const TAG_RSA_GENERATION: &str = "warifu-rsa-generation-v1";
 /// Domain tag for sealing a dealer's seeds in such a refresh.
 pub const TAG_SEEDS_PACKET: &str = "warifu-seeds-packet-v1";
 /// An officer's posting of an order to the inbox.

@@ -391,6 +391,16 @@ pub fn follow_all(start: ClusterRecord, orders: &[Order]) -> Result<ClusterRecor
     })
 }
 
+/// As [`verify_roster_chain`], but returns the cluster as it was founded and after each order.
+pub fn revisions(genesis: &Genesis, orders: &[Order]) -> Result<Vec<ClusterRecord>, RosterChainError> {
+    let mut records = vec![ClusterRecord::founded(genesis)];
+    for (place, order) in orders.iter().enumerate() {
+        let invalid = |refusal| RosterChainError { position: place as u64 + 1, order: order.body.id, refusal };
+        records.push(records[place].follow(order).map_err(invalid)?);
+    }
+    Ok(records)
+}
+
 /// The orders since the genesis in a file (JSON), for a new site, one that was away, or a coordinator.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -192,6 +192,8 @@ pub enum Command {
     ConsentDemanded(NodeSigned<crate::ConsentDemand>),
     /// A site consents to an order that replaces a store.
     ReplacementConsented(NodeSigned<crate::Consent>),
+    /// A node's step in the generation of an RSA key.
+    RsaGeneration(NodeSigned<crate::generation::RsaGeneration>),
 }
 
 /// Something that only nodes say; it has one tag.

@@ -42,13 +42,17 @@ impl OrderId {
 }
 
 impl OrderBody {
-    /// The version of the roster that this order deals keys to. `None` for other orders, and for dealings that a tool
+    /// The version of the roster whose nodes get this order's keys. `None` for other orders, and for dealings that a tool
     /// of version 2 wrote.
     #[must_use]
     pub fn dealing_roster(&self) -> Option<ObjectVersion> {
         let &[high, middle, low, ..] = self.id.as_bytes().strip_prefix(&NAMES_ROSTER)? else { return None };
         let version = ObjectVersion(u32::from_be_bytes([0, high, middle, low]).into());
-        matches!(self.command, OrderCommand::DealKeys { .. } | OrderCommand::DealNewKeys { .. }).then_some(version)
+        matches!(
+            self.command,
+            OrderCommand::DealKeys { .. } | OrderCommand::DealNewKeys { .. } | OrderCommand::GenerateRsaKeys { .. }
+        )
+        .then_some(version)
     }
 }
 

@@ -54,6 +54,8 @@ pub enum Question {
     Order(Sha256),
     /// Which CRLs of this series are active?
     Crls(Sha256),
+    /// Where does this credential's key come from?
+    Origin(CredentialId),
 }
 
 /// A node's answer to a question.
@@ -77,6 +79,8 @@ pub enum Answer {
     Order(OrderProgress),
     /// One CRL for each CA key that has issued the series.
     Crls(Vec<CrlIssue>),
+    /// Absent if there is no such credential.
+    Origin(Option<crate::Origin>),
 }
 
 /// The progress of an order.

@@ -18,6 +18,7 @@ mod departure;
 pub mod directory;
 pub mod document;
 pub mod facts;
+pub mod generation;
 pub mod genesis;
 pub mod health;
 pub mod history;

@@ -225,6 +225,14 @@ pub enum OrderCommand {
         /// 1 to 64 notes.
         notes: Vec<Annotation>,
     },
+    /// Creates credentials, and queues RSA keys for them that the nodes generate together. The order's identifier names
+    /// the version of the roster. Since version 4.
+    GenerateRsaKeys {
+        /// 1 to 16 credentials.
+        enrolments: Vec<Enrolment>,
+        /// Length of each modulus: 2048 or 3072.
+        bits: u16,
+    },
 }
 
 /// A bound card's approval of an additional card.

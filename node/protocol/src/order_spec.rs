@@ -8,8 +8,8 @@ use crate::canonical::sha256;
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::ObjectRef;
 use crate::{
-    AuthenticatorKind, Blob, BoundCardApproval, CertificateHash, CommandClass, CredentialId, OrderCommand, Sha256,
-    StopKind, StopObject, order_descriptions,
+    AuthenticatorKind, Blob, BoundCardApproval, CertificateHash, CommandClass, CredentialId, Enrolment, OrderCommand,
+    Sha256, StopKind, StopObject, order_descriptions,
 };
 
 /// The specification of an order.
@@ -71,7 +71,7 @@ impl OrderCommand {
         match self {
             Self::Enrol { enrolments } => OrderSpec::new("enrol", first, CommandClass::Enrol, OrderObject::Unversioned, move || {
                 let mut lines = vec![format!("ENROL {} credential(s) and generate their keys", enrolments.len())];
-                lines.extend(enrolments.iter().map(|one| format!("  {} for holder {}: {}", one.credential, one.holder, one.subject)));
+                lines.extend(enrolments.iter().map(enrolment_line));
                 lines
             }),
             Self::InstallCertificate { credential, certificate, intermediates } => {
@@ -270,7 +270,17 @@ impl OrderCommand {
                         format!("  after the last approval, the machine of officer {dealer} generates each complete key, splits it and forgets it"),
                         "  whoever controls that machine then could keep a key and sign as its holder".to_owned(),
                     ];
-                    lines.extend(enrolments.iter().map(|one| format!("  {} for holder {}: {}", one.credential, one.holder, one.subject)));
+                    lines.extend(enrolments.iter().map(enrolment_line));
+                    lines
+                })
+            }
+            Self::GenerateRsaKeys { enrolments, bits } => {
+                OrderSpec::new("enrol-at-sites", 4, CommandClass::Import, OrderObject::Unversioned, move || {
+                    let mut lines = vec![
+                        format!("ENROL {} holder(s) with RSA-{bits} KEYS THAT THE SITES GENERATE TOGETHER", enrolments.len()),
+                        "  no machine ever has a complete key; every site must take part".to_owned(),
+                    ];
+                    lines.extend(enrolments.iter().map(enrolment_line));
                     lines
                 })
             }
@@ -367,6 +377,27 @@ impl OrderCommand {
         }
     }
 
+    /// The holders for whom the order asks for keys that do not exist yet; `None` for other orders.
+    #[must_use]
+    pub fn ordered_keys(&self) -> Option<&[Enrolment]> {
+        match self {
+            Self::Enrol { enrolments }
+            | Self::NewRsaKeys { enrolments, .. }
+            | Self::GenerateRsaKeys { enrolments, .. } => Some(enrolments),
+            _ => None,
+        }
+    }
+
+    /// The holders whom the order enrols, wherever their keys come from.
+    #[must_use]
+    pub fn enrolments(&self) -> Vec<&Enrolment> {
+        match self {
+            Self::DealKeys { keys } | Self::DealNewKeys { keys, .. } => keys.iter().map(|key| &key.enrolment).collect(),
+            Self::Import { import } => vec![&import.enrolment],
+            other => other.ordered_keys().unwrap_or_default().iter().collect(),
+        }
+    }
+
     /// The one credential that the order is for; `None` if it is for several, or for something else.
     #[must_use]
     pub fn credential(&self) -> Option<CredentialId> {
@@ -396,6 +427,10 @@ impl<'a> OrderSpec<'a> {
     fn with_certificates(self, certificates: OrderCertificates<'a>) -> Self {
         Self { certificates, ..self }
     }
+}
+
+fn enrolment_line(one: &Enrolment) -> String {
+    format!("  {} for holder {}: {}", one.credential, one.holder, one.subject)
 }
 
 const fn of(credential: CredentialId) -> OrderObject {

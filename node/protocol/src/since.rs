@@ -9,7 +9,7 @@
 
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::{OrderCall, OrderReply, Read, SignAnswer, SignCall, SignItem, SignReply, SignWork, View};
-use crate::{Blob, Command, CredentialChange, StopCommand};
+use crate::{Blob, Command, CredentialChange, InboxCommand, InboxPage, StopCommand};
 
 /// Length of commitments without their cofactor witnesses: a header and two points.
 const COMMITMENTS_BYTES: usize = 5 + 2 * 32;
@@ -110,7 +110,11 @@ impl Command {
             | Self::KeysReady(_)
             | Self::KeyTested(_)
             | Self::DealingOverdue(_) => 2,
+            Self::Inbox(InboxCommand::Post(postings)) => {
+                postings.iter().map(|posting| posting.order.body.command.since()).fold(3, u16::max)
+            }
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
+            Self::RsaGeneration(_) => 4,
             Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => REPLACEMENT_CONSENTS_SINCE,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }
@@ -172,7 +176,11 @@ impl Read {
     #[must_use]
     pub const fn since(&self) -> u8 {
         match self {
-            Self::Facts(_) | Self::RosterConsents { .. } | Self::ConsentRule => 4,
+            Self::Facts(_)
+            | Self::RosterConsents { .. }
+            | Self::ConsentRule
+            | Self::Generation
+            | Self::OriginProofs(_) => 4,
             Self::Revocations(_) | Self::Inbox(_) | Self::Directory(_) => 3,
             Self::OpenSessions(_) | Self::Dealing(_) | Self::RsaKeys | Self::CrlsAfter(_) | Self::CredentialOf(_) => 2,
             Self::Credential(_)
@@ -278,6 +286,14 @@ impl CredentialChange {
     }
 }
 
+impl InboxPage {
+    /// Omits the orders that a client of this protocol version cannot read. The inbox began with version 3.
+    pub fn omit_newer_than(&mut self, version: u8) {
+        let known = version.max(3);
+        self.entries.retain(|entry| entry.order.iter().all(|order| in_frames(order.body.command.since()) <= known));
+    }
+}
+
 impl OrderReply {
     /// Converts it to the form that a client of this protocol version can read, omitting the rest.
     #[must_use]
@@ -288,6 +304,7 @@ impl OrderReply {
             Self::View(Some(View::Credentials(views))) => {
                 views.iter_mut().for_each(|view| view.origin.told_in(version))
             }
+            Self::View(Some(View::Inbox(page))) => page.omit_newer_than(version),
             // Whoever asks for it did not send it and could not.
             Self::Receipts(kept) if kept.as_ref().is_some_and(|kept| in_frames(kept.stop.since()) > version) => {
                 *kept = None

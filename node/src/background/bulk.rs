@@ -26,9 +26,14 @@ impl BulkThread {
     /// # Errors
     /// When the system gives no thread.
     pub fn start() -> std::io::Result<Self> {
+        Self::start_at(NICE)
+    }
+
+    /// As [`Self::start`], with another niceness.
+    pub(crate) fn start_at(niceness: i32) -> std::io::Result<Self> {
         let (queue, work) = sync_channel::<Work>(WAITING_MAX);
         std::thread::Builder::new().name("bulk".to_owned()).spawn(move || {
-            crate::blocking::step_back(NICE);
+            crate::blocking::step_back(niceness);
             for piece in work {
                 piece();
             }

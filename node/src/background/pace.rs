@@ -140,6 +140,11 @@ impl Pace {
         }
     }
 
+    /// Notes that bulk work is under way outside a step.
+    pub fn busy(&self, now: UnixMillis) {
+        self.seen.lock().busy_at = Some(now);
+    }
+
     /// Notes bulk work that was done here and took so long: rest is owed for it.
     pub fn worked(&self, now: UnixMillis, took: Duration) {
         let mut seen = self.seen.lock();

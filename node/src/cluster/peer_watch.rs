@@ -30,6 +30,8 @@ pub struct PeerWatch {
     majority_offset: Mutex<Option<i64>>,
     /// Each peer's lag behind this node, and its last comparison if it responded.
     peers: Mutex<BTreeMap<NodeId, (LagMeter, Option<Comparison>)>>,
+    /// The peers that did not respond to the last comparison, or were not confirmed; `None` before the first.
+    away: Mutex<Option<Vec<NodeId>>>,
 }
 
 /// A peer's log and clock, compared with this node's.
@@ -46,6 +48,7 @@ pub struct Comparison {
 pub(super) struct Peer {
     pub(super) node: NodeId,
     applied: u64,
+    is_confirmed: bool,
     clock_offset_millis: i64,
 }
 
@@ -67,8 +70,15 @@ impl PeerWatch {
         self.peers.lock().get(&node).map(|(_, comparison)| comparison.is_some())
     }
 
+    /// Returns the peers that cannot take part in a ceremony; `None` before the first comparison.
+    pub(crate) fn away(&self) -> Option<Vec<NodeId>> {
+        self.away.lock().clone()
+    }
+
     /// Notes the answers of the nodes that were `asked` at `asked_millis`, when this node had `applied` this index.
     fn note(&self, asked: &[NodeId], asked_millis: u64, applied: u64, answers: &[Peer]) {
+        let is_away = |node: &NodeId| !answers.iter().any(|peer| peer.node == *node && peer.is_confirmed);
+        *self.away.lock() = Some(asked.iter().copied().filter(is_away).collect());
         let mut peers = self.peers.lock();
         peers.retain(|node, _| asked.contains(node));
         for node in asked {
@@ -143,7 +153,7 @@ pub(super) async fn ask(context: &NodeContext, node: NodeId) -> Option<Peer> {
     let reply = context.peers.call(node, Role::Order, &request, INTERVAL).await.ok()?;
     let OrderReply::Status(status) = postcard::from_bytes(&reply).ok()? else { return None };
     let clock_offset_millis = clock_offset_millis(status.now, sent, clock::now());
-    Some(Peer { node, applied: status.applied, clock_offset_millis })
+    Some(Peer { node, applied: status.applied, is_confirmed: status.confirmed, clock_offset_millis })
 }
 
 /// If the clocks of a majority of all `nodes` agree with each other and not with this one: the member of that majority
@@ -166,7 +176,7 @@ mod tests {
     #[test]
     fn a_peer_lags_from_when_it_first_lacked_an_entry_and_is_forgotten_when_it_leaves() {
         let (watch, both) = (PeerWatch::default(), [node(2), node(3)]);
-        let second = |applied| [Peer { node: node(2), applied, clock_offset_millis: -40 }];
+        let second = |applied| [Peer { is_confirmed: true, node: node(2), applied, clock_offset_millis: -40 }];
         let lags = |lag_millis| (node(2), Some(Comparison { lag_millis, clock_offset_millis: -40 }));
         watch.note(&both, 1_000, 10, &second(9));
         assert_eq!(watch.comparisons(), [lags(0), (node(3), None)]);
@@ -190,6 +200,7 @@ mod tests {
         ];
         for (seconds, successor) in table {
             let peer = |(number, seconds): (u8, &i64)| Peer {
+                is_confirmed: true,
                 node: node(number),
                 applied: number.into(),
                 clock_offset_millis: seconds * 1000,

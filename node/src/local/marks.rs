@@ -26,6 +26,8 @@ pub enum Mark {
     RecordsSince,
     /// 1 if the file has grown with a backlog of audit entries and should be compacted.
     Oversized,
+    /// The epoch of the last attempt to generate an RSA key that this store joined.
+    GenerationEpoch,
 }
 
 impl Mark {
@@ -39,6 +41,7 @@ impl Mark {
             Self::Erased => "erased",
             Self::RecordsSince => "records-since",
             Self::Oversized => "oversized",
+            Self::GenerationEpoch => "generation-epoch",
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The inputs of background ceremonies and maintenance, and the search for shares of retired epochs.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use warifu_core::ceremony::OpenShare;
@@ -85,12 +86,16 @@ impl CeremonyService {
 
     /// Deletes shares of epochs that are over: a share that was stolen before is worth nothing with those that are
     /// left. A share of a destroyed credential has no business here, however it came.
-    pub(super) fn sweep_shares(&self, view: &StateView, now: UnixMillis) {
+    pub(super) fn sweep_shares(&self, now: UnixMillis) {
         let mut sweep = self.sweep.lock();
         if now < sweep.rest_until && now.plus(SWEEP_REST_MILLIS) >= sweep.rest_until {
             return;
         }
-        let current = |credential, epoch| share_standing(view, credential, epoch);
+        // The state is read after the shares: an earlier view may lack the credential of a key that was just generated.
+        let view = LazyCell::new(|| self.context.state.view());
+        let current = |credential, epoch| {
+            view.as_ref().map_or(Ok(ShareStatus::Lives), |view| share_standing(view, credential, epoch))
+        };
         match self.context.local.sweep_shares(&mut sweep.cursor, now, current) {
             Ok(swept) => {
                 self.context.metrics.shares_superseded.inc_by(swept.superseded as u64);

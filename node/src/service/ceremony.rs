@@ -105,16 +105,9 @@ impl CeremonyService {
         reply
     }
 
-    /// Returns applied state, unless a roster file has shown this node newer members: no secret moves under older ones.
-    fn current_view(&self) -> Option<StateView> {
-        let newest = self.context.current.cluster();
-        let view = self.context.state.view().ok()?;
-        has_newest_nodes(&view.cluster().ok()?, &newest).then_some(view)
-    }
-
     fn answer(&self, from: NodeId, call: CeremonyCall) -> CeremonyReply {
         let gives_shares = matches!(call, CeremonyCall::Shares { .. });
-        let view = if gives_shares { self.current_view() } else { self.context.state.view().ok() };
+        let view = if gives_shares { self.context.current_view() } else { self.context.state.view().ok() };
         let Some(view) = view else { return CeremonyReply::NotYet };
         let (what, is_bulk, started) = (Call::from(&call).what, is_bulk(&call), Instant::now());
         let mark_at = |index| self.context.state.mark_at(index).ok().flatten();
@@ -148,7 +141,7 @@ impl CeremonyService {
     ) -> PacketAnswer {
         let service = Arc::clone(self);
         let open = move || {
-            let view = service.current_view()?;
+            let view = service.context.current_view()?;
             let opened = open(&service.ceremonies, &service.context.gate, &view);
             opened
                 .inspect_err(|error| {
@@ -183,7 +176,7 @@ impl CeremonyService {
         if let Ok(CeremonyReply::Shares(shares)) = reply {
             let service = Arc::clone(&self);
             let take = move || -> Option<()> {
-                let view = service.current_view()?;
+                let view = service.context.current_view()?;
                 service.ceremonies.take_shares(of, &shares, &view).ok()
             };
             self.bulk.thread.run(take).await;
@@ -221,7 +214,7 @@ impl CeremonyService {
 
     /// Runs one step. New ceremonies wait while signing leaves no room for them, and then start one at a time.
     fn step(&self) -> Step {
-        let Some(view) = self.current_view() else { return Step::default() };
+        let Some(view) = self.context.current_view() else { return Step::default() };
         let (NodeContext { gate, metrics, local, .. }, pace) = (&self.context, &self.bulk.pace);
         let (started, now) = (Instant::now(), clock::now());
         let held = pace.held(now);
@@ -234,7 +227,7 @@ impl CeremonyService {
             tracing::error!(error = &*cause as &dyn std::error::Error, "{what}");
         }
         if gate.is_open() {
-            self.sweep_shares(&view, clock::now());
+            self.sweep_shares(clock::now());
         }
         if is_counting {
             self.again.notify_one();
@@ -342,7 +335,7 @@ impl CeremonyService {
     /// Brings secret parts of a ceremony to another node.
     async fn send(self: Arc<Self>, to: NodeId, secret: CeremonySecret, terms: Sha256) {
         let (service, parcel) = (Arc::clone(&self), Parcel::of(&secret));
-        let bound = move || bind(&service.context.identity, &service.current_view()?, to, secret, terms).ok();
+        let bound = move || bind(&service.context.identity, &service.context.current_view()?, to, secret, terms).ok();
         let Ok(Some(call)) = crate::blocking::run(bound).await else { return };
         let Some(_in_flight) = self.in_flight.begin(&(to, &call)) else { return };
         let what = Call::from(&call).what;
@@ -367,6 +360,15 @@ impl CeremonyService {
 fn is_bulk(call: &CeremonyCall) -> bool {
     matches!(call, CeremonyCall::Repair(_) | CeremonyCall::Shares { .. })
         || matches!(call, CeremonyCall::Bound(bound) if matches!(bound.secret, CeremonySecret::Repair(_)))
+}
+
+impl NodeContext {
+    /// Returns applied state, unless a roster file has shown this node newer members: no secret moves under older ones.
+    pub(super) fn current_view(&self) -> Option<StateView> {
+        let newest = self.current.cluster();
+        let view = self.state.view().ok()?;
+        has_newest_nodes(&view.cluster().ok()?, &newest).then_some(view)
+    }
 }
 
 fn has_newest_nodes(applied: &ClusterRecord, newest: &ClusterRecord) -> bool {

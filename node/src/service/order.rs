@@ -252,6 +252,13 @@ impl OrderService {
         if *read == Read::RsaKeys {
             return Ok(Some(View::RsaKeys(self.context.metrics.rsa_keys_by_sites())));
         }
+        if *read == Read::Generation {
+            return Ok(self.context.metrics.generation().map(View::Generation));
+        }
+        if let Read::OriginProofs(credentials) = read {
+            let proofs = crate::archive::read_proofs(&self.context, credentials).map_err(|error| error.to_string())?;
+            return Ok(Some(View::OriginProofs(proofs)));
+        }
         if let Read::Facts(query) = read {
             return Ok(self.facts.sign(&self.context, query)?.map(|signed| View::Facts(Box::new(signed))));
         }
@@ -317,7 +324,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
         }
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
         Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
-        Read::RsaKeys | Read::Directory(_) | Read::Facts(_) => None,
+        Read::RsaKeys | Read::Directory(_) | Read::Facts(_) | Read::Generation | Read::OriginProofs(_) => None,
         Read::RosterConsents { after } => {
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }

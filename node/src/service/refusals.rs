@@ -139,6 +139,8 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Shares { .. } => ("lost shares", None),
             CeremonyCall::Seeds { .. } => ("seeds of a refresh", None),
             CeremonyCall::Witness(_) => ("checkpoint", None),
+            CeremonyCall::Generation(_) => ("message of a key generation", None),
+            CeremonyCall::OriginProofs(_) => ("proofs of origin", None),
         };
         let node = match call {
             CeremonyCall::Round2(message) => Some(message.node),
@@ -151,6 +153,8 @@ impl From<&CeremonyCall> for Call {
             | CeremonyCall::Shares { .. }
             | CeremonyCall::Witness(_)
             | CeremonyCall::Bound(_)
+            | CeremonyCall::Generation(_)
+            | CeremonyCall::OriginProofs(_)
             | CeremonyCall::Seeds { .. } => None,
         };
         Self { what, subject: AuditSubject { ceremony, node, ..AuditSubject::default() } }

@@ -9,9 +9,10 @@ use warifu_protocol::transport::{BodyStream, PeerId, Role, RpcHandler, RpcRefusa
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer, SignCall};
 use warifu_protocol::{Name, NodeId};
 
+use super::generation::GenerationService;
 use super::refusals::{Call, Refusals};
 use super::{AuditService, CeremonyService, OrderService, SignService, StopService, WitnessService};
-use crate::archive::Backfill;
+use crate::archive::{Backfill, OriginProofs};
 use crate::raft::RaftService;
 use crate::replicated::{Inspector, NodeState};
 
@@ -27,6 +28,10 @@ pub struct NodeRpc {
     pub stops: Arc<StopService>,
     /// Ceremonies.
     pub ceremonies: Arc<CeremonyService>,
+    /// The generation of RSA keys.
+    pub generation: Arc<GenerationService>,
+    /// Proofs of origin for nodes that lack them.
+    pub origins: Arc<OriginProofs>,
     /// Cosignatures.
     pub witness: Arc<WitnessService>,
     /// Records for nodes that skipped them.
@@ -44,6 +49,8 @@ impl NodeRpc {
         let reply = match call {
             CeremonyCall::Witness(offer) => self.witness.handle(node, offer).await,
             CeremonyCall::Records { from, through } => self.backfill.handle(from, through).await,
+            CeremonyCall::Generation(message) => self.generation.handle(node, message),
+            CeremonyCall::OriginProofs(credentials) => self.origins.handle(credentials).await,
             call => self.ceremonies.handle(node, call).await,
         };
         if let CeremonyReply::Refused(refusal) = &reply {

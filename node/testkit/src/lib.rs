@@ -26,6 +26,7 @@
 mod ca;
 mod card;
 pub mod deploy;
+mod generation;
 pub mod http;
 mod metrics;
 mod mock_server;

@@ -99,6 +99,7 @@ const fn author(command: &Command) -> Option<NodeId> {
         Command::OneTimeKey(signed) => signed.node,
         Command::KeysReady(signed) => signed.node,
         Command::DealingOverdue(signed) => signed.node,
+        Command::RsaGeneration(signed) => signed.node,
         Command::RsaRefresh(signed) => signed.node,
         Command::ConsentDemanded(signed) => signed.node,
         Command::ReplacementConsented(signed) => signed.node,

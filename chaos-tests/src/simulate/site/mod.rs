@@ -338,6 +338,8 @@ impl World {
             | Read::Facts(_)
             | Read::RosterConsents { .. }
             | Read::ConsentRule
+            | Read::Generation
+            | Read::OriginProofs(_)
             | Read::ObjectVersion(_)
             | Read::Credentials { .. }
             | Read::Crls

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http::Method;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::FactQuery;
+use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
@@ -15,6 +16,7 @@ use warifu_protocol::{
 
 use super::error::ApiError;
 use super::transport::ApiClient;
+use crate::generation::{GenerationAnswer, OriginsAnswer, OriginsBody};
 use crate::limits::ROSTER_ORDERS_MAX;
 use crate::messages::{
     CeremonyAnswer, CredentialAnswer, CredentialsAnswer, CrlsAnswer, CsrAnswer, DealKeyAnswer, DealKeyBody,
@@ -198,6 +200,21 @@ impl ApiClient {
             Err(ApiError::Problem(problem)) if problem.status == 404 => Ok(None),
             answer => Ok(answer?.rule),
         }
+    }
+
+    /// Reads the queue of RSA keys, unverified. Returns `None` if no node reports it or the cluster predates version 4.
+    pub async fn generation(&self) -> Result<Option<GenerationStatus>, ApiError> {
+        match self.get::<GenerationAnswer>(paths::GENERATION).await {
+            Err(ApiError::Problem(problem)) if problem.status == 404 => Ok(None),
+            answer => Ok(answer?.status),
+        }
+    }
+
+    /// Fetches the proofs of origin of at most 100 credentials. The caller must verify them.
+    pub async fn origin_proofs(&self, credentials: &[CredentialId]) -> Result<Vec<OriginProof>, ApiError> {
+        let answer: OriginsAnswer =
+            self.post(paths::ORIGINS, &OriginsBody { credentials: credentials.to_vec() }).await?;
+        Ok(answer.proofs)
     }
 
     /// Relays questions to the nodes. The caller must count their answers with [`FactQuery::tally`]. Coordinators before

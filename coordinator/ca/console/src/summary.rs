@@ -16,6 +16,10 @@ pub(crate) fn japanese(cluster: &ClusterRecord, command: &OrderCommand) -> Strin
         Order::Enrol { enrolments } => {
             format!("{}を登録し、各ノードが共同で Ed25519 鍵を生成します。", people(enrolments))
         }
+        Order::GenerateRsaKeys { enrolments, bits } => format!(
+            "{}を登録し、全拠点が共同で RSA-{bits} 鍵を生成します。完全な鍵はどこにも存在しません。",
+            people(enrolments)
+        ),
         Order::NewRsaKeys { enrolments, bits, dealer } => {
             format!("{}を登録します。承認後に {dealer} が RSA-{bits} 鍵を生成して配布します。", people(enrolments))
         }

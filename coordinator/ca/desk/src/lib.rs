@@ -32,6 +32,7 @@ pub mod batch;
 pub mod credential;
 pub mod crl;
 pub mod directory;
+pub mod generation;
 pub mod genesis;
 pub mod inbox;
 pub mod orders;

@@ -12,12 +12,19 @@ use crate::claims::Claim;
 use crate::directory::CredentialRef;
 use crate::error::{FactsError, Failure};
 use crate::lookups::Fact;
+use crate::origins::CheckedKey;
 use crate::sites::{Sites, from_any};
 
 impl Sites {
-    /// Has the cluster sign a CSR, and returns it if it has this credential's key and subject.
+    /// Has the cluster sign a CSR, and returns it if it has this credential's key and subject. The proof of origin of
+    /// a generated key is verified first.
     pub async fn csr(&self, row: &Fact<HolderRow>) -> Result<CsrAnswer, FactsError> {
-        from_any(self.client(), |one| verified(one, row)).await.map_err(|failures| self.error(failures))
+        self.csr_for(&self.check_origin(row).await?).await
+    }
+
+    /// As [`Self::csr`], for a key whose origin was checked with others.
+    pub async fn csr_for(&self, key: &CheckedKey) -> Result<CsrAnswer, FactsError> {
+        from_any(self.client(), |one| verified(one, &key.row)).await.map_err(|failures| self.error(failures))
     }
 
     /// As [`Self::csr`], for a credential that is not looked up yet.

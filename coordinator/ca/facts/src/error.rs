@@ -6,9 +6,10 @@ use warifu_api::{ApiError, FactsFailure};
 use warifu_client::cluster::{ClusterFileError, RosterError};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::{ErrorKind, chain};
+use warifu_core::origin::OriginError;
 use warifu_pages::Explain;
-use warifu_protocol::CredentialId;
 use warifu_protocol::facts::{AnswerFault, TallyError};
+use warifu_protocol::{CredentialId, Name};
 
 use crate::directory::DirectoryError;
 
@@ -40,6 +41,16 @@ pub enum FactsError {
          again, and report it to the security officers if it happens again"
     )]
     OtherCertificate { url: String, credential: CredentialId },
+    #[error(
+        "the key of holder {holder} is shown as generated, but its proof of origin is false: {fault}. Do not have it \
+         certified; report it to the security officers"
+    )]
+    OriginFalse { holder: Name, fault: OriginError },
+    #[error(
+        "the key of holder {holder} is shown as generated, but no coordinator returns its proof of origin: try again, and \
+         have the sites follow the runbook key-generation if this persists"
+    )]
+    OriginMissing { holder: Name },
     #[error("a roster pin is set, but no genesis is given")]
     NoGenesis,
     #[error("the genesis that this machine remembers for the coordinator cannot be read: give the genesis again")]
@@ -67,6 +78,12 @@ impl Explain for FactsError {
             Self::Unconfirmed { url, .. } => format!(
                 "コーディネーター（{url}）の報告を、拠点の署名で確認できません。もう一度実行し、再発したらセキュリティ責任者に報告してください。"
             ),
+            Self::OriginFalse { holder, .. } => format!(
+                "加入者 {holder} の鍵の生成証明が正しくありません。証明書を発行せず、セキュリティ責任者に報告してください。"
+            ),
+            Self::OriginMissing { holder } => format!(
+                "加入者 {holder} の鍵の生成証明を取得できません。もう一度実行し、続く場合は運用担当者に連絡してください。"
+            ),
             _ => return None,
         })
     }
@@ -78,9 +95,9 @@ impl FactsError {
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Self::Unsigned { kind, .. } => *kind,
-            Self::Unconfirmed { .. } | Self::OtherCertificate { .. } => ErrorKind::Unknown,
+            Self::Unconfirmed { .. } | Self::OtherCertificate { .. } | Self::OriginMissing { .. } => ErrorKind::Unknown,
             Self::NoGenesis => ErrorKind::Usage,
-            Self::Memory(_) => ErrorKind::Refused,
+            Self::Memory(_) | Self::OriginFalse { .. } => ErrorKind::Refused,
             Self::Directory(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),

@@ -16,6 +16,7 @@ pub mod directory;
 mod error;
 mod lookups;
 mod memory;
+mod origins;
 mod sites;
 
 pub use claims::Claim;
@@ -24,5 +25,6 @@ pub use csr::key_id;
 pub use error::FactsError;
 pub use lookups::Fact;
 pub use memory::Memory;
+pub use origins::{CheckedKey, Provenance};
 pub use sites::served_roster;
 pub use sites::{Fallback, Sites};

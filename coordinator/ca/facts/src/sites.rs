@@ -205,7 +205,7 @@ impl Sites {
         FactsError::of(failures, self.shared.recalled.clone())
     }
 
-    fn trust(&self) -> Option<Arc<Trust>> {
+    pub(crate) fn trust(&self) -> Option<Arc<Trust>> {
         self.shared.trust.lock().clone()
     }
 

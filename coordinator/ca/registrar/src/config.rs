@@ -178,6 +178,7 @@ impl Config {
         let lacks = |command: &Vec<String>, word: &str| !command.iter().any(|argument| argument.contains(word));
         let faults = [
             (self.clients.is_empty(), "it lists no client"),
+            (self.keys.is_contradictory(), KeyTerms::AT_SITES_RULE),
             (keys.len() < self.clients.len(), "two clients have the same `spki`"),
             (self.issuers.is_empty(), "it lists no issuer"),
             (

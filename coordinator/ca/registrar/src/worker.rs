@@ -136,7 +136,11 @@ async fn write_csr(
     exchange.withdraw_csr();
     match registrar.sites.csr(row).await {
         Ok(csr) => exchange.write_csr(&csr).map(|()| true),
-        Err(error @ FactsError::Unsigned { kind: ErrorKind::Refused, .. }) => Err(chain(&error)),
+        Err(
+            error @ (FactsError::Unsigned { kind: ErrorKind::Refused, .. }
+            | FactsError::OriginFalse { .. }
+            | FactsError::OriginMissing { .. }),
+        ) => Err(chain(&error)),
         Err(error) => {
             let error = chain(&error);
             tracing::warn!(application = %dossier.id(), error, "cannot get the CSR; the next pass tries again");

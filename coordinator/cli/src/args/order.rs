@@ -10,7 +10,7 @@ use warifu_desk::directory::CredentialRef;
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
 use warifu_desk::{Desk, Outcome, Plan, Request};
-use warifu_protocol::{ClusterRecord, CredentialId, Enrolment, Name, ObjectVersion, OrderCommand, OrderId, limits};
+use warifu_protocol::{ClusterRecord, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
 use super::connection::ConnectionArgs;
 use super::inbox::post_to_inbox;
@@ -90,14 +90,7 @@ pub(super) struct NewCredential {
 
 impl NewCredential {
     pub(super) fn all_of(OrderFile(order, _): &OrderFile) -> Vec<Self> {
-        let enrolments: Vec<&Enrolment> = match &order.body.command {
-            OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. } => {
-                enrolments.iter().collect()
-            }
-            OrderCommand::DealKeys { keys } => keys.iter().map(|key| &key.enrolment).collect(),
-            OrderCommand::Import { import } => vec![&import.enrolment],
-            _ => Vec::new(),
-        };
+        let enrolments = order.body.command.enrolments();
         enrolments.into_iter().map(|one| Self { holder: one.holder.clone(), credential: one.credential }).collect()
     }
 }

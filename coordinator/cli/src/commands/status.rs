@@ -7,7 +7,9 @@ use warifu_api::ApiClient;
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_core::officer_reserve;
+use warifu_desk::generation::QueueNote;
 use warifu_protocol::ConsentRule;
+use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 
 use crate::console::{Console, table};
@@ -22,13 +24,27 @@ struct Output<'a> {
     status: &'a StatusAnswer,
     #[serde(skip_serializing_if = "Option::is_none")]
     consent_rule: Option<&'a ConsentRule>,
+    /// Absent until the sites are first asked for an RSA key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    generation: Option<&'a GenerationStatus>,
 }
 
 /// Prints the status that a coordinator reports. Returns true if signing is possible.
 pub(crate) async fn run(client: &ApiClient, console: Console) -> Result<bool, ConnectionError> {
     let (status, consent_rule) = (client.status().await?, client.consent_rule().await?);
     let consent_rule = consent_rule.as_ref();
-    console.data(&Output { status: &status, consent_rule }, || text(&status, consent_rule));
+    let generation = client.generation().await.ok().flatten();
+    let generation =
+        generation.as_ref().filter(|queue| queue.queued > 0 || queue.generated > 0 || queue.abandoned.is_some());
+    let line = |note: QueueNote| {
+        if note.is_warning() {
+            format!("\nWARNING: {note}; see the runbook key-generation")
+        } else {
+            format!("\n{note}")
+        }
+    };
+    let queue: String = generation.into_iter().flat_map(QueueNote::all_of).map(line).collect();
+    console.data(&Output { status: &status, consent_rule, generation }, || text(&status, consent_rule) + &queue);
     Ok(status.reasons.is_empty())
 }
 

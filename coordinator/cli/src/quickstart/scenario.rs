@@ -84,12 +84,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
             "2 CRLs, 2 facilities, 2 terminals".to_owned()
         })
         .await?;
-    let credentials = recorder
-        .step("import a doctor's RSA key, enrol a pharmacist", enrol(&cluster), |_| {
-            format!("RSA-2048, split into shares; Ed25519, generated jointly by {n} nodes")
-        })
-        .await?;
-    let (doctor, pharmacist) = credentials;
+    let (doctor, pharmacist) = enrol(&cluster, recorder).await?;
     recorder
         .step(
             "sign CSRs, certify and install",
@@ -241,16 +236,45 @@ async fn prepare(
     Ok(())
 }
 
-async fn enrol(cluster: &LocalCluster) -> Result<(CredentialId, CredentialId), LocalClusterError> {
+/// Shows three origins of a key, and returns the doctor's credential and the pharmacist's.
+async fn enrol(
+    cluster: &LocalCluster,
+    recorder: &mut Recorder,
+) -> Result<(CredentialId, CredentialId), QuickstartError> {
     let holder = |id: &str, name: &str, number: &str| NewHolder {
         holder: id.parse().expect("the holders' identifiers are names"),
         subject: SubjectFields::new("JP", None, name, number).expect("the holders' subjects are subjects"),
     };
-    let made = tokio::task::spawn_blocking(|| SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng));
-    let key = made.await.expect("making a key does not panic");
-    let doctor = cluster.import(&holder("trial-doctor", "TRIAL Ishi", "TRIAL-0001"), key).await?;
-    let made = cluster.enrol(&[holder("trial-pharmacist", "TRIAL Yakuzaishi", "TRIAL-0002")]).await?;
-    let &[pharmacist] = made.as_slice() else { unreachable!("one credential for one holder") };
+    let import = async |holder: &NewHolder| {
+        let made = tokio::task::spawn_blocking(|| SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng));
+        cluster.import(holder, made.await.expect("making a key does not panic")).await
+    };
+    let (n, doctor) = (cluster.genesis().body().nodes.len(), holder("trial-doctor", "TRIAL Ishi", "TRIAL-0001"));
+    let doctor = if cluster.desk(READY_DEADLINE).check_at_sites(KeySize::Rsa2048).is_ok() {
+        let result = |_: &_| {
+            format!(
+                "RSA-2048, never whole: made by {n} nodes
+proof of origin verified"
+            )
+        };
+        recorder.step("generate the doctor's key at the sites", cluster.generate(&doctor), result).await?
+    } else {
+        let result = |_: &_| {
+            "RSA-2048, once whole: these t and n
+cannot generate RSA keys"
+                .to_owned()
+        };
+        recorder.step("import the doctor's key", import(&doctor), result).await?
+    };
+    let pharmacist = holder("trial-pharmacist", "TRIAL Yakuzaishi", "TRIAL-0002");
+    let pharmacist = recorder
+        .step("import the pharmacist's key", import(&pharmacist), |_| "RSA-2048, split into shares".to_owned())
+        .await?;
+    let frost = async {
+        let made = cluster.enrol(&[holder("trial-frost", "TRIAL Frost", "TRIAL-0004")]).await?;
+        cluster.certify(made[0], &["Medical Doctor"]).await
+    };
+    recorder.step("generate a FROST key and sign its CSR", frost, |()| format!("Ed25519, made by {n} nodes")).await?;
     Ok((doctor, pharmacist))
 }
 

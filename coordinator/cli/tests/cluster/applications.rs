@@ -17,9 +17,11 @@ use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin, 
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_desk::applications::Anchors;
 use warifu_desk::crl::crl_command;
 use warifu_pki::{Certificate, CertificateSerial};
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
+use warifu_registrar::Config;
 use warifu_testkit::{eventually, http, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
@@ -140,6 +142,40 @@ fn apply(who: &str, number: u32, more: &str) -> String {
         "apply --name {NAME} --latin-name Hanako --licence dentist --number {number} --registered H22.4.20 \
          --card {who}/card.json --pin-file {who}/pin {password} {more}"
     )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    office.card("dentist", NAME)?;
+    office.json(&apply("dentist", 1, ""))?;
+    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+    for file in [&office.files.config_file, &office.files.anchors_file] {
+        let settings = fs::read_to_string(file)?;
+        fs::write(file, settings.replace("dealer =", "at_sites = true\ndealer ="))?;
+        ensure!(Config::load(&office.files.config_file).is_err() || Anchors::load(&office.files.anchors_file).is_err());
+        fs::write(file, settings.replace("dealer = \"security-2\"", "at_sites = true"))?;
+    }
+    office.crash().await?;
+    let waiting = office.json(&office.by(SECURITY_OFFICERS[1], "continue"))?.to_string();
+    ensure!(waiting.contains("but the sites are to generate the keys"), "{waiting}");
+    let reference = waiting.split("order ").nth(1).and_then(|rest| rest.split(',').next()).context("a reference")?;
+    Desk { run: &office.run }.by(
+        "security-2",
+        0,
+        &format!("officer inbox decline {reference} --reason Dealt --key"),
+    )?;
+
+    let dossier = office.desk.dossiers(&Stage::RUNNING).await?.remove(0);
+    for officer in SECURITY_OFFICERS {
+        ensure!(office.signs(officer, &format!("continue {}", dossier.id()))? == 1);
+    }
+    super::generation::generated(&office.run, 1).await?;
+    OPERATORS.into_iter().try_for_each(|officer| office.signs(officer, "continue").map(drop))?;
+    office.all_are_done().await?;
+    let shown = office.json(&format!("credential show {}", dossier.holder))?;
+    ensure!(shown["origin_proved"] == true && shown["credential"]["state"] == "active", "{shown}");
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,22 +15,22 @@ use crate::cluster::{READY, Running, running};
 const SUCCESSOR: &str = "operator-3";
 
 impl Desk<'_> {
-    fn key_of(&self, officer: &str) -> String {
+    pub(super) fn key_of(&self, officer: &str) -> String {
         self.run.cluster.officers.passphrase_file.with_file_name(format!("{officer}.key")).display().to_string()
     }
 
     /// Runs a line that ends with the option for an officer's key.
-    fn by(&self, officer: &str, code: i32, line: &str) -> anyhow::Result<Ended> {
+    pub(super) fn by(&self, officer: &str, code: i32, line: &str) -> anyhow::Result<Ended> {
         let (key, passphrase) = (self.key_of(officer), self.run.cluster.officers.passphrase_file.display().to_string());
         self.ends(code, &[words(line), vec![&key, "--passphrase-file", &passphrase, "--json"]].concat())
     }
 
     /// Runs an order command with the inbox, and returns the reference.
-    fn posts(&self, officer: &str, line: &str) -> anyhow::Result<String> {
+    pub(super) fn posts(&self, officer: &str, line: &str) -> anyhow::Result<String> {
         text(&self.by(officer, 0, &format!("{line} --inbox --yes --approve-with"))?.json()?["reference"])
     }
 
-    fn approves(&self, officer: &str, reference: &str) -> anyhow::Result<Value> {
+    pub(super) fn approves(&self, officer: &str, reference: &str) -> anyhow::Result<Value> {
         self.by(officer, 0, &format!("officer inbox approve {reference} --no-wait --yes --key"))?.json()
     }
 

@@ -12,6 +12,7 @@ mod crls;
 mod daemon_checks;
 mod desk_reads;
 mod evidence;
+mod generation;
 mod hammer;
 mod holders;
 mod import;

@@ -117,17 +117,32 @@ pub struct KeyTerms {
     pub suite: String,
     /// The officer who generates and deals RSA keys. By default, it is the officer who orders them.
     pub dealer: Option<Name>,
+    /// True if the sites generate RSA keys together, without a dealer. It is sent only if true, and desks before 0.4.0
+    /// then refuse the terms instead of dealing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub at_sites: bool,
+}
+
+impl KeyTerms {
+    /// Returns true if the terms ask the sites for keys that only a dealer makes, or name a dealer as well.
+    #[must_use]
+    pub fn is_contradictory(&self) -> bool {
+        self.at_sites && (self.dealer.is_some() || self.suite.eq_ignore_ascii_case("rsa-4096"))
+    }
+
+    /// The rule that such terms break.
+    pub const AT_SITES_RULE: &str = "`keys.at_sites` excludes `keys.dealer` and the suite rsa-4096";
 }
 
 impl Default for KeyTerms {
     fn default() -> Self {
-        Self { suite: "rsa-2048".to_owned(), dealer: None }
+        Self { suite: "rsa-2048".to_owned(), dealer: None, at_sites: false }
     }
 }
 
 impl std::fmt::Display for KeyTerms {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} keys", self.suite)?;
+        write!(f, "{} keys{}", self.suite, if self.at_sites { " generated at the sites" } else { "" })?;
         self.dealer.as_ref().map_or(Ok(()), |dealer| write!(f, " dealt by {dealer}"))
     }
 }

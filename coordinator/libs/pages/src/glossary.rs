@@ -78,6 +78,7 @@ pub const KINDS: &[(&str, &str, &str)] = &[
     ("session-closed-by-order", "セッションの終了", "Close session"),
     ("csr", "証明書発行要求（CSR）", "Certificate request (CSR)"),
     ("key-test", "鍵のテスト署名", "Test signature"),
+    ("enrol-at-sites", "加入者の登録（拠点で RSA 鍵を生成）", "Enrol with RSA keys generated at the sites"),
     ("new-keys-ordered", "加入者の登録（新しい RSA 鍵）", "Enrol with new RSA keys"),
     ("new-keys-dealt", "新しい RSA 鍵の配布", "Deal new RSA keys"),
     ("dealing-ordered", "RSA 鍵の配布", "Deal RSA keys"),

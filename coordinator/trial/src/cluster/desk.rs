@@ -11,6 +11,7 @@ use warifu_client::connection::Connection;
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
 use warifu_desk::facts::Fallback;
+use warifu_desk::generation::await_generated;
 use warifu_desk::orders::{OrderError, RsaKeys};
 use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Request, Silent, StopWait};
@@ -19,7 +20,7 @@ use warifu_protocol::{
     AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
     TerminalId,
 };
-use warifu_threshold::rsa::SecretKey;
+use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::LocalClusterError;
 use super::local::LocalCluster;
@@ -100,6 +101,16 @@ impl LocalCluster {
         let mut secrets = KeysInMemory::default();
         let keys = vec![secrets.add(enrolment, key, KeyMaking::Imported)];
         self.carry_out(Request::ImportRsa { keys, source: RsaKeys::InMemory(secrets) }, DEALING_DEADLINE).await?;
+        Ok(credential)
+    }
+
+    /// Has the nodes generate a holder's RSA-2048 key together, and waits until its proof of origin is verified.
+    pub async fn generate(&self, holder: &NewHolder) -> Result<CredentialId, LocalClusterError> {
+        let credential = CredentialId::new(rand::random());
+        let enrolments = vec![Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() }];
+        self.carry_out(Request::RsaAtSites { enrolments: enrolments.clone(), size: KeySize::Rsa2048 }, ORDER_DEADLINE)
+            .await?;
+        await_generated(self.desk(ORDER_DEADLINE).sites().map_err(OrderError::from)?, &enrolments, &Silent).await?;
         Ok(credential)
     }
 

@@ -46,16 +46,7 @@ impl Subjects {
 
     /// Returns the holders that an order enrols.
     pub(super) fn enrolments(&self) -> Vec<&Enrolment> {
-        match self.order_command() {
-            Some(OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. }) => {
-                enrolments.iter().collect()
-            }
-            Some(OrderCommand::DealKeys { keys } | OrderCommand::DealNewKeys { keys, .. }) => {
-                keys.iter().map(|key| &key.enrolment).collect()
-            }
-            Some(OrderCommand::Import { import }) => vec![&import.enrolment],
-            _ => Vec::new(),
-        }
+        self.order_command().map(OrderCommand::enrolments).unwrap_or_default()
     }
 
     pub(super) const fn order_command(&self) -> Option<&OrderCommand> {

@@ -3,8 +3,8 @@
 //! [`Dkg`] runs distributed key generation (Pedersen's, with proofs of knowledge, as frost-core implements it) for
 //! batches of credentials. Its round 1 and the hashes of its round 2 go through the log, so that all participants have
 //! one view; the round-2 packages themselves go from node to node. [`repair::Repairs`] gives a node the shares that it
-//! lacks, and [`Imports`] takes those of a key that existed before. RSA keys have [`Dealings`], [`RsaRepairs`] and
-//! [`RsaRefreshes`].
+//! lacks, and [`Imports`] takes those of a key that existed before. RSA keys have [`RsaGenerations`], [`Dealings`],
+//! [`RsaRepairs`] and [`RsaRefreshes`].
 //!
 //! # Key generation, step by step
 //!
@@ -38,6 +38,7 @@ mod dealings;
 mod dkg;
 mod due_refreshes;
 mod effect;
+mod generation;
 mod imports;
 pub mod repair;
 mod retry;
@@ -59,6 +60,7 @@ pub use dealings::{Dealings, OneTimeKeys, SystemKeys};
 pub use dkg::{ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg};
 pub use due_refreshes::DueRefreshes;
 pub use effect::{CeremonyEffect, CeremonyError};
+pub use generation::{GenerationEffect, GenerationInputs, RsaGenerations};
 pub use imports::Imports;
 pub use retry::{PROPOSE_RETRY_MILLIS, SEND_RETRY_MILLIS};
 pub use rsa::{DueRsaRefreshes, RsaRefreshProgress, RsaRefreshes};

@@ -10,19 +10,19 @@ pub const PROPOSE_RETRY_MILLIS: u64 = 2_000;
 /// After how many milliseconds a message that nobody acknowledged is sent again. It ends with the attempt.
 pub const SEND_RETRY_MILLIS: u64 = 1_000;
 
-/// Messages by recipient that have not been acknowledged.
-pub(super) struct Outbox<M>(BTreeMap<NodeId, (M, Option<UnixMillis>)>);
+/// Messages that have not been acknowledged, by recipient or by another key.
+pub(super) struct Outbox<M, K = NodeId>(BTreeMap<K, (M, Option<UnixMillis>)>);
 
-impl<M: Clone> Outbox<M> {
+impl<M: Clone, K: Copy + Ord> Outbox<M, K> {
     pub(super) const fn empty() -> Self {
         Self(BTreeMap::new())
     }
 
-    pub(super) fn put(&mut self, to: NodeId, message: M) {
+    pub(super) fn put(&mut self, to: K, message: M) {
         self.0.insert(to, (message, None));
     }
 
-    pub(super) fn acknowledged(&mut self, to: NodeId) {
+    pub(super) fn acknowledged(&mut self, to: K) {
         self.0.remove(&to);
     }
 
@@ -30,12 +30,12 @@ impl<M: Clone> Outbox<M> {
         self.0.clear();
     }
 
-    pub(super) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
+    pub(super) fn retain(&mut self, keep: impl Fn(K) -> bool) {
         self.0.retain(|to, _| keep(*to));
     }
 
     /// Those to send now, each at most once in [`SEND_RETRY_MILLIS`].
-    pub(super) fn due(&mut self, now: UnixMillis) -> Vec<(NodeId, M)> {
+    pub(super) fn due(&mut self, now: UnixMillis) -> Vec<(K, M)> {
         let mut due = Vec::new();
         for (to, (message, sent_at)) in &mut self.0 {
             if is_due(*sent_at, now, SEND_RETRY_MILLIS) {

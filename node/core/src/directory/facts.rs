@@ -45,6 +45,7 @@ pub fn answer_all(
                 }
                 Answer::Order(progress)
             }
+            Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))
     };

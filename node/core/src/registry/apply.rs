@@ -3,7 +3,9 @@
 use warifu_protocol::wire::{Applied, Verdict};
 use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, Refusal, SessionId, Sha256, UnixMillis};
 
-use super::ceremony::{accusations, dealings, imports, refreshes, refreshes_due, repairs, rounds, rsa_refresh};
+use super::ceremony::{
+    accusations, dealings, generation, imports, refreshes, refreshes_due, repairs, rounds, rsa_refresh,
+};
 use super::context::{ApplyAbort, Context};
 use super::crl::uploads;
 use super::reader::{Registry, encode, key, table};
@@ -164,6 +166,7 @@ fn apply_command<S: StateStore>(
         Command::KeyTested(tested) => dealings::tested(&mut trial, &context, tested),
         Command::DealingOverdue(message) => dealings::overdue(&mut trial, &context, message),
         Command::RsaRefresh(message) => rsa_refresh::apply(&mut trial, &context, message),
+        Command::RsaGeneration(message) => generation::apply(&mut trial, &context, message),
         Command::Inbox(command) => inbox::apply(&mut trial, &context, command),
         Command::ConsentDemanded(message) => replacements::demand(&mut trial, &context, message),
         Command::ReplacementConsented(message) => replacements::consent(&mut trial, &context, message),

@@ -11,6 +11,7 @@ use warifu_protocol::{
 
 use super::bindings;
 use super::cards;
+use super::ceremony::generation::{self, GenerationReads as _};
 use super::ceremony::{rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::crl::holds;
@@ -52,7 +53,11 @@ pub(super) fn enrol<S: StateStore>(
 /// stays.
 pub(super) fn new_ceremony<S: StateStore>(state: &S, order: OrderId) -> Result<CeremonyId, ApplyAbort> {
     let ceremony = CeremonyId::new(*order.as_bytes());
-    if state.ceremony(ceremony)?.is_some() || state.import(ceremony)?.is_some() || state.dealing(order)?.is_some() {
+    if state.ceremony(ceremony)?.is_some()
+        || state.import(ceremony)?.is_some()
+        || state.dealing(order)?.is_some()
+        || state.has_queued_keys(order)?
+    {
         return Err(Refusal::OrderReplayed.into());
     }
     Ok(ceremony)
@@ -241,7 +246,9 @@ pub(super) fn revoke<S: StateStore>(
     id: CredentialId,
 ) -> Result<Applied, ApplyAbort> {
     let mut credential = existing(state, id)?;
-    if matches!(credential.state, CredentialState::Generating | CredentialState::Destroyed) {
+    if credential.state == CredentialState::Generating && state.has_queued_keys(credential.enrolled_by)? {
+        generation::withdraw(state, id)?;
+    } else if matches!(credential.state, CredentialState::Generating | CredentialState::Destroyed) {
         return Err(wrong_state(&credential, "a generated key").into());
     }
     if credential.state == CredentialState::Revoked {
@@ -287,6 +294,9 @@ pub(super) fn destroy<S: StateStore>(
     let credential = existing(state, id)?;
     match credential.state {
         CredentialState::Destroyed => return Ok(Applied::Done),
+        CredentialState::Generating if state.has_queued_keys(credential.enrolled_by)? => {
+            generation::withdraw(state, id)?
+        }
         CredentialState::Generating => return Err(wrong_state(&credential, "a generated key").into()),
         CredentialState::Generated
         | CredentialState::Certified

@@ -129,6 +129,16 @@ pub mod table {
     pub const RSA_REFRESH_ALONE: u8 = 0x49;
     /// The orders of open generations, imports and dealings.
     pub const CEREMONY_ORDER: u8 = 0x4a;
+    /// The generation of RSA keys: its counters and the open attempt.
+    pub const GENERATION: u8 = 0x4b;
+    /// Orders with RSA keys that are still to be generated, by log index.
+    pub const GENERATION_QUEUE: u8 = 0x4c;
+    /// These indices, by the identifier of the order.
+    pub const GENERATION_PLACE: u8 = 0x4d;
+    /// Hashes of the proofs of origin, by credential.
+    pub const ORIGIN_DIGEST: u8 = 0x4e;
+    /// The latest proof of origin. The others are in the nodes' archives.
+    pub const ORIGIN_LATEST: u8 = 0x4f;
     /// Facilities at which a credential's holder has logged in.
     pub const WORKPLACES: u8 = 0x50;
     /// Issuer and serial digest of a holder's certificate that a CRL has put on hold.

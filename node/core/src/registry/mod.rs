@@ -30,6 +30,7 @@ mod versions;
 mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
+pub use ceremony::generation::GenerationReads;
 pub(crate) use ceremony::orders::is_ordered;
 pub(crate) use ceremony::refreshes::keeps_old_epoch;
 pub use ceremony::refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};

@@ -8,7 +8,7 @@ use warifu_protocol::{
 
 use super::bindings::{self, BindingEvidence};
 use super::ceremony::orders::Kept;
-use super::ceremony::{dealings, imports, refreshes, refreshes_due};
+use super::ceremony::{dealings, generation, imports, refreshes, refreshes_due};
 use super::context::{ApplyAbort, Context};
 use super::crl::sets::{self, AnnouncedSet};
 use super::crl::uploads;
@@ -138,6 +138,9 @@ fn carry_out<S: StateStore>(
             inbox::order_new_keys(state, context, order, (enrolments, *bits, dealer))
         }
         OrderCommand::DealNewKeys { order: digest, keys } => inbox::deal_new_keys(state, context, order, *digest, keys),
+        OrderCommand::GenerateRsaKeys { enrolments, bits } => {
+            generation::enqueue(state, context, order, (enrolments, *bits))
+        }
         // The history has it from the order itself.
         OrderCommand::Annotate { .. } => Ok(Applied::Done),
         OrderCommand::CloseSession { session } => sessions::close(state, *session),

@@ -10,7 +10,7 @@ use warifu_protocol::{
     BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
 };
 
-use super::ceremony::{refreshes_due, repairs, rounds, rsa_refresh};
+use super::ceremony::{generation, refreshes_due, repairs, rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, NodeRecord, StoreNumbers};
@@ -70,6 +70,7 @@ pub(super) fn revise<S: StateStore>(
         }
         _ => {}
     }
+    generation::cluster_revised(state, context, &revised)?;
     state.put(key(table::ROSTER_ORDER, &[&revised.revision().to_be_bytes()]), encode(order));
     state.put(key(table::CLUSTER, &[]), encode(&revised));
     versions::settle(state)?;

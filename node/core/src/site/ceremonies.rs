@@ -226,7 +226,9 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             // The shell answers offers itself, because it must store them first.
             CeremonyCall::Shares { .. } | CeremonyCall::Witness(_) => Ok(CeremonyReply::NotYet),
             // The shell answers from its archive.
-            CeremonyCall::Records { .. } => Ok(CeremonyReply::NotYet),
+            CeremonyCall::Records { .. } | CeremonyCall::OriginProofs(_) => Ok(CeremonyReply::NotYet),
+            // The shell hands it to `RsaGenerations`, which has a thread of its own.
+            CeremonyCall::Generation(_) => Ok(CeremonyReply::NotYet),
             CeremonyCall::Remembered => Ok(CeremonyReply::Remembered(remembered()?)),
             CeremonyCall::Starting { boot, earlier } => Ok(match remembered()? {
                 Some(logged) if !self.pending_starts.lock().note(from, logged.boot, (boot, &earlier), now) => {

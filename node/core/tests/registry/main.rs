@@ -12,6 +12,8 @@ mod destruction;
 mod determinism;
 mod directory;
 mod enrolment;
+mod generation;
+mod generation_sites;
 mod imports;
 mod inbox;
 mod intermediates;

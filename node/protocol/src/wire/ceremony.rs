@@ -61,6 +61,10 @@ pub enum CeremonyCall {
     Witness(crate::CheckpointOffer),
     /// Replaces [`Self::Round2`], [`Self::Repair`] and [`Self::Seeds`] from [`crate::since::TERMS_SINCE`] on.
     Bound(Box<super::BoundSecret>),
+    /// A message in the generation of an RSA key.
+    Generation(crate::generation::RoundMessage),
+    /// Proofs of origin that the asker lacks, at most [`crate::generation::PROOFS_ASKED_MAX`].
+    OriginProofs(Vec<CredentialId>),
 }
 
 /// A node's record of another node's latest start.
@@ -145,4 +149,6 @@ pub enum CeremonyReply {
     Records(crate::retention::RecordPage),
     /// The answer to a checkpoint.
     Witness(crate::WitnessAnswer),
+    /// Those of the proofs that the node has.
+    OriginProofs(Vec<crate::generation::OriginProof>),
 }

@@ -89,6 +89,10 @@ pub enum Read {
     },
     /// Whether replacing a store needs consent.
     ConsentRule,
+    /// The queue of RSA keys that the nodes generate.
+    Generation,
+    /// The proofs of origin of at most [`crate::generation::PROOFS_ASKED_MAX`] credentials.
+    OriginProofs(Vec<CredentialId>),
 }
 
 /// By what a credential is looked for.
@@ -271,4 +275,8 @@ pub enum View {
     RosterConsents(Vec<(u64, Vec<NodeSigned<crate::Consent>>)>),
     /// The rule for replacements.
     ConsentRule(crate::ConsentRule),
+    /// The queue of RSA keys that the nodes generate.
+    Generation(crate::generation::GenerationStatus),
+    /// Those of the proofs that the node has.
+    OriginProofs(Vec<crate::generation::OriginProof>),
 }

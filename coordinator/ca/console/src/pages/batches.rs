@@ -43,7 +43,7 @@ pub(super) struct Kind {
     columns: Option<&'static str>,
 }
 
-pub(super) const KINDS: [Kind; 9] = [
+pub(super) const KINDS: [Kind; 10] = [
     Kind {
         key: "enrol",
         title: ["加入者の登録", "Enrol holders"],
@@ -91,6 +91,15 @@ pub(super) const KINDS: [Kind; 9] = [
         title: ["一括で失効", "Revoke holders"],
         help: ["名簿の全員の署名を、永久に止めます。", "Stop everybody on a list from signing, permanently."],
         columns: Some("holder, (reason)"),
+    },
+    Kind {
+        key: "replace-keys",
+        title: ["鍵の交換", "Replace keys"],
+        help: [
+            "インポートまたは配布した鍵を廃棄し、拠点で生成する鍵に替えます。新しい証明書を登録してカードをひも付け直すまで、加入者は署名できません。",
+            "Destroy imported or dealt keys, and have the sites generate new ones. A holder cannot sign until her new certificate is installed and her card is bound again.",
+        ],
+        columns: Some("holder"),
     },
     Kind {
         key: "facilities",
@@ -156,6 +165,11 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
         officers.iter().filter(|officer| officer.role != OfficerRole::Auditor && officer.id != page.officer.id);
     let dealers =
         [&page.officer].into_iter().chain(others).map(|officer| (officer.id.to_string(), officer.id.as_str()));
+    let at_sites = (
+        String::new(),
+        page.t("全拠点が共同で生成（完全な鍵は存在しません）", "All sites together: the key is never whole"),
+    );
+    let makers = [at_sites].into_iter().chain(dealers);
     html! {
         p { (page.t(kind.help[0], kind.help[1])) }
         form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
@@ -172,7 +186,7 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
             }
             @if kind.key == "enrol" {
                 (select(page.t("鍵の種類", "Suite"), "suite", &page.query, suites.map(|(value, name)| (value.to_owned(), name))))
-                (select(page.t("承認後に RSA 鍵を生成して配布する担当者", "Officer who generates and deals the RSA keys after approval"), "dealer", &page.query, dealers))
+                (select(page.t("RSA 鍵の生成者（担当者を選ぶと、その端末で生成して配布します）", "Who generates the RSA keys (an officer does so on her machine, and deals them)"), "dealer", &page.query, makers))
             }
             @if ["suspend", "revoke"].contains(&kind.key) {
                 label.field { (page.t("理由（名簿に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
@@ -192,7 +206,8 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
     };
     let request = match kind.key {
         "enrol" => {
-            let (list, size, dealer) = (list()?, key_size(form.text("suite"))?, form.required("dealer")?);
+            let dealer = (!form.text("dealer").is_empty()).then(|| form.required("dealer")).transpose()?;
+            let (list, size) = (list()?, key_size(form.text("suite"))?);
             return app.start(Tab::Batches, kind.title(), move |job| enrol(own, list, size, dealer, job));
         }
         "requests" => {
@@ -204,6 +219,7 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
         "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
         "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: note(&form, "reason")? },
         "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: note(&form, "reason")? },
+        "replace-keys" => BatchRequest::ReplaceKeys { holders: Holders::List(list()?), size: None },
         "facilities" => BatchRequest::Facilities(list()?),
         "terminals" => BatchRequest::Terminals(list()?),
         "names" => BatchRequest::Names(list()?),
@@ -252,16 +268,23 @@ pub(super) fn prepare(app: &Arc<App>, tab: Tab, title: Text, request: BatchReque
     })
 }
 
-async fn enrol(app: Arc<App>, list: List, size: Option<KeySize>, dealer: Name, job: Job) -> Result<Done, Failure> {
+async fn enrol(
+    app: Arc<App>,
+    list: List,
+    size: Option<KeySize>,
+    dealer: Option<Name>,
+    job: Job,
+) -> Result<Done, Failure> {
     let inbox = app.inbox().await?;
     let EnrolmentPlan { lines, enrolments, names, reading } =
         batch::plan_enrolment(&app.sites, &list, size.is_some()).await?;
     if let Some(result) = batch_lines::obstacle(&lines) {
         return Ok(result);
     }
-    let keys = (!enrolments.is_empty()).then(|| match size {
-        Some(size) => Request::NewRsaKeys { enrolments, size, dealer },
-        None => Request::GenerateEd25519(enrolments),
+    let keys = (!enrolments.is_empty()).then(|| match (size, dealer) {
+        (Some(size), None) => Request::RsaAtSites { enrolments, size },
+        (Some(size), Some(dealer)) => Request::NewRsaKeys { enrolments, size, dealer },
+        (None, _) => Request::GenerateEd25519(enrolments),
     });
     let mut orders = Vec::new();
     for request in keys.into_iter().chain(names.into_iter().map(Request::order)) {

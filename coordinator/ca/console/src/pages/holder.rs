@@ -8,6 +8,8 @@ use axum::routing::get;
 use maud::{Markup, html};
 use warifu_api::{CredentialEvent, CredentialView, Open};
 use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_desk::generation::OriginNote;
+use warifu_pages::Localize as _;
 use warifu_pki::Certificate;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
 
@@ -26,6 +28,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 pub(super) struct Holder {
     pub(super) row: HolderRow,
     pub(super) credential: CredentialView,
+    pub(super) origin: Option<OriginNote>,
     pub(super) history: Vec<CredentialEvent>,
     pub(super) sessions: Vec<OpenSession>,
     pub(super) signatures: Markup,
@@ -41,17 +44,19 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
         client.open_sessions(id),
         audit::signatures_of(&app, &page, id)
     );
-    let holder = Holder { row, credential: credential?, history: history?, sessions: sessions?, signatures };
+    let credential = credential?;
+    let origin = OriginNote::of(&credential, || Ok::<_, Failure>(app.sites.clone())).await?;
+    let holder = Holder { row, credential, origin, history: history?, sessions: sessions?, signatures };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
-pub(super) fn view(page: &Page, Holder { row, credential, history, sessions, signatures }: &Holder) -> Markup {
+pub(super) fn view(page: &Page, Holder { row, credential, origin, history, sessions, signatures }: &Holder) -> Markup {
     html! {
         @if let Some(at) = credential.destroy_at {
             (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で廃棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
         }
         div.columns {
-            section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, row, credential)) }
+            section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, row, credential, origin.as_ref())) }
             @if page.officer.role != OfficerRole::Auditor {
                 section.card { h2 { (page.t("操作", "Actions")) } (holder_actions::view(page, row)) }
             }
@@ -67,7 +72,7 @@ pub(super) fn view(page: &Page, Holder { row, credential, history, sessions, sig
     }
 }
 
-fn summary(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
+fn summary(page: &Page, row: &HolderRow, view: &CredentialView, note: Option<&OriginNote>) -> Markup {
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => html! { (page.t("未登録", "None")) },
         Some(Err(error)) => badge(Tone::Bad, &error.to_string()),
@@ -87,6 +92,7 @@ fn summary(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
         }
         unknown => unknown.to_string(),
     };
+    let origin = note.map_or(origin, |note| note.localize(page.language));
     let name = html! { (row.subject.common_name()) @if let Some(kana) = &row.kana { div.quiet { (plain(kana)) } } };
     facts([
         (page.t("状態", "State"), words::state_badge(page.language, row.state)),

@@ -12,7 +12,7 @@ use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
 use warifu_desk::orders::OrderFile;
 use warifu_pages::Text;
-use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, OrderCommand, Reference, Sha256};
+use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, Reference, Sha256};
 
 use super::review;
 use crate::app::App;
@@ -312,10 +312,10 @@ fn title(batch: &[Item]) -> Text {
 
 /// Counts the holders that a batch enrols or changes.
 fn people(batch: &[Item]) -> usize {
-    let enrolled = batch.iter().filter_map(|item| item.order.as_ref()).map(|order| match &order.0.body.command {
-        OrderCommand::NewRsaKeys { enrolments, .. } | OrderCommand::Enrol { enrolments } => enrolments.len(),
-        _ => 0,
-    });
+    let enrolled = batch
+        .iter()
+        .filter_map(|item| item.order.as_ref())
+        .map(|order| order.0.body.command.ordered_keys().map_or(0, <[_]>::len));
     enrolled.sum::<usize>() + batch.iter().filter_map(|item| item.credential).collect::<BTreeSet<_>>().len()
 }
 

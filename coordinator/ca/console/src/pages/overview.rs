@@ -7,6 +7,8 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_api::{StatusAnswer, SuiteReport};
+use warifu_desk::generation::QueueNote;
+use warifu_pages::Explain as _;
 use warifu_pages::Text;
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
 use warifu_protocol::{ClusterRecord, UnixMillis};
@@ -29,17 +31,24 @@ pub(super) struct Overview {
     /// These reads need f + 1 nodes, so they can fail when the status is most wanted.
     pub(super) crls: Result<Vec<CrlAge>, Failure>,
     pub(super) waiting: Option<usize>,
+    pub(super) generation: Vec<QueueNote>,
     pub(super) signatures: Markup,
 }
 
 async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
-    let (status, crls, waiting, signatures) =
-        tokio::join!(app.client.status(), app.client.crls(), app.recount_waiting(), audit::plot(&app, &page));
+    let (status, crls, waiting, generation, signatures) = tokio::join!(
+        app.client.status(),
+        app.client.crls(),
+        app.recount_waiting(),
+        app.client.generation(),
+        audit::plot(&app, &page)
+    );
     let (cluster, page) = (app.known_desk().cluster, Page { waiting: app.waiting(), ..page });
     let content = match status {
         Ok(status) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
-            view(&page, &Overview { cluster, status, crls, waiting: waiting.ok(), signatures })
+            let generation = generation.ok().flatten().as_ref().map(QueueNote::all_of).unwrap_or_default();
+            view(&page, &Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures })
         }
         Err(error) => {
             let text =
@@ -50,7 +59,10 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     Ok(page.show(Tab::Overview, page.t("概況", "Overview"), &content))
 }
 
-pub(super) fn view(page: &Page, Overview { cluster, status, crls, waiting, signatures }: &Overview) -> Markup {
+pub(super) fn view(
+    page: &Page,
+    Overview { cluster, status, crls, waiting, generation, signatures }: &Overview,
+) -> Markup {
     let problems = problems(cluster, status, crls.as_deref().unwrap_or_default(), page.now);
     let (urgent, advice): (Vec<_>, Vec<_>) = problems.iter().partition(|problem| problem.tone <= Tone::Warning);
     let (ready, nodes, needed) = (status.signers_ready, status.nodes.len(), status.threshold);
@@ -74,6 +86,9 @@ pub(super) fn view(page: &Page, Overview { cluster, status, crls, waiting, signa
             ))
         }
         @for one in urgent { (problem(page, one)) }
+        @for note in generation.iter().filter(|note| note.is_warning()) {
+            (banner(Tone::Warning, &html! { (page.say(&note.text())) " " (runbooks::link(page, "key-generation")) }))
+        }
         section.card { h2 { (page.t("署名数の推移", "Signatures over time")) } (signatures) }
         h2 { (page.t("拠点", "Sites")) }
         (nodes_table(page, cluster, status))
@@ -81,6 +96,10 @@ pub(super) fn view(page: &Page, Overview { cluster, status, crls, waiting, signa
         @match crls {
             Ok(crls) => { (crls_table(page, crls)) }
             Err(failure) => { (page.failure(failure)) }
+        }
+        @if !generation.is_empty() {
+            h2 { (page.t("鍵の生成", "Key generation")) }
+            div.card { @for note in generation.iter().filter(|note| !note.is_warning()) { p { (page.say(&note.text())) } } }
         }
         h2 { (page.t("シェアの更新", "Share refreshes")) }
         div.card { (refresh(page, status)) }

@@ -15,6 +15,7 @@ use warifu_application::{
 use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
+use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
 use warifu_pages::{Language, Text};
 use warifu_protocol::audit_query::Labels;
@@ -143,7 +144,17 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
         }
     };
     let crls = Ok(CrlAge::of(cluster, &(0..rows).map(crl).collect::<Vec<_>>(), NOW));
-    Overview { cluster: cluster.clone(), status, crls, waiting: Some(rows), signatures: html! {} }
+    Overview {
+        cluster: cluster.clone(),
+        status,
+        crls,
+        waiting: Some(rows),
+        generation: vec![
+            QueueNote::Counts { generated: rows, queued: rows },
+            QueueNote::Away { nodes: "4".to_owned() },
+        ],
+        signatures: html! {},
+    }
 }
 
 fn holder_of(rows: usize) -> Holder {
@@ -182,6 +193,7 @@ fn holder_of(rows: usize) -> Holder {
         }
     };
     Holder {
+        origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
         row,
         credential,
         history: (0..rows.max(1)).map(event).collect(),

@@ -42,6 +42,9 @@ impl Anchors {
         if let Some(Err(error)) = keys.as_ref().map(|keys| keys.suite.parse::<Suite>()) {
             return Err(files::malformed(path, WHAT, &format!("`keys.suite` is invalid: {error}")));
         }
+        if keys.as_ref().is_some_and(KeyTerms::is_contradictory) {
+            return Err(files::malformed(path, WHAT, KeyTerms::AT_SITES_RULE));
+        }
         let load = |one: &Issuer| SignerAnchor::load(one.kind, &path.with_file_name(&one.certificate), &one.policies);
         Ok(Self { issuers: issuers.iter().map(load).collect::<Result<_, _>>()?, keys })
     }

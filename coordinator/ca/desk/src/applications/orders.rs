@@ -61,10 +61,7 @@ pub(super) fn credentials_of(item: &Item) -> Vec<CredentialId> {
 }
 
 fn enrolments_of(item: &Item) -> Option<&[Enrolment]> {
-    match &item.order.as_ref()?.0.body.command {
-        OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. } => Some(enrolments),
-        _ => None,
-    }
+    item.order.as_ref()?.0.body.command.ordered_keys()
 }
 
 /// Returns true if an open item is an order that carries the application out.
@@ -172,7 +169,9 @@ impl<'a> Planner<'a> {
                     self.wait(dossier, format!("an order for more holders or another subject {}", item.status()))
                 }
                 None if is_absent => enrolments.extend(wanted.get(&dossier.standing.credential).cloned()),
-                None => self.wait(dossier, "the nodes are generating the key".to_owned()),
+                None => {
+                    self.wait(dossier, "the nodes are generating the key; the status shows their progress".to_owned())
+                }
             }
         }
         if enrolments.is_empty() {
@@ -180,6 +179,7 @@ impl<'a> Planner<'a> {
         }
         let request = match terms.suite {
             Suite::Ed25519 => Request::GenerateEd25519(enrolments),
+            Suite::Rsa(size) if terms.at_sites => Request::RsaAtSites { enrolments, size },
             Suite::Rsa(size) => {
                 Request::NewRsaKeys { enrolments, size, dealer: terms.dealer.as_ref().unwrap_or(officer).clone() }
             }

@@ -70,7 +70,12 @@ impl Registrar {
             return Err(ApplicationError::OtherTerms { stated, own: own.clone() });
         }
         let unknown = |_| self.client.false_answer(format!("the suite {} is unknown", stated.suite));
-        Ok(Terms { suite: stated.suite.parse().map_err(unknown)?, dealer: stated.dealer, is_own: own.is_some() })
+        Ok(Terms {
+            suite: stated.suite.parse().map_err(unknown)?,
+            dealer: stated.dealer,
+            at_sites: stated.at_sites,
+            is_own: own.is_some(),
+        })
     }
 }
 

@@ -13,6 +13,7 @@ use super::error::ApplicationError;
 use super::orders::{APPLICATION_REFUSED, Agenda, Planner, is_for};
 use super::registrar::Registrar;
 use super::survey::Survey;
+use super::terms::Terms;
 use crate::inbox::{Inbox, Item, Scope};
 use crate::orders::{OrderFile, StopWait};
 use crate::progress::{Activity, Progress};
@@ -30,6 +31,8 @@ pub struct Sitting {
 
 /// The time for the next certificate to arrive. Applications that are later wait for another sitting.
 const CERTIFICATE_DEADLINE: Duration = Duration::from_secs(60);
+/// The time for keys that the sites are generating. A long queue takes hours, so the others wait for another sitting.
+const KEYS_DEADLINE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(700);
 /// Applications that one line about waiting names.
 const NAMED_MAX: usize = 5;
@@ -124,7 +127,7 @@ impl Sitting {
         officer: &OfficerEntry,
         progress: &dyn Progress,
     ) -> Result<Self, ApplicationError> {
-        let suite = registrar.terms().await?.suite;
+        let (Terms { suite, at_sites, .. }, keys_until) = (registrar.terms().await?, Instant::now() + KEYS_DEADLINE);
         let activity = Activity::start(progress, "reading the applications");
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
         let dossiers = loop {
@@ -133,14 +136,20 @@ impl Sitting {
             let may_come = |dossier: &&Dossier| dossier.issued.is_none() && dossier.problem.is_none();
             let uncertified: Vec<Dossier> = dossiers.iter().filter(may_come).cloned().collect();
             let needs = needs(inbox.sites(), &inbox.desk().cluster, suite, &uncertified).await?;
-            let coming = needs.iter().filter(|need| matches!(need, Need::Certificate(_))).count();
+            let awaits_keys = at_sites && Instant::now() < keys_until;
+            let keys = needs.iter().filter(|need| awaits_keys && matches!(need, Need::Generation)).count();
+            let coming = keys + needs.iter().filter(|need| matches!(need, Need::Certificate(_))).count();
             if coming < fewest {
                 (fewest, until) = (coming, Instant::now() + CERTIFICATE_DEADLINE);
             }
             if coming == 0 || Instant::now() >= until {
                 break dossiers;
             }
-            activity.update(&format!("waiting for {coming} certificate(s) from the CA"));
+            activity.update(&if keys > 0 {
+                format!("waiting for {keys} key(s) from the sites")
+            } else {
+                format!("waiting for {coming} certificate(s) from the CA")
+            });
             tokio::time::sleep(PAUSE).await;
         };
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;

@@ -7,6 +7,7 @@ use warifu_threshold::Suite;
 pub(super) struct Terms {
     pub(super) suite: Suite,
     pub(super) dealer: Option<Name>,
+    pub(super) at_sites: bool,
     /// True if this machine's settings state them, and not only the registrar's.
     pub(super) is_own: bool,
 }
@@ -16,6 +17,8 @@ pub(super) struct Terms {
 pub enum TermsFault {
     #[error("is not for {suite} keys")]
     OtherSuite { suite: Suite },
+    #[error("names {dealer} as the dealer, but the sites are to generate the keys")]
+    NotAtSites { dealer: Name },
     #[error("names {dealer} as the dealer instead of {named}")]
     OtherDealer { dealer: Name, named: Name },
     #[error("names {dealer} as the dealer, who may not approve keys under the policy")]
@@ -35,11 +38,15 @@ impl Terms {
     ) -> Option<TermsFault> {
         let dealer = match (command, self.suite) {
             (OrderCommand::Enrol { .. }, Suite::Ed25519) => return None,
+            (OrderCommand::GenerateRsaKeys { bits, .. }, Suite::Rsa(size)) if *bits == size.bits() as u16 => {
+                return None;
+            }
             (OrderCommand::NewRsaKeys { bits, dealer, .. }, Suite::Rsa(size)) if *bits == size.bits() as u16 => dealer,
             _ => return Some(TermsFault::OtherSuite { suite: self.suite }),
         };
         let approves = cluster.officer(dealer).is_some_and(|one| cluster.role_approves(one.role, command.class()));
         match &self.dealer {
+            _ if self.at_sites => Some(TermsFault::NotAtSites { dealer: dealer.clone() }),
             Some(named) if named != dealer => {
                 Some(TermsFault::OtherDealer { dealer: dealer.clone(), named: named.clone() })
             }

@@ -9,13 +9,15 @@ use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::keys::{KeyKind, LocalKey, OfficerKey};
+use warifu_core::origin::verify_origin;
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Gap, Grant, KIND_SIGNATURE,
     LogState, OFFICER_GRANT_MILLIS_MAX, Proofs, SignedGrant, SiteFacts,
 };
+use warifu_protocol::generation::OriginProof;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, NodeId, Order, Sha256, Threshold, UnixMillis,
+    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, Name, NodeId, Order, Sha256, Threshold, UnixMillis,
 };
 
 use super::copies::{ArchiveCopy, Copies};
@@ -212,6 +214,41 @@ impl Auditor {
     }
 
     /// A node speaks only for its own stores.
+    /// Returns the valid proofs of origin for at most 100 keys, each given with its holder if that is known. A proof needs
+    /// nobody's word, so the first node that has it is enough.
+    pub(super) async fn origin_proofs(
+        &self,
+        mut keys: BTreeMap<CredentialId, (Option<&Name>, Sha256)>,
+    ) -> Vec<OriginProof> {
+        let (mut valid, nodes) = (Vec::new(), self.cluster.node_ids());
+        // Usually the first node has them all.
+        for asked in [&nodes[..1], &nodes[1..]] {
+            let proofs = match &self.backend {
+                _ if keys.is_empty() => break,
+                Backend::Copies(copies) => {
+                    keys.keys().flat_map(|credential| copies.origin_proofs(*credential)).collect()
+                }
+                Backend::Cluster(_) => {
+                    let call = AuditCall::State(Read::OriginProofs(keys.keys().copied().collect()));
+                    let heard = self.call(&call, asked).await.map(|answers| answers.heard).unwrap_or_default();
+                    let proofs = |(_, reply)| {
+                        if let AuditReply::View(Some(View::OriginProofs(proofs))) = reply { proofs } else { Vec::new() }
+                    };
+                    Vec::from_iter(heard.into_iter().flat_map(proofs))
+                }
+            };
+            for proof in proofs {
+                if let Some(&(holder, key)) = keys.get(&proof.credential)
+                    && verify_origin(&self.revisions.records, &proof, (proof.credential, holder), key).is_ok()
+                {
+                    keys.remove(&proof.credential);
+                    valid.push(proof);
+                }
+            }
+        }
+        valid
+    }
+
     pub(super) fn is_log_of(&self, node: NodeId, log: LogId) -> bool {
         log.node == node && self.cluster.log_key(log).is_some()
     }

@@ -10,7 +10,8 @@ use warifu_client::error::chain;
 use warifu_core::audit::{open_cosigned, verify_consistency};
 use warifu_core::registry::MemoryStore;
 use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, Gap};
-use warifu_protocol::{ClusterRecord, Genesis, LogId, NodeId};
+use warifu_protocol::generation::OriginProof;
+use warifu_protocol::{ClusterRecord, CredentialId, Genesis, LogId, NodeId};
 
 use super::error::AuditError;
 use super::remote::Unanswered;
@@ -111,6 +112,11 @@ impl Copies {
     pub(super) fn unwitnessed(&self, log: LogId) -> Option<Gap> {
         let from = self.logs.iter().find(|copied| copied.indexed.id() == log)?.unwitnessed?;
         Some(Gap::Unwitnessed { from })
+    }
+
+    /// Reads a credential's proof of origin from each copy that has one.
+    pub(super) fn origin_proofs(&self, credential: CredentialId) -> impl Iterator<Item = OriginProof> {
+        self.logs.iter().filter_map(move |copied| copied.store.archive().origin_proof(credential))
     }
 
     /// Answers a call for each node that has a copy, among `nodes` if there are any.

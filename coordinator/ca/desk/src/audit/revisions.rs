@@ -1,5 +1,6 @@
 //! The history of the roster, the policy and the trust anchors.
 
+use warifu_protocol::cluster::revisions;
 use warifu_protocol::{ClusterRecord, Genesis, Order, RosterChainError};
 
 /// The orders that changed the cluster, verified from the genesis.
@@ -11,12 +12,7 @@ pub(super) struct Revisions {
 
 impl Revisions {
     pub(super) fn follow(genesis: &Genesis, orders: Vec<Order>) -> Result<Self, RosterChainError> {
-        let mut records = vec![ClusterRecord::founded(genesis)];
-        for (place, order) in orders.iter().enumerate() {
-            let invalid = |refusal| RosterChainError { position: place as u64 + 1, order: order.body.id, refusal };
-            records.push(records[place].follow(order).map_err(invalid)?);
-        }
-        Ok(Self { orders, records })
+        Ok(Self { records: revisions(genesis, &orders)?, orders })
     }
 
     pub(super) fn latest(&self) -> &ClusterRecord {

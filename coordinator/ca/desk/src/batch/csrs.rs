@@ -1,6 +1,6 @@
 //! Certificate signing requests (CSRs) for many holders. They need no officer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use warifu_protocol::CredentialId;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 
-use crate::facts::{Fact, FactsError, Sites, is_csr_of};
+use crate::facts::{CheckedKey, Fact, FactsError, Sites, is_csr_of};
 
 use super::error::BatchError;
 use super::input::Input;
@@ -61,10 +61,15 @@ pub async fn fetch_csrs(
 ) -> Result<Report, BatchError> {
     let planned = lines.iter().filter(|line| line.status == Status::Planned);
     let credentials: Vec<CredentialId> = planned.filter_map(|line| line.credential).collect();
-    let (rows, mut calls) = (await_keys(sites, credentials).await?, Vec::new());
+    let (rows, waiting) = await_keys(sites, credentials).await?;
+    let checked = sites.check_origins(&rows).await?;
+    let (mut keys, mut calls) = (BTreeMap::from_iter(rows.iter().map(|row| row.credential).zip(checked)), Vec::new());
     for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
         line.status = Status::NotSent;
-        calls.extend(line.credential.map(|credential| fetch(sites, place, credential, rows.get(&credential))));
+        match line.credential {
+            Some(credential) if waiting.contains(&credential) => line.detail = Reason::KeyNotReady.text(),
+            other => calls.extend(other.map(|credential| fetch(sites, place, credential, keys.remove(&credential)))),
+        }
     }
     let mut counter = Counter::start(progress, "CSRs signed", calls.len());
     let mut answers = stream::iter(calls).buffer_unordered(AT_ONCE);
@@ -85,23 +90,23 @@ pub async fn fetch_csrs(
     Ok(Report::of(lines))
 }
 
-/// Returns the credentials whose keys are ready by the deadline.
+/// Returns the credentials whose keys are ready by the deadline, and those that still wait for theirs.
 async fn await_keys(
     sites: &Sites,
     mut waiting: Vec<CredentialId>,
-) -> Result<BTreeMap<CredentialId, Fact<HolderRow>>, FactsError> {
-    let (until, mut ready) = (Instant::now() + KEYS_DEADLINE, BTreeMap::new());
+) -> Result<(Vec<Fact<HolderRow>>, BTreeSet<CredentialId>), FactsError> {
+    let (until, mut ready) = (Instant::now() + KEYS_DEADLINE, Vec::new());
     loop {
         let keys: Vec<Lookup> = waiting.drain(..).map(Lookup::Credential).collect();
         for row in sites.look_up(&keys).await?.into_iter().flatten() {
             if row.state == CredentialState::Generating {
                 waiting.push(row.credential);
             } else {
-                ready.insert(row.credential, row);
+                ready.push(row);
             }
         }
         if waiting.is_empty() || Instant::now() >= until {
-            return Ok(ready);
+            return Ok((ready, BTreeSet::from_iter(waiting)));
         }
         tokio::time::sleep(KEYS_PAUSE).await;
     }
@@ -111,10 +116,11 @@ async fn fetch(
     sites: &Sites,
     place: usize,
     id: CredentialId,
-    row: Option<&Fact<HolderRow>>,
+    key: Option<Result<CheckedKey, FactsError>>,
 ) -> (usize, Result<String, FactsError>) {
-    let answer = match row {
-        Some(row) => sites.csr(row).await,
+    let answer = match key {
+        Some(Ok(key)) => sites.csr_for(&key).await,
+        Some(Err(error)) => Err(error),
         None => sites.csr_of(id).await,
     };
     (place, answer.map(|answer| answer.pem))

@@ -16,6 +16,8 @@ pub(super) struct Draft<'a> {
     pub(super) repeats: Vec<Repeat>,
     lines: Vec<Line>,
     orders: Vec<OrderFile>,
+    /// The orders for new keys, which follow the destruction of the old ones.
+    new_keys: Vec<OrderFile>,
     /// Names and notes with the index of their line. Many share one order.
     names: Vec<(usize, Naming)>,
     notes: Vec<(usize, Annotation)>,
@@ -46,15 +48,14 @@ impl<'a> Draft<'a> {
             repeats: Vec::new(),
             lines: Vec::new(),
             orders: Vec::new(),
+            new_keys: Vec::new(),
             names: Vec::new(),
             notes: Vec::new(),
         }
     }
 
     pub(super) fn order(&self, command: OrderCommand, version: ObjectVersion) -> OrderFile {
-        let cluster = &self.desk.cluster;
-        let life = self.desk.order_life_millis.min(cluster.policy.order_millis_max);
-        OrderFile::draft(cluster.cluster, command, version, now(), life)
+        OrderFile::draft(self.desk.cluster.cluster, command, version, now(), self.desk.life_millis())
     }
 
     /// Adds a line with its changes, or with the reason why it is invalid.
@@ -73,6 +74,12 @@ impl<'a> Draft<'a> {
         self.lines.push(line);
     }
 
+    /// Gives the last line a second order, which is for its new key.
+    pub(super) fn add_new_key(&mut self, order: OrderFile) {
+        self.lines.last_mut().expect("a line was added").orders.push(order.0.body.id);
+        self.new_keys.push(order);
+    }
+
     /// Adds a line whose status is settled.
     pub(super) fn add_settled(&mut self, line: Line) {
         self.lines.push(line);
@@ -81,12 +88,14 @@ impl<'a> Draft<'a> {
     /// Returns the lines and their orders. Names and notes come last, because a stop must not wait for a leader.
     pub(super) fn finish(mut self) -> (Vec<Line>, Vec<OrderFile>) {
         let (names, notes) = (std::mem::take(&mut self.names), std::mem::take(&mut self.notes));
-        self.share(&names, |names| OrderCommand::RecordNames { names, with_keys: false });
+        let with_keys = !self.new_keys.is_empty();
+        self.orders.append(&mut self.new_keys);
+        self.share(&names, |names| OrderCommand::RecordNames { names, with_keys });
         self.share(&notes, |notes| OrderCommand::AnnotateAll { notes });
         (self.lines, self.orders)
     }
 
-    fn share<T: Clone>(&mut self, entries: &[(usize, T)], command: fn(Vec<T>) -> OrderCommand) {
+    fn share<T: Clone>(&mut self, entries: &[(usize, T)], command: impl Fn(Vec<T>) -> OrderCommand) {
         for part in entries.chunks(ORDER_ENTRIES_MAX) {
             let order = self.order(command(part.iter().map(|(_, entry)| entry.clone()).collect()), ObjectVersion(0));
             part.iter().for_each(|(place, _)| self.lines[*place].orders.push(order.0.body.id));

@@ -10,6 +10,7 @@ use warifu_sheet::ListError;
 use super::reason::Reason;
 use crate::directory::DirectoryError;
 use crate::facts::FactsError;
+use crate::generation::QueueNote;
 use crate::orders::OrderError;
 
 /// An error that ends a batch.
@@ -29,6 +30,8 @@ pub enum BatchError {
     Name { line: usize, reason: Reason },
     #[error("the batch has more than {max} lines: split it")]
     TooLong { max: usize },
+    #[error("no key is replaced while the sites may be unable to generate new ones: {0}")]
+    CannotGenerate(QueueNote),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -52,6 +55,9 @@ impl Explain for BatchError {
             Self::Empty { name, .. } => format!("「{name}」には、処理できる内容がありません。"),
             Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()?),
             Self::TooLong { max } => format!("{max} 行を超えています。ファイルを分けてください。"),
+            Self::CannotGenerate(note) => {
+                format!("新しい鍵を生成できないおそれがあるため、鍵を交換しません。{}", note.japanese()?)
+            }
             Self::File(_) | Self::Connection(_) => return None,
         })
     }
@@ -67,9 +73,12 @@ impl BatchError {
             Self::Order(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),
-            Self::File(_) | Self::List { .. } | Self::Empty { .. } | Self::Name { .. } | Self::TooLong { .. } => {
-                ErrorKind::Refused
-            }
+            Self::File(_)
+            | Self::List { .. }
+            | Self::Empty { .. }
+            | Self::Name { .. }
+            | Self::TooLong { .. }
+            | Self::CannotGenerate(_) => ErrorKind::Refused,
         }
     }
 }

@@ -16,6 +16,7 @@ mod line;
 mod names;
 mod places;
 mod reason;
+mod replacement;
 mod request;
 mod run;
 mod selection;

@@ -133,6 +133,24 @@ messages! {
         KeyNotReady =>
             "鍵を生成中です。数分後にもう一度実行してください。",
             "the key is not ready yet: try again in a few minutes";
+        AlreadyGenerated =>
+            "鍵は拠点で生成済みです。",
+            "the sites have generated its key";
+        KeyQueued =>
+            "新しい鍵を生成中です。",
+            "its new key is being generated";
+        NoRsaKey =>
+            "RSA 鍵ではありません。",
+            "it has no RSA key";
+        SizeNotGenerated =>
+            "この長さの鍵は拠点で生成できません。RSA-2048 か RSA-3072 を指定してください。",
+            "the sites generate no keys of its length: choose rsa-2048 or rsa-3072";
+        KeyKept =>
+            "新しい鍵の指示が承認箱に届かなかったため、古い鍵は廃棄していません。",
+            "the old key is not destroyed, because the order for the new one is not in the inbox";
+        KeyNotQueued { reason: Text } =>
+            "古い鍵は廃棄しましたが、新しい鍵の指示はまだ承認箱にある可能性があります。{reason}",
+            "the old key is destroyed, but the order for the new one may still be in the inbox: {reason}";
         NothingToSuspend =>
             "証明書がないため署名できず、一時停止の対象になりません。",
             "the credential has no certificate, so it cannot sign and cannot be suspended";

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_protocol::{Blob, Name, Note};
+use warifu_threshold::rsa::KeySize;
 
 use super::draft::Draft;
 use super::error::BatchError;
@@ -10,7 +11,7 @@ use super::input::{Input, LINES_MAX, List};
 use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
-use super::{bindings, certificates, names, places, waiting};
+use super::{bindings, certificates, names, places, replacement, waiting};
 use crate::orders::Attachment;
 use crate::progress::Activity;
 use crate::{Desk, Plan, Progress};
@@ -32,6 +33,8 @@ pub enum BatchRequest {
     Facilities(List),
     /// Records holders' names from the columns `holder`, `kanji` and `kana`.
     Names(List),
+    /// Destroys dealt or imported RSA keys, and orders generated ones, by default of the same size.
+    ReplaceKeys { holders: Holders, size: Option<KeySize> },
     /// Ends a facility.
     EndFacility(Name),
 }
@@ -59,6 +62,7 @@ impl Desk {
             BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, sites, &list).await?,
             BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, sites, &list).await?,
             BatchRequest::Names(list) => names::plan(&mut draft, sites, list).await?,
+            BatchRequest::ReplaceKeys { holders, size } => replacement::plan(&mut draft, sites, &holders, size).await?,
             BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, sites, facility).await?,
         }
         let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));

@@ -14,6 +14,7 @@ use super::draft::Repeat;
 use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
+use super::replacement::Successors;
 use crate::facts::{Claim, Sites};
 use crate::orders::{Attachment, OrderError, Pace, Sent, SentStop, approvals_text, stop_text};
 use crate::receipts::ReceiptsFile;
@@ -72,7 +73,8 @@ impl Batch {
     pub async fn run(self, desk: &Desk, wait: StopWait, progress: &dyn Progress) -> Result<Report, BatchError> {
         let sites = desk.sites()?;
         let Self { mut lines, plan, mut results, repeats, .. } = self;
-        let mut ready = Vec::new();
+        let (successors, mut ready) = (Successors::of(&lines, plan.orders()), Vec::new());
+        successors.hold_back(&mut results);
         for order in plan.orders() {
             let id = order.0.body.id;
             if results.contains_key(&id) {
@@ -98,6 +100,11 @@ impl Batch {
         for (order, sent) in plan.orders().iter().zip(sent) {
             let result = result_of(&sent, wait);
             done.extend((result.0 == Status::Done).then_some(order));
+            let successor = successors.after(order.0.body.id).filter(|next| desk.cluster.is_complete(&next.0));
+            if let Some(next) = successor.filter(|_| result.0 == Status::Done) {
+                done.push(next);
+                results.insert(next.0.body.id, (Status::Done, Reason::KeyQueued.text()));
+            }
             results.insert(order.0.body.id, result);
             if let Ok(Sent { stop: Some(SentStop { report, .. }), .. }) = sent {
                 let stop = StopCommand::Order(order.0.clone());
@@ -108,6 +115,7 @@ impl Batch {
             results.insert(done[place].0.body.id, (Status::Unknown, error.text()));
         }
         lines.iter_mut().for_each(|line| conclude(line, &results));
+        successors.explain(&mut lines, &results);
         conclude_repeats(sites, repeats, &mut lines).await;
         Ok(Report { lines, receipts })
     }

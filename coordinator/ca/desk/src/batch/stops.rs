@@ -84,7 +84,7 @@ pub(super) fn changes(
 ) -> Result<Changes, Reason> {
     let credential = row.credential;
     let command = match (stop, row.state) {
-        (_, CredentialState::Generating) => {
+        (Stop::Suspend, CredentialState::Generating) => {
             return Err(Reason::KeyNotReady);
         }
         (Stop::Revoke, _) => OrderCommand::Revoke { credential },

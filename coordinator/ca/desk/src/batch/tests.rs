@@ -64,7 +64,7 @@ fn a_stop_names_its_holder_and_is_repeated_where_it_is_listed_as_made() {
     for (stop, state, suspended_by_order, reason, expected) in [
         (Stop::Revoke, CredentialState::Suspended, true, "left", "credential-revoked anew"),
         (Stop::Revoke, CredentialState::Destroyed, false, "", "credential-revoked again"),
-        (Stop::Revoke, CredentialState::Generating, false, "", "not ready"),
+        (Stop::Suspend, CredentialState::Generating, false, "", "not ready"),
         (Stop::Revoke, CredentialState::Active, false, long.as_str(), "the reason is refused"),
         (Stop::Revoke, CredentialState::Active, false, "a\u{1b}[2J", "unprintable"),
         // A new certificate would lift a suspension that only its expiry caused.

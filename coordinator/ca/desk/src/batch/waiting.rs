@@ -11,17 +11,20 @@ use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
 
 use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
+use super::replacement::is_new_key;
 use super::run::Batch;
 use crate::inbox::{Inbox, InboxState, Reference, Scope};
 use crate::orders::{OrderError, OrderFile};
 use crate::{Desk, Progress};
 
 impl Batch {
-    /// Posts the orders that lack approvals to the inbox, in the name of an officer who has approved the batch.
-    /// [`Self::run`] then sends the others, and reports on all.
+    /// Posts the orders that lack approvals or follow a destruction to the inbox, in the name of an officer who has
+    /// approved the batch. [`Self::run`] then sends the others, and reports on all.
     pub async fn post_incomplete(&mut self, inbox: &Inbox, officer: &OfficerKey, progress: &dyn Progress) {
-        let orders: Vec<OrderFile> =
-            self.plan.orders().iter().filter(|order| !inbox.is_complete(order)).cloned().collect();
+        let mut orders: Vec<OrderFile> =
+            self.plan.orders().iter().filter(|order| !inbox.is_complete(order) || is_new_key(order)).cloned().collect();
+        // If the posting is interrupted, no destruction waits without its new key.
+        orders.sort_by_key(|order| !is_new_key(order));
         if orders.is_empty() {
             return;
         }
@@ -32,6 +35,8 @@ impl Batch {
                     let status = match item.state {
                         InboxState::Done { .. } => return (id, (Status::Done, Text::default())),
                         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
+                        // It waits for the destruction of the old key.
+                        InboxState::Blocked { .. } if item.order.as_ref().is_some_and(is_new_key) => Status::InInbox,
                         _ => Status::Failed,
                     };
                     let detail = format!("{} (reference {})", item.status(), Reference::of(item.batch));

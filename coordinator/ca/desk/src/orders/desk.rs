@@ -6,6 +6,7 @@ use rand_core::OsRng;
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
+use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{
@@ -56,6 +57,8 @@ pub enum Request {
     GenerateRsa { enrolments: Vec<Enrolment>, size: KeySize },
     /// RSA keys that the dealer generates after the last approval, with `Inbox::deal`. The plan holds no key.
     NewRsaKeys { enrolments: Vec<Enrolment>, size: KeySize, dealer: Name },
+    /// RSA keys that the nodes generate together. The order is for the desk's roster, which must be the current one.
+    RsaAtSites { enrolments: Vec<Enrolment>, size: KeySize },
     /// RSA keys that exist already.
     ImportRsa { keys: Vec<KeyToDeal>, source: RsaKeys },
 }
@@ -158,8 +161,19 @@ impl Desk {
                 };
                 Plan::new(enrolments.chunks(DEALING_KEYS_MAX).map(order).collect(), Attachment::None)
             }
+            Request::RsaAtSites { enrolments, size } => {
+                let order = |part: &[Enrolment]| {
+                    OrderFile::draft_generation(&self.cluster, part.to_vec(), size.bits() as u16, now(), life)
+                };
+                Plan::new(enrolments.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
+            }
             Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
         })
+    }
+
+    /// Checks that the sites of this roster can generate RSA keys of this size.
+    pub fn check_at_sites(&self, size: KeySize) -> Result<(), OrderError> {
+        Ok(warifu_core::origin::parameters(&self.cluster, size.bits() as u16).map(drop)?)
     }
 
     fn plan_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> Plan {
@@ -169,7 +183,7 @@ impl Desk {
         Plan::new(keys.chunks(DEALING_KEYS_MAX).map(draft).collect(), attachment)
     }
 
-    fn life_millis(&self) -> u64 {
+    pub(crate) fn life_millis(&self) -> u64 {
         self.order_life_millis.min(self.cluster.policy.order_millis_max)
     }
 }

@@ -8,10 +8,12 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_pages::{Explain, Language, glossary};
 use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, Reference, UnixMillis};
+use warifu_threshold::rsa::generate::Unsupported;
 
 use super::faults::{CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault};
 use super::status::OrderStatus;
 use crate::facts::FactsError;
+use crate::generation::QueueNote;
 use crate::rsa_keys::RsaKeyError;
 
 /// An error in planning, approving or submitting an order.
@@ -134,6 +136,17 @@ pub enum OrderError {
         /// The ceremony, which has the identifier of its order.
         ceremony: CeremonyId,
     },
+    #[error("the sites cannot generate such keys")]
+    NotAtSites(#[from] Unsupported),
+    /// Ordered keys have left the queue.
+    #[error(
+        "the sites generated no key for {count} holder(s), the first of whom is {holder}: the roster changed, 8 attempts \
+         were void, or officers ended the credential. Enrol these holders again"
+    )]
+    KeysAbandoned { holder: Name, count: usize },
+    /// The queue does not advance.
+    #[error("{left} key(s) are not generated yet, and stay in the queue: {}", joined(reasons, "; "))]
+    KeysDelayed { left: usize, reasons: Vec<QueueNote> },
     /// Not all nodes have confirmed an import in time.
     #[error(
         "the import is not complete: {}; submit the same files again, or wait until the cluster abandons the import",
@@ -179,6 +192,7 @@ impl Explain for OrderError {
             Self::OfficerRole { officer, needed, .. } => {
                 format!("{officer} は承認できません。{}の承認が必要です。", glossary::role(Language::Japanese, *needed))
             }
+Self::NotAtSites(_) => "拠点で生成できるのは RSA-2048 と RSA-3072 の鍵で、しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。".to_owned(),
             Self::NotInInbox { reference } => format!("承認箱に {reference} はありません。"),
             Self::Expired { .. } => "指示の有効期限が過ぎています。作り直してください。".to_owned(),
             Self::StopIncomplete { .. } => {
@@ -204,12 +218,14 @@ impl OrderError {
             | Self::StopUnproved { .. }
             | Self::StopUncounted { .. }
             | Self::StopIncomplete { .. }
+            | Self::KeysDelayed { .. }
             | Self::InboxUnconfirmed => ErrorKind::Unknown,
             Self::Unfit(_)
             | Self::RosterUnknown { .. }
             | Self::AttachmentMissing(_)
             | Self::AttachmentUnexpected(_)
             | Self::AttachmentShared(_)
+            | Self::NotAtSites(_)
             | Self::KeysMissing { .. } => ErrorKind::Usage,
             _ => ErrorKind::Refused,
         }

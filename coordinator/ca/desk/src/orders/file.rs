@@ -7,9 +7,10 @@ use warifu_client::keys::OfficerKey;
 use warifu_protocol::directory::HolderRow;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, ClusterRecord, KeyToDeal, NamedHolder, ObjectVersion, Order, OrderBody, OrderCommand, OrderDocument,
-    OrderId, UnixMillis, limits,
+    ClusterId, ClusterRecord, Enrolment, KeyToDeal, NamedHolder, ObjectVersion, Order, OrderBody, OrderCommand,
+    OrderDocument, OrderId, UnixMillis, limits,
 };
+use warifu_threshold::rsa::generate::Unsupported;
 
 use super::error::OrderError;
 
@@ -69,6 +70,22 @@ impl OrderFile {
     pub fn draft_dealing(cluster: &ClusterRecord, keys: Vec<KeyToDeal>, now: UnixMillis, life_millis: u64) -> Self {
         let id = OrderId::of_dealing(cluster.roster_version, rand::random());
         Self::draft_as(id, cluster.cluster, OrderCommand::DealKeys { keys }, ObjectVersion(0), now, life_millis)
+    }
+
+    /// Drafts an order for keys that this roster's nodes generate.
+    pub(crate) fn draft_generation(
+        cluster: &ClusterRecord,
+        enrolments: Vec<Enrolment>,
+        bits: u16,
+        now: UnixMillis,
+        life_millis: u64,
+    ) -> Result<Self, Unsupported> {
+        warifu_core::origin::parameters(cluster, bits)?;
+        let (id, command) = (
+            OrderId::of_dealing(cluster.roster_version, rand::random()),
+            OrderCommand::GenerateRsaKeys { enrolments, bits },
+        );
+        Ok(Self::draft_as(id, cluster.cluster, command, ObjectVersion(0), now, life_millis))
     }
 
     /// Returns the keys that the order deals; none for other kinds of order.

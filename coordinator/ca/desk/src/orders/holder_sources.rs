@@ -131,9 +131,9 @@ fn order_claims(command: &OrderCommand) -> Vec<Identification> {
         holder_claim(one.credential, NamedHolder { holder: one.holder.clone(), subject: Some(one.subject.clone()) })
     };
     match command {
-        OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. } => {
-            enrolments.iter().map(enrolled).collect()
-        }
+        OrderCommand::Enrol { enrolments }
+        | OrderCommand::NewRsaKeys { enrolments, .. }
+        | OrderCommand::GenerateRsaKeys { enrolments, .. } => enrolments.iter().map(enrolled).collect(),
         OrderCommand::DealKeys { keys } => keys.iter().map(|key| enrolled(&key.enrolment)).collect(),
         OrderCommand::Import { import } => vec![enrolled(&import.enrolment)],
         OrderCommand::EnrolTerminal { terminal, facility, .. } => {

@@ -10,19 +10,22 @@ use axum::{Json, Router};
 use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
-    CsrAnswer, FactsAnswer, OrderAnswer, RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
+    CsrAnswer, FactsAnswer, GenerationAnswer, OrderAnswer, OriginsAnswer, RosterAnswer, RosterConsentsAnswer,
+    StopReport, StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_core::directory::{HolderIndex, answer, answer_all};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{MemoryStore, Registry as _};
+use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _};
 use warifu_protocol::directory::DirectoryQuery;
 use warifu_protocol::facts::{Answers, FactQuery};
+use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, Command, Consent, LogEntry, NodeSigned, Order, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
+    BootId, Command, Consent, InboxPage, LogEntry, NodeSigned, Order, Receipt, Sha256, StopCommand, StoreId, Threshold,
+    chain_hash,
 };
 use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
 
@@ -39,6 +42,8 @@ pub(super) struct Script {
     pub(super) consents: Vec<NodeSigned<Consent>>,
     pub(super) facts: Facts,
     pub(super) csr: Option<CsrAnswer>,
+    pub(super) proofs: Vec<OriginProof>,
+    pub(super) queue: GenerationStatus,
     /// The paths of the requests so far.
     pub(super) calls: Vec<String>,
 }
@@ -90,6 +95,8 @@ impl Coordinator {
             consents: Vec::new(),
             facts: Facts::Relayed,
             csr: None,
+            proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
+            queue: GenerationStatus::default(),
             calls: Vec::new(),
         }));
         let roster = async |State(script): Shared, RawQuery(query): RawQuery| {
@@ -113,6 +120,15 @@ impl Coordinator {
             .route(paths::FACTS, post(facts))
             .route(paths::ORDERS, post(order))
             .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
+            .route(
+                paths::ORIGINS,
+                post(async |State(script): Shared| Json(OriginsAnswer { proofs: script.lock().proofs.clone() })),
+            )
+            .route(
+                paths::GENERATION,
+                get(async |State(script): Shared| Json(GenerationAnswer { status: Some(script.lock().queue.clone()) })),
+            )
+            .route(paths::INBOX_LOOKUP, post(async || Json(InboxPage { revision: 0, entries: Vec::new(), next: None })))
             .layer(from_fn_with_state(Arc::clone(&script), count))
             .with_state(Arc::clone(&script));
         Self { url: tls.serve(routes), script }

@@ -16,7 +16,7 @@ use crate::facts::{Claim, key_id};
 use crate::orders::{Attachment, OrderFile, Pace};
 use crate::{Desk, Plan, Silent, StopWait};
 
-async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
+pub(super) async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
     let mut batch = desk.plan_batch(request, &Silent).await.expect("a plan");
     let approve = |order: &OrderFile| world.officers.approve(order.0.body.clone(), &[]).into();
     batch.plan = Plan::new(batch.plan.orders().iter().map(approve).collect(), Attachment::None);

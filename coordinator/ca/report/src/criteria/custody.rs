@@ -17,6 +17,17 @@ pub(super) fn origin(facts: &Facts, found: &mut Findings) {
         "登録簿に記録された鍵の由来: 拠点による分散生成 {generated} 件、認証局のツールで生成して分割 {dealt} 件、既存の鍵のインポート {imported} 件。",
         "The registry records the origin of each key: {generated} generated jointly by the sites, {dealt} generated and dealt by the CA's tool, {imported} imported."
     ));
+    if keys.generated_rsa > 0 {
+        let (all, proved) = (Number(keys.generated_rsa), Number(keys.proved_origins));
+        found.check(proved.0 == all.0, text!(
+            "分散生成と記録された RSA 鍵 {all} 件のうち、全拠点が署名した生成証明を検証できたもの: {proved} 件。",
+            "Of {all} RSA keys that are recorded as generated, {proved} have a valid proof of origin, signed by all their sites."
+        ));
+        found.note(text!(
+            "この RSA 鍵の生成方式は FIPS 186 の方式ではなく、外部の審査を受けていない。",
+            "The method that generated these RSA keys is not that of FIPS 186, and has had no external review."
+        ));
+    }
     if dealt.0 + imported.0 > 0 {
         let single = Number(keys.without_dual_control);
         found.check(

@@ -34,6 +34,12 @@ pub struct Keys {
     pub cards: u64,
     /// The longest validity of an installed certificate.
     pub longest_certificate_millis: u64,
+    /// RSA keys that the registry shows as generated, and those of them whose proof of origin is valid. A report has
+    /// them only as a finding, because the released format takes no further fact.
+    #[serde(skip)]
+    pub generated_rsa: u64,
+    #[serde(skip)]
+    pub proved_origins: u64,
 }
 
 /// The keys with one origin, suite and state.

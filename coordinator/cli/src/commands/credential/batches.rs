@@ -1,4 +1,4 @@
-//! The commands on credentials that take one or many: `install`, `suspend`, `revoke`, and CSRs for a batch.
+//! The commands on credentials that take one or many: `install`, `suspend`, `revoke`, `replace-key` and CSRs.
 
 use std::path::{Path, PathBuf};
 
@@ -11,6 +11,7 @@ use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
 use warifu_protocol::{Blob, Note, OrderCommand};
+use warifu_threshold::Suite;
 
 use crate::args::{BatchArgs, ListArgs, OrderArgs};
 use crate::console::Console;
@@ -51,6 +52,34 @@ pub(crate) struct StopCredentialsArgs {
     batch: BatchArgs,
     #[command(flatten)]
     order: OrderArgs,
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct ReplaceKeyArgs {
+    /// One or more credential IDs or holder IDs
+    #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
+    credentials: Vec<CredentialRef>,
+    /// Type of the new keys: rsa-2048 or rsa-3072 [default: that of each old key]
+    #[arg(long)]
+    suite: Option<Suite>,
+    #[command(flatten)]
+    list: ListArgs,
+    #[command(flatten)]
+    batch: BatchArgs,
+    #[command(flatten)]
+    order: OrderArgs,
+}
+
+pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Result<(), CommandError> {
+    let size = match args.suite {
+        None => None,
+        Some(Suite::Rsa(size)) => Some(size),
+        Some(Suite::Ed25519) => return Err(CommandError::Usage("--suite must be rsa-2048 or rsa-3072".to_owned())),
+    };
+    let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
+    console
+        .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
+    args.batch.run(BatchRequest::ReplaceKeys { holders, size }, &args.order, console).await
 }
 
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {

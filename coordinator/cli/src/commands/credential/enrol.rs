@@ -12,8 +12,10 @@ use warifu_desk::credential::{
     CredentialError, Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select,
 };
 use warifu_desk::directory::DirectoryError;
+use warifu_desk::generation::{QueueNote, await_generated};
 use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile};
 use warifu_desk::{Desk, Plan, Progress as _, Request};
+use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::{Enrolment, Name, SubjectFields};
 use warifu_sheet::{COUNTRY, LineFault, ListedHolder};
@@ -52,9 +54,16 @@ pub(crate) struct EnrolArgs {
     /// With --csv: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "csv")]
     as_written: bool,
-    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519; RSA requires --approve-with or --dealer [default: ed25519]
+    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519; RSA requires --at-sites, --approve-with or --dealer
+    /// [default: ed25519]
     #[arg(long)]
     suite: Option<Suite>,
+    /// Have all sites generate each key together, so that it is never whole (rsa-2048 or rsa-3072)
+    #[arg(long, requires = "suite", conflicts_with = "dealer")]
+    at_sites: bool,
+    /// With --at-sites: wait for the keys, and verify their proofs of origin
+    #[arg(long, requires_all = ["at_sites", "approve_with"], conflicts_with = "inbox")]
+    wait: bool,
     /// RSA only: the officer who generates and deals the keys after the last approval, so that the approving officers
     /// need not be at this machine [default with --inbox: the officer of the first key]
     #[arg(long, value_name = "OFFICER")]
@@ -83,7 +92,15 @@ struct PreviewLine<'a> {
 
 pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
     // A dry run works without a genesis.
-    let desk = args.order.desk();
+    let mut desk = args.order.desk();
+    if let (Ok(desk), Some(Suite::Rsa(size)), true) = (&mut desk, args.suite, args.at_sites) {
+        // The order names the roster's version. Without a coordinator, the local roster must do.
+        match desk.refreshed().await {
+            Err(error) if error.is_offline() && !args.order.submits() => {}
+            current => *desk = current?,
+        }
+        desk.check_at_sites(size)?;
+    }
     let Selection { holders, left_out } = match &args.csv {
         Some(path) => {
             let list = read_holder_list(path, args.as_written)?;
@@ -107,7 +124,11 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
             .warn("the national e-prescription service does not accept Ed25519, the default: pass `--suite rsa-2048`");
         Suite::Ed25519
     });
-    let per_order = if suite == Suite::Ed25519 { CEREMONY_CREDENTIALS_MAX } else { DEALING_KEYS_MAX };
+    let per_order = match suite {
+        Suite::Ed25519 => CEREMONY_CREDENTIALS_MAX,
+        Suite::Rsa(_) if args.at_sites => ORDER_KEYS_MAX,
+        Suite::Rsa(_) => DEALING_KEYS_MAX,
+    };
     if args.dry_run {
         preview(&holders, &left_out, per_order, console);
         return Ok(());
@@ -120,10 +141,13 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         (Some(_), _) if suite == Suite::Ed25519 => {
             return Err(CommandError::Usage("--dealer is for RSA keys: pass `--suite rsa-2048`".to_owned()));
         }
+        _ if suite == Suite::Ed25519 && args.at_sites => {
+            return Err(CommandError::Usage("--at-sites is for RSA keys: pass `--suite rsa-2048`".to_owned()));
+        }
         (None, Some(key)) if args.order.inbox => Some(OfficerKeyFile::read(key)?.officer.id),
         (dealer, _) => dealer.clone(),
     };
-    if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() {
+    if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() && !args.at_sites {
         return Err(CommandError::KeysNotKept);
     }
     let (desk, enrolments) = (desk?, enrolments(holders));
@@ -135,6 +159,13 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     let count = enrolments.len();
     let names = names(args, &desk, &enrolments, has_directory, console).await?;
     let outcome = match (suite, dealer) {
+        (Suite::Rsa(size), _) if args.at_sites => {
+            let request = Request::RsaAtSites { enrolments: enrolments.clone(), size };
+            match args.order.run_with(&desk, request, names, console).await {
+                Ok(()) => return follow_queue(args, &desk, &enrolments, console).await,
+                failed => failed,
+            }
+        }
         (Suite::Rsa(size), Some(dealer)) => {
             let next = format!("once the order is applied, officer {dealer} runs: warifu officer inbox deal --key KEY");
             args.order.run_with(&desk, Request::NewRsaKeys { enrolments, size, dealer }, names, console).await?;
@@ -150,6 +181,30 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         console.print("to enrol the remaining holders, run the same command with --skip-existing");
     }
     outcome
+}
+
+/// Waits for keys that the sites generate, or says what they will wait for.
+async fn follow_queue(
+    args: &EnrolArgs,
+    desk: &Desk,
+    enrolments: &[Enrolment],
+    console: Console,
+) -> Result<(), CommandError> {
+    if args.wait {
+        await_generated(desk.sites()?, enrolments, &console).await?;
+        console.print(format!(
+            "the sites have generated {} key(s), and the proofs of origin are verified",
+            enrolments.len()
+        ));
+    } else if args.order.submits() {
+        console.print(
+            "the sites generate the keys of applied orders one after the other: `warifu status` shows the queue",
+        );
+        if let Ok(status) = desk.sites()?.client().generation().await {
+            QueueNote::obstacles(status.as_ref()).iter().for_each(|note| console.warn(note.to_string()));
+        }
+    }
+    Ok(())
 }
 
 /// Generates, deals and zeroizes the keys of one order at a time. An order names its keys, so later orders do not exist

@@ -16,6 +16,7 @@ use warifu_core::describe;
 use warifu_desk::batch::{BatchRequest, List, read_inputs};
 use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command, card_of};
 use warifu_desk::directory::{CredentialRef, pending_bindings};
+use warifu_desk::generation::OriginNote;
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand};
@@ -25,7 +26,7 @@ use self::enrol::{EnrolArgs, enrol};
 use self::find::{FindArgs, find};
 use self::import::{ImportArgs, import};
 use self::renewal::{CsrArgs, RenameArgs, csr, rename};
-use crate::args::{BatchArgs, CardArgs, CardKind, ConnectionArgs, OrderArgs, RowsArgs};
+use crate::args::{BatchArgs, CardArgs, CardKind, ConnectionArgs, OrderArgs, RowsArgs, TrustArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -34,20 +35,33 @@ pub(super) use self::import_report::report_import;
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum CredentialCommand {
     /// Enrol holders and generate their signing keys
-    #[command(after_help = "Use RSA for the national e-prescription service. This command generates each RSA key, \
-        splits it into shares for the nodes and zeroizes it. The nodes generate an Ed25519 key jointly, so its \
-        complete private key never exists.\n\n\
+    #[command(after_help = "Use RSA for the national e-prescription service. With --at-sites, all sites generate \
+        each key together, so the complete private key never exists; a key takes seconds to minutes, and waits while a \
+        site is away. Without it, this machine generates each RSA key, splits it into shares and zeroizes it. The \
+        nodes always generate an Ed25519 key together.\n\n\
         If a holder list has invalid lines, the command reports all of them and enrols nobody. An order holds at \
-        most 64 RSA keys or 256 Ed25519 keys; a longer list becomes several orders, which are approved together.\n\n\
+        most 16 generated RSA keys, 64 dealt ones or 256 Ed25519 keys; a longer list becomes several orders, which \
+        are approved together.\n\n\
         Examples:\n  \
-        warifu credential enrol --suite rsa-2048 --holder dr-1 --common-name 'Hanako Iryo' \\\n    \
-        --serial-number 123456 --genesis genesis.toml --approve-with so-1.key so-2.key\n  \
+        warifu credential enrol --suite rsa-2048 --at-sites --wait --holder dr-1 \\\n    \
+        --common-name 'Hanako Iryo' --serial-number 123456 --genesis genesis.toml \\\n    \
+        --approve-with so-1.key so-2.key\n  \
+        warifu credential enrol --suite rsa-2048 --at-sites --csv holders.csv --genesis genesis.toml \\\n    \
+        --inbox --approve-with so-1.key\n  \
         warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml --dry-run\n  \
         warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml \\\n    \
         --approve-with so-1.key so-2.key\n  \
         warifu credential enrol --suite ed25519 --csv holders.csv --genesis genesis.toml \\\n    \
         --approve-with op-1.key")]
     Enrol(Box<EnrolArgs>),
+    /// Destroy imported or dealt RSA keys, and have the sites generate new ones
+    #[command(after_help = "Needs two security officers, and every site must be running. The old key is destroyed at \
+        once. Its holder CANNOT SIGN until the new key is generated, the CA has certified it, and her card is bound \
+        again.\n\n\
+        Examples:\n  \
+        warifu credential replace-key --list holders.csv --genesis genesis.toml --dry-run\n  \
+        warifu credential replace-key dr-1 dr-2 --genesis genesis.toml --approve-with so-1.key so-2.key")]
+    ReplaceKey(Box<batches::ReplaceKeyArgs>),
     /// Import existing private keys by splitting them into shares for the nodes
     #[command(after_help = "Needs two security officers. Anyone who kept a copy of an imported key can sign without \
         the cluster, so prefer `enrol`. The credential is permanently marked `imported`.\n\n\
@@ -293,6 +307,8 @@ pub(crate) enum CredentialCommand {
         /// Credential ID or holder ID
         credential: CredentialRef,
         #[command(flatten)]
+        trust: TrustArgs,
+        #[command(flatten)]
         connection: ConnectionArgs,
     },
 }
@@ -318,6 +334,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                 .order_for(&credential, |credential| OrderCommand::Annotate { credential, note: note.clone() }, console)
                 .await
         }
+        CredentialCommand::ReplaceKey(args) => batches::replace_key(&args, console).await,
         CredentialCommand::Install(args) => install(&args, console).await,
         CredentialCommand::BindCollected { from, batch, order } => {
             batch.run(BatchRequest::Bindings { files: read_inputs(&from, &["json"])? }, &order, console).await
@@ -410,13 +427,12 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             });
             Ok(())
         }
-        CredentialCommand::Show { credential, connection } => {
+        CredentialCommand::Show { credential, trust, connection } => {
             let credential = credential.id(&connection.connection()).await?;
             let client = connection.client()?;
-            let details = view::Details {
-                credential: client.credential(credential).await?,
-                history: client.history(credential).await?,
-            };
+            let (credential, history) = (client.credential(credential).await?, client.history(credential).await?);
+            let origin = OriginNote::of(&credential, || trust.sites(&connection)).await?;
+            let details = view::Details { credential, history, origin };
             console.data(&details, || view::details(&details));
             Ok(())
         }

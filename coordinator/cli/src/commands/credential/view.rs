@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use warifu_api::{CredentialEvent, CredentialView, Open, PendingView};
+use warifu_desk::generation::OriginNote;
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, Name, NodeId, Origin};
@@ -36,6 +37,17 @@ pub(super) struct Details {
     pub(super) credential: CredentialView,
     /// Oldest event first.
     pub(super) history: Vec<CredentialEvent>,
+    /// In JSON, only a generated RSA key has it.
+    #[serde(rename = "origin_proved", serialize_with = "as_proved", skip_serializing_if = "has_no_proof")]
+    pub(super) origin: Option<OriginNote>,
+}
+
+const fn has_no_proof(note: &Option<OriginNote>) -> bool {
+    matches!(note, None | Some(OriginNote::Pending))
+}
+
+fn as_proved<S: serde::Serializer>(note: &Option<OriginNote>, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bool(matches!(note, Some(OriginNote::Proved { .. })))
 }
 
 pub(super) fn details(details: &Details) -> String {
@@ -45,7 +57,7 @@ pub(super) fn details(details: &Details) -> String {
     });
     format!(
         "{}\n\n{}",
-        summary(&details.credential),
+        summary(&details.credential, details.origin.as_ref()),
         table(["time", "log index", "event", "approved by", "order"], rows)
     )
 }
@@ -124,7 +136,7 @@ fn key(origin: &Open<Origin>) -> String {
     }
 }
 
-fn summary(view: &CredentialView) -> String {
+fn summary(view: &CredentialView, origin: Option<&OriginNote>) -> String {
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => "none".to_owned(),
         Some(Err(error)) => format!("UNREADABLE: {error}"),
@@ -146,7 +158,7 @@ fn summary(view: &CredentialView) -> String {
         ],
         ["share epoch".to_owned(), view.epoch.to_string()],
         ["ceremony".to_owned(), view.ceremony.to_string()],
-        ["key".to_owned(), key(&view.origin)],
+        ["key".to_owned(), origin.map_or_else(|| key(&view.origin), ToString::to_string)],
         ["certificate".to_owned(), certificate],
     ];
     rows.extend(
@@ -199,7 +211,7 @@ mod tests {
             holders: [2, 6].into_iter().filter_map(NodeId::new).collect(),
             origin: Origin::Generated.into(),
         };
-        let shown = summary(&view);
+        let shown = summary(&view, None);
         assert!(shown.lines().any(|row| row.contains("shares on nodes") && row.contains("┆ 2 6 ")), "{shown}");
         let text = list(&[view]);
         let last_two =

@@ -29,7 +29,8 @@ use crate::cluster::commands::{Desk, Ended};
 use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
-const OTHER_ROUTES: [(&[&str], &str); 5] = [
+const OTHER_ROUTES: [(&[&str], &str); 6] = [
+    (&[paths::ORIGINS], "forged in `warifu_desk::tests::origins`, which need not wait for a key"),
     (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::CONSENT_RULE, paths::OPENAPI], "display only"),
     (&[paths::OBJECT_VERSION], "used only where the result is called unverified"),
     (&[paths::ROSTER_CONSENTS], "forged in the tests of `warifu_desk::facts`, as it needs a replaced store"),
@@ -239,7 +240,9 @@ async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -
     if (ended.code == Some(0) && !is_idle) || is_written || ended.out.contains("safe to destroy") {
         eventually(async || case.judge(run, &workflow.truth).await).await.context(context.clone())?;
     }
-    ensure!(other.row(run).await? == before, "another holder has changed: {context}");
+    let after = other.row(run).await?;
+    let has_got_key = before.to_string().contains("generating") && after.to_string().contains("generated");
+    ensure!(after == before || has_got_key, "another holder has changed: {context}");
     Ok(match ended.code {
         _ if !told.is_told() => "no lie",
         Some(0) if is_idle => "nothing to sign",

@@ -49,6 +49,8 @@ const RENAME: &str = "credential rename {holder} --common-name Renamed --inbox +
 const NEW_KEY: &str = "credential enrol --csv list.csv --suite rsa-2048 --inbox +2 +3 --dealer operator-1";
 const NEW_TERMINAL: &str = "terminal enrol --list terminals.csv +0";
 const HAS_KEY: Truth = holder_has(r#""state":"generated""#);
+/// The key is in the queue, or generated already.
+const KEY_ORDERED: Truth = holder_has(r#""state":"generat"#);
 const CERTIFIED: Truth = holder_has(r#""state":"certified""#);
 const BOUND: Truth = holder_has(r#""cards":["{card}"]"#);
 const REVOKED: Truth = holder_has(r#""state":"revoked""#);
@@ -82,6 +84,8 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(Certificate, &[], "credential revoke --list list.csv --reason Left --no-wait +0", REVOKED),
         workflow(Certificate, &["credential revoke {holder} --no-wait --receipts r.json +0"], "receipts update r.json", Shown("receipts verify r.json", "CANNOTSIGN")),
         workflow(Certificate, &["credential destroy {holder} --inbox +2"], "officer inbox approve {reference} --yes --no-wait @3", holder_has(r#""state":"destroyed""#)),
+        workflow(Nothing, &[], "credential enrol --csv list.csv --suite rsa-2048 --at-sites +2 +3", KEY_ORDERED),
+        workflow(Certificate, &[], "credential replace-key {holder} --no-wait +2 +3", KEY_ORDERED),
         workflow(Nothing, &[], NEW_TERMINAL, Shown("terminal list --json", "{terminal}")),
         workflow(Nothing, &[NEW_TERMINAL], "terminal retire {terminal} +0", Shown("terminal list --csv", "{holder},retired")),
         workflow(Nothing, &["facility enrol {number} --name {holder} +0"], "facility end {number} +0", Shown("facility list --csv", "{holder},ended")),

@@ -2,6 +2,7 @@
 
 pub(super) mod accusations;
 pub(super) mod dealings;
+pub(super) mod generation;
 pub(super) mod imports;
 pub(super) mod orders;
 pub(super) mod refreshes;

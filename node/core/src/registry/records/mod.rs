@@ -6,6 +6,7 @@ mod credential;
 mod crl;
 mod dealing;
 mod due;
+mod generation;
 mod plan;
 mod rsa_refresh;
 
@@ -15,6 +16,7 @@ pub use credential::*;
 pub use crl::*;
 pub use dealing::*;
 pub(crate) use due::Due;
+pub use generation::*;
 pub use plan::*;
 pub use rsa_refresh::*;
 pub use warifu_protocol::ClusterRecord;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use warifu_core::origin::{OriginError, verify_origin};
+use warifu_protocol::generation::OriginProof;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{
     AnchorKind, AuditEvent, Blob, Command, CredentialId, LogEntry, Login, NodeId, Order, OrderCommand, SessionOpening,
@@ -9,7 +11,7 @@ use warifu_protocol::{
 };
 
 use super::document::SignedDocument;
-use super::flaw::{Finding, Flaw, list, require, short, time};
+use super::flaw::{Finding, Flaw, list, refuted, require, short, time};
 use super::logs::{VerifiedLog, name_of};
 use crate::audit::revisions::Revisions;
 
@@ -97,6 +99,14 @@ impl<'a> Case<'a> {
             self.revisions.chain(certificate, intermediates, AnchorKind::HpkiSigning, self.document.signed_at)?;
         let (issuer, credential) = (name_of(chain.issuer()), short(self.credential));
         Ok(format!("{who}, certified by {issuer}; installed as credential {credential} by {officers}"))
+    }
+
+    pub(super) fn origin(&self, proof: &OriginProof) -> Finding {
+        let key = self.document.rsa_key().ok_or(OriginError::OtherKey);
+        let members = key.and_then(|key| verify_origin(&self.revisions.records, proof, (self.credential, None), key));
+        let members = nodes(&BTreeSet::from_iter(members.map_err(refuted("the proof of origin"))?));
+        let officers = list(proof.order.approvals.iter().map(|approval| &approval.officer));
+        Ok(format!("the key was never whole: {members} generated it together, as {officers} ordered"))
     }
 
     pub(super) fn request(&self) -> Finding {

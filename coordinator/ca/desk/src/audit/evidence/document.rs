@@ -21,6 +21,12 @@ pub(super) struct SignedDocument {
 }
 
 impl SignedDocument {
+    /// Returns the identifier of the signer's key, if that is an RSA key.
+    pub(super) fn rsa_key(&self) -> Option<warifu_protocol::Sha256> {
+        let key = self.certificate.key();
+        key.rsa_modulus().and_then(|_| crate::facts::key_id(key))
+    }
+
     /// Verifies a document as `warifu verify` does without trust anchors, or returns the reason why it is not valid.
     pub(super) fn read(file: &[u8]) -> Result<Self, String> {
         let report = verify(file, &VerifyOptions::default());

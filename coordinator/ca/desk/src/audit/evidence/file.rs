@@ -1,6 +1,7 @@
 //! The evidence file.
 
 use serde::{Deserialize, Serialize};
+use warifu_protocol::generation::OriginProof;
 use warifu_protocol::{Blob, ClusterId, Order, Sha256, text};
 
 /// The value of [`Evidence::format`].
@@ -23,6 +24,9 @@ pub struct Evidence {
     pub logs: Vec<LogExcerpt>,
     /// The CRLs that the card was checked against, in DER.
     pub crls: Vec<Blob>,
+    /// The proof that the nodes generated the RSA key. Other keys have none, and their evidence has the released form.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<OriginProof>,
 }
 
 /// Entries of one node's audit log.

@@ -117,12 +117,14 @@ impl Collector<'_> {
         if let Some(session) = session {
             records.extend([self.binding(credential, &session).await?, self.terminal(session.terminal).await?]);
         }
+        let key = document.rsa_key().map(|key| (credential, (None, key)));
         Ok(Evidence {
             format: FORMAT.to_owned(),
             cluster: self.auditor.cluster().cluster,
             cluster_orders: self.auditor.roster_orders().to_vec(),
             logs: self.excerpts(&shares, &records).await?,
             crls,
+            origin: self.auditor.origin_proofs(key.into_iter().collect()).await.pop(),
         })
     }
 

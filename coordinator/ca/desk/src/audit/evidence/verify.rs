@@ -47,8 +47,14 @@ fn run(
     let logs = evidence.logs.iter().map(|excerpt| VerifiedLog::of(excerpt, cluster));
     let logs: Vec<VerifiedLog> = logs.collect::<Result<_, _>>().map_err(|flaw| ("sites", flaw))?;
     let case = Case::open(&revisions, &document, &logs, &evidence.crls).map_err(|flaw| ("sites", flaw))?;
+    let may_have_been_whole = document.rsa_key().is_some() && evidence.origin.is_none();
+    let remark = if may_have_been_whole {
+        "; the key has no proof of origin here, so it counts as dealt or imported"
+    } else {
+        ""
+    };
     checks.extend([
-        check("signer", case.signer()),
+        check("signer", case.signer().map(|story| story + remark)),
         check("request", case.request()),
         check("card", case.card()),
         check("revocation", case.revocation()),
@@ -56,6 +62,7 @@ fn run(
         check("binding", case.binding()),
         check("sites", Ok(case.sites())),
     ]);
+    checks.extend(evidence.origin.as_ref().map(|proof| check("origin", case.origin(proof))));
     Ok(())
 }
 

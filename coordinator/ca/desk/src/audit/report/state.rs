@@ -1,20 +1,24 @@
 //! The sites, keys and CRLs at the time of preparation. Copies of archives have none of them.
 
+use std::collections::BTreeMap;
+
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, SiteFacts};
+use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{LogId, NodeId};
+use warifu_protocol::{LogId, NodeId, Origin, Sha256};
 use warifu_report::facts::{Crls, KeyCensus, Keys, RetentionYears, Site, SiteStatus};
+use warifu_threshold::rsa::KeyState;
 
 use super::reader::{Reader, shortened};
 use crate::audit::{AuditError, Auditor};
 use crate::progress::{Activity, Progress};
 
 /// Credentials in one answer: about half a megabyte with RSA keys.
-const CREDENTIALS_PAGE: u16 = 100;
+const CREDENTIALS_PAGE: u16 = PROOFS_ASKED_MAX as u16;
 /// Attempts to get the same answer from f + 1 nodes, which differ while an entry is being applied.
 const AGREEMENT_ATTEMPTS: usize = 4;
 /// Problems of one archive that the report lists.
@@ -93,13 +97,23 @@ pub(super) async fn keys(
     progress: &dyn Progress,
 ) -> Result<Option<Keys>, AuditError> {
     let (mut census, mut after, mut count) = (KeyCensus::default(), None, 0);
+    let (mut generated_rsa, mut proved_origins) = (0, 0);
     loop {
         step.update(&format!("reading keys: {count}"));
         let read = Read::Credentials { after, limit: CREDENTIALS_PAGE };
         let Some(View::Credentials(page)) = agreed(auditor, read, progress).await? else { return Ok(None) };
-        let Some(last) = page.last() else { return Ok(Some(census.finish())) };
+        let Some(last) = page.last() else {
+            return Ok(Some(Keys { generated_rsa, proved_origins, ..census.finish() }));
+        };
         (after, count) = (Some(last.credential), count + page.len());
         page.iter().for_each(|view| census.add(view, now()));
+        let generated = page.iter().filter(|view| view.origin == Origin::Generated).filter_map(|view| {
+            let public = KeyState::decode(view.public_key_package.as_ref()?.as_slice()).ok()?;
+            Some((view.credential, (Some(&view.holder), Sha256::new(public.key().id().0))))
+        });
+        let generated = BTreeMap::from_iter(generated);
+        generated_rsa += generated.len() as u64;
+        proved_origins += auditor.origin_proofs(generated).await.len() as u64;
     }
 }
 

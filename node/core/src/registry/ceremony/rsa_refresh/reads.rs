@@ -1,10 +1,12 @@
 //! Typed reads of the refresh of RSA keys.
 
 use serde::de::DeserializeOwned;
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId};
 use warifu_threshold::rsa::refresh::{Attempt, Candidate, Piece};
 use warifu_threshold::rsa::{KeyState, Members, SiteSet};
 
+use crate::registry::ceremony::generation::GenerationReads as _;
 use crate::registry::reader::{Registry as _, key, read, table};
 use crate::registry::records::{CredentialKey, CredentialRecord, MemberKeys, RsaRefreshFailures, RsaRefreshRecord};
 use crate::registry::store::{StateStore, StateStoreError};
@@ -80,11 +82,17 @@ pub trait RsaRefreshReads: StateStore {
     /// # Errors
     /// When the store fails.
     fn is_epoch_over(&self, record: &CredentialRecord, epoch: Epoch) -> Result<bool, StateStoreError> {
-        if epoch <= record.epoch || !record.is_rsa() {
-            return Ok(record.is_over(epoch));
+        if record.key.is_none() && record.state != CredentialState::Generating {
+            return Ok(true);
         }
-        let is_open = self.rsa_refresh()?.is_some_and(|open| open.epoch == epoch);
-        Ok(!is_open && epoch <= self.dealing_epoch()?)
+        let open = if record.key.is_none() && self.has_queued_keys(record.enrolled_by)? {
+            self.generation()?.attempt.map(|open| open.epoch)
+        } else if epoch > record.epoch && record.is_rsa() {
+            self.rsa_refresh()?.map(|open| open.epoch)
+        } else {
+            return Ok(record.is_over(epoch));
+        };
+        Ok(open != Some(epoch) && epoch <= self.dealing_epoch()?)
     }
 
     /// The public state of a key's current epoch.

@@ -98,6 +98,7 @@ impl Story {
         first.push(applied(OPENING_INDEX, Command::SessionOpened(self.opening.clone())));
         first.extend([(AuditEvent::Login(self.login()), None), (self.share(), None)]);
         Evidence {
+            origin: None,
             format: FORMAT.to_owned(),
             cluster: self.world.cluster(),
             cluster_orders: vec![replacement],

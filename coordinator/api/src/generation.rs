@@ -1,0 +1,28 @@
+//! RSA keys that the nodes generate together.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use warifu_protocol::CredentialId;
+use warifu_protocol::generation::{GenerationStatus, OriginProof};
+
+/// The queue of keys, as one node reports it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct GenerationAnswer {
+    /// Absent if no node of version 4 is confirmed.
+    pub status: Option<GenerationStatus>,
+}
+
+/// A request for proofs of origin.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OriginsBody {
+    /// At most 100.
+    pub credentials: Vec<CredentialId>,
+}
+
+/// Proofs of origin. The client verifies them itself.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct OriginsAnswer {
+    /// Dealt, imported and Ed25519 keys have none.
+    pub proofs: Vec<OriginProof>,
+}

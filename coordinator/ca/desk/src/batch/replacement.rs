@@ -1,0 +1,147 @@
+//! Replacing dealt and imported RSA keys by generated ones.
+//!
+//! A holder has one credential, so her old key is destroyed first. The order for her new key is posted to the inbox
+//! before that, and the nodes apply it once she is free. An interrupted batch therefore leaves nobody without either.
+
+use std::collections::BTreeMap;
+
+use warifu_client::clock::now;
+use warifu_pages::{Explain as _, Text};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::directory::HolderRow;
+use warifu_protocol::generation::QUEUE_KEYS_MAX;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CredentialId, Enrolment, ObjectVersion, OrderCommand, OrderId};
+use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
+use warifu_threshold::rsa::generate::Unsupported;
+
+use super::draft::{Changes, Draft};
+use super::error::BatchError;
+use super::line::{Line, Status};
+use super::names::naming;
+use super::reason::Reason;
+use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
+use crate::facts::{Provenance, Sites};
+use crate::generation::QueueNote;
+use crate::orders::{OrderError, OrderFile};
+
+pub(super) async fn plan(
+    draft: &mut Draft<'_>,
+    sites: &Sites,
+    holders: &Holders,
+    size: Option<KeySize>,
+) -> Result<(), BatchError> {
+    let (selected, reading) = holders.select(sites, Source::Facts, ONLY_HOLDER).await?;
+    draft.reading = reading;
+    let rows = sites.by_id(&Vec::from_iter(selected.iter().filter_map(|one| one.line.credential))).await?;
+    let (credentials, rows): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
+    let mut origins = BTreeMap::from_iter(credentials.into_iter().zip(sites.check_origins(&rows).await?));
+    if sites.is_unverified() {
+        return Err(BatchError::CannotGenerate(QueueNote::Unknown));
+    }
+    let mut planned = 0;
+    for Selected { mut line, row, .. } in selected {
+        let Some(row) = row else {
+            draft.add_settled(line);
+            continue;
+        };
+        let provenance = origins.remove(&row.credential).map(|checked| checked.map(|key| key.provenance));
+        match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
+            (CredentialState::Generating, ..) => line.skip(&Reason::KeyQueued),
+            // A new credential would end the stop.
+            (state @ (CredentialState::Suspended | CredentialState::Revoked | CredentialState::Destroyed), ..) => {
+                line.refuse(&Reason::State { state });
+            }
+            (_, _, Some(Err(error))) => line.refuse(&error),
+            (_, _, Some(Ok(Provenance::Generated(_)))) => line.skip(&Reason::AlreadyGenerated),
+            (_, Some(Suite::Rsa(old)), Some(Ok(Provenance::OnceWhole))) => {
+                planned += 1;
+                replace(draft, line, &row, size.unwrap_or(old))?;
+                continue;
+            }
+            _ => line.refuse(&Reason::NoRsaKey),
+        }
+        draft.add_settled(line);
+    }
+    if planned > 0 { check_queue(sites, planned).await } else { Ok(()) }
+}
+
+fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize) -> Result<(), OrderError> {
+    // Every run derives the same credential, so that a second officer's run approves the orders of the first.
+    let hash = sha256(row.credential.as_bytes());
+    let credential = CredentialId::new(std::array::from_fn(|place| hash[place]));
+    let enrolments = vec![Enrolment { credential, holder: row.holder.clone(), subject: row.subject.clone() }];
+    line.action = format!("DESTROY the key, and generate {}", Suite::Rsa(size));
+    // Each holder has an order of her own, so that a key that is not destroyed holds nobody else up.
+    match OrderFile::draft_generation(
+        &draft.desk.cluster,
+        enrolments,
+        size.bits() as u16,
+        now(),
+        draft.desk.life_millis(),
+    ) {
+        Err(Unsupported::Size { .. }) => draft.add(line, Err(Reason::SizeNotGenerated)),
+        new_key => {
+            let [kanji, kana] = [&row.kanji, &row.kana].map(|name| name.as_deref().unwrap_or_default());
+            let destroy = draft.order(OrderCommand::Destroy { credential: row.credential }, ObjectVersion(0));
+            let name = naming(credential, kanji, kana).unwrap_or_default();
+            draft.add(line, Ok(Changes { order: Some(destroy.for_row(row)), name, note: None }));
+            draft.add_new_key(new_key?);
+        }
+    }
+    Ok(())
+}
+
+async fn check_queue(sites: &Sites, planned: usize) -> Result<(), BatchError> {
+    let status = sites.client().generation().await?;
+    if let Some(note) = QueueNote::obstacles(status.as_ref()).into_iter().next() {
+        return Err(BatchError::CannotGenerate(note));
+    }
+    let room = QUEUE_KEYS_MAX.saturating_sub(status.map_or(0, |status| status.queued)) as usize;
+    if planned > room { Err(BatchError::TooLong { max: room }) } else { Ok(()) }
+}
+
+pub(super) const fn is_new_key(order: &OrderFile) -> bool {
+    matches!(order.0.body.command, OrderCommand::GenerateRsaKeys { .. })
+}
+
+/// The order for a new key, by the destruction that it follows.
+pub(super) struct Successors(BTreeMap<OrderId, OrderFile>);
+
+impl Successors {
+    pub(super) fn of(lines: &[Line], orders: &[OrderFile]) -> Self {
+        let new_keys =
+            BTreeMap::from_iter(orders.iter().filter(|order| is_new_key(order)).map(|order| (order.0.body.id, order)));
+        let pair = |line: &Line| Some((*line.orders.first()?, (*new_keys.get(line.orders.get(1)?)?).clone()));
+        Self(lines.iter().filter_map(pair).collect())
+    }
+
+    /// Holds back each destruction whose successor is not in the inbox.
+    pub(super) fn hold_back(&self, results: &mut BTreeMap<OrderId, (Status, Text)>) {
+        for (destruction, new_key) in &self.0 {
+            let kept = || (Status::NotSent, Reason::KeyKept.text());
+            if !matches!(results.entry(new_key.0.body.id).or_insert_with(kept), (Status::InInbox | Status::Done, _)) {
+                results.entry(*destruction).or_insert_with(kept);
+            }
+        }
+    }
+
+    /// Says so on each line whose old key is destroyed while its new one is not known to be in the queue.
+    pub(super) fn explain(&self, lines: &mut [Line], results: &BTreeMap<OrderId, (Status, Text)>) {
+        for line in lines {
+            if let [destruction, new_key, ..] = line.orders[..]
+                && self.0.contains_key(&destruction)
+                && let (Some((Status::Done, _)), Some((status, reason))) =
+                    (results.get(&destruction), results.get(&new_key))
+                && *status != Status::Done
+            {
+                line.detail = Reason::KeyNotQueued { reason: reason.clone() }.text();
+            }
+        }
+    }
+
+    pub(super) fn after(&self, destruction: OrderId) -> Option<&OrderFile> {
+        self.0.get(&destruction)
+    }
+}

@@ -1,0 +1,144 @@
+//! RSA keys that the sites generate, from the order to the evidence.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
+use warifu_client::keys::KeyKind;
+use warifu_document::sample;
+use warifu_protocol::DocumentKind;
+use warifu_testkit::{node, until};
+use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
+
+use super::commands::{Desk, Ended, words};
+use super::{READY, Running, running};
+
+const ENROL: &str = "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
+
+/// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it.
+pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
+    let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    loop {
+        let status = client.generation().await?.unwrap_or_default();
+        ensure!(status.void.is_none(), "{status:?}");
+        if status.generated >= count {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+}
+
+fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<Ended> {
+    let desk = Desk { run };
+    desk.by("security-1", code, &format!("{line} --yes --approve-with {}", desk.key_of("security-2")))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one() -> anyhow::Result<()> {
+    let mut run = running().await?;
+    let mut doctor = run.holder("doctor", "Medical Doctor").await?;
+    by_both(&run, 2, &ENROL.replace("2048", "4096"))?;
+    run.cluster.stop_node(node(3));
+    let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    let is_away = async |nodes: &[_]| Ok(client.generation().await?.is_some_and(|status| status.away == nodes));
+    until("node 3 is missed", async || is_away(&[node(3)]).await).await?;
+    let desk = Desk { run: &run };
+    desk.approves("security-2", &desk.posts("security-1", ENROL)?)?;
+    let says = |line: &str, text: &str| Ok(Ended::of(&mut desk.command(&words(line)))?.out.contains(text));
+    until("the status names it", async || says("status", "waits for node(s) 3")).await?;
+    ensure!(by_both(&run, 1, "credential replace-key doctor")?.err.contains("waits for node(s) 3"));
+    run.cluster.start_node(node(3))?;
+    generated(&run, 1).await?;
+    until("no node is missed", async || is_away(&[]).await).await?;
+
+    for status in ["done", "already-done"] {
+        let report = by_both(&run, 0, "credential replace-key doctor dr-1 --no-wait")?.json()?;
+        ensure!(report["lines"][0]["status"] == status && report["lines"][1]["status"] == "already-done", "{report}");
+    }
+    generated(&run, 2).await?;
+    let desk = Desk { run: &run };
+    until("the origin is proved", async || Ok(desk.json(&words("credential show doctor"))?["origin_proved"] == true))
+        .await?;
+    let id = |holder| anyhow::Ok(desk.json(&["credential", "show", holder])?["credential"]["credential"].take());
+    doctor.credential = serde_json::from_value(id("doctor")?)?;
+    run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
+    run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
+    let mut session = doctor.log_in(&run.cluster, &desk.path("session.json"), KeyKind::Ed25519, 5).await?;
+    fs::write(desk.path("signed.xml"), session.sign(sample::prescription("1"), DocumentKind::Prescription).await?.xml)?;
+    evidence_has_the_origin(&desk)?;
+
+    // The first proof is in the archives alone.
+    let first: String = serde_json::from_value(id("dr-1")?)?;
+    let files =
+        [1, 2, 3].map(|site| desk.path(&format!("cluster/node-{site}/data/archive/origins/{first:.2}/{first}.proof")));
+    let proof = fs::read(&files[0])?;
+    let mut damaged = proof.clone();
+    *damaged.last_mut().context("a signature")? ^= 1;
+    files.iter().try_for_each(|file| fs::write(file, &damaged))?;
+    ensure!(desk.ends(3, &words("credential csr dr-1"))?.err.contains("proof of origin"));
+    ensure!(desk.ends(0, &words("credential show dr-1"))?.out.contains("NOT VERIFIED"));
+    desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
+    ensure!(
+        fs::read_to_string(desk.path("report.html"))?.contains("Of 2 RSA keys that are recorded as generated, 1 have")
+    );
+    fs::write(&files[1], &proof)?;
+    run.cluster.stop_node(node(3));
+    run.cluster.start_node(node(3))?;
+    until("node 3 restores its proof", async || Ok(fs::read(&files[2])? == proof)).await?;
+    Desk { run: &run }.json(&words("credential csr dr-1")).map(drop)
+}
+
+fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
+    desk.by("security-1", 0, "audit prove signed.xml --out live.evidence --officer")?;
+    let mut copies = String::new();
+    for site in [1, 2] {
+        let socket = desk.run.cluster.admin_socket(node(site)).display().to_string();
+        desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"])?;
+        copies += &format!(" --archive cluster/node-{site}/data/archive --keys cluster/node-{site}/data/archive-keys");
+    }
+    desk.ends(0, &words(&format!("audit prove signed.xml --out copy.evidence{copies}")))?;
+    let mut evidence: Value = serde_json::from_slice(&fs::read(desk.path("live.evidence"))?)?;
+    evidence["origin"]["epoch"] = json!(99);
+    fs::write(desk.path("false.evidence"), evidence.to_string())?;
+    evidence["origin"].take();
+    fs::write(desk.path("bare.evidence"), evidence.to_string())?;
+    for (name, code, text) in [
+        ("live", 0, "never whole"),
+        ("copy", 0, "never whole"),
+        ("false", 1, "did not confirm"),
+        ("bare", 0, "dealt or imported"),
+    ] {
+        let out = desk.ends(code, &words(&format!("audit verify {name}.evidence --document signed.xml --json")))?.out;
+        ensure!(out.contains(text), "{name}: {out}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED"]
+async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
+    let run = running().await?;
+    let desk = Desk { run: &run };
+    let credential = by_both(&run, 0, &format!("{ENROL} --wait"))?.json()?["credentials"][0]["credential"].take();
+    let credential = credential.as_str().context("a credential")?;
+    desk.posts("security-1", &ENROL.replace("dr-1", "dr-2"))?;
+    for commit in ["d61ce2c", "49a755f", "87c1f2b"] {
+        let (directory, today) = (tempfile::tempdir()?, desk.command(&[]));
+        let program = crate::released::unpack(commit, &directory);
+        let mut lines = vec![
+            ("credential list", "dr-1"),
+            ("credential show ID", "generated"),
+            ("credential csr ID", "CERTIFICATE REQUEST"),
+        ];
+        lines.extend((commit == "87c1f2b").then_some(("officer inbox", "no such orders")));
+        for (line, text) in lines {
+            let mut command = Command::new(&program);
+            command.envs(today.get_envs().filter_map(|(name, value)| Some((name, value?))));
+            let Ended { code, out, err } = Ended::of(command.args(words(&line.replace("ID", credential))))?;
+            ensure!(code == Some(0) && out.contains(text), "{commit} {line}: {out}{err}");
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,200 @@
+//! The steps of an attempt, and its end.
+
+use std::collections::BTreeMap;
+
+use warifu_protocol::generation::{
+    ATTEMPTS_MAX, GenerationFailure, GenerationStep, OriginProof, RsaGeneration, VoidAttempts,
+};
+use warifu_protocol::wire::{Applied, CredentialState};
+use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, NodeSigned, Order, Refusal};
+use warifu_threshold::rsa::KeyState;
+
+use super::queue;
+use super::reads::{GenerationReads as _, damaged};
+use crate::origin::OrderedKey;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{Registry as _, encode, key, table};
+use crate::registry::records::{CredentialKey, EpochMade, GenerationAttempt, GenerationRecord};
+use crate::registry::store::{Overlay, StateStore};
+
+/// The time for all members to join, and then the time for the key. After either, any node can make the attempt void.
+const JOIN_MILLIS: u64 = 60_000;
+const RUN_MILLIS: u64 = 60 * 60_000;
+/// The pause after a void attempt. It doubles with each, so that a fault cannot use up the attempts of many keys.
+const PAUSE_MILLIS_MIN: u64 = 60_000;
+const PAUSE_MILLIS_MAX: u64 = 60 * 60_000;
+
+/// The state of an attempt after an entry.
+enum Outcome {
+    Open,
+    Void(GenerationFailure, Vec<NodeId>),
+    Confirmed(KeyState, Box<OriginProof>),
+}
+
+/// Applies a node's step.
+pub(in crate::registry) fn apply<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    signed: &NodeSigned<RsaGeneration>,
+) -> Result<Applied, ApplyAbort> {
+    check_signature(context, signed)?;
+    let (mut record, epoch) = (state.generation()?, signed.body.epoch);
+    match record.attempt.take() {
+        None if signed.body.step == GenerationStep::Start => {
+            record.attempt = Some(start(state, context, &record, epoch)?)
+        }
+        Some(mut attempt) if attempt.epoch == epoch => match advance(state, context, &mut attempt, signed)? {
+            Outcome::Open => record.attempt = Some(attempt),
+            Outcome::Void(cause, suspects) => {
+                let earlier = record.void.as_ref().map_or(0, |void| void.count);
+                let pause = PAUSE_MILLIS_MIN.saturating_mul(2u64.saturating_pow(earlier)).min(PAUSE_MILLIS_MAX);
+                let (count, paused_until) = (earlier.saturating_add(1), context.now.plus(pause));
+                record.void = Some(VoidAttempts { count, cause, reported_by: signed.node, suspects, paused_until });
+                record.failed_attempts += u8::from(attempt.not_joined.is_empty());
+                if record.failed_attempts >= ATTEMPTS_MAX {
+                    queue::remove(state, &mut record, attempt.credential)?;
+                    queue::abandon(state, &mut record, attempt.credential, context.now)?;
+                }
+            }
+            Outcome::Confirmed(key, proof) => {
+                queue::remove(state, &mut record, attempt.credential)?;
+                activate(state, context, attempt.started, &key, &proof)?;
+                (record.generated, record.void) = (record.generated + 1, None);
+            }
+        },
+        Some(_) | None => return Err(Refusal::CeremonyStep.into()),
+    }
+    queue::write(state, &record);
+    Ok(Applied::Done)
+}
+
+fn start<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    record: &GenerationRecord,
+    epoch: Epoch,
+) -> Result<GenerationAttempt, ApplyAbort> {
+    if record.queued == 0 || epoch.0.checked_sub(1) != Some(state.dealing_epoch()?.0) {
+        return Err(Refusal::CeremonyStep.into());
+    }
+    if let Some(void) = record.void.as_ref().filter(|void| context.now < void.paused_until) {
+        return Err(Refusal::CeremonyNotOverdue { deadline: void.paused_until }.into());
+    }
+    let (credential, _, ordered) = first(state, context, epoch)?;
+    state.put(key(table::DEALING_EPOCH, &[]), encode(&epoch));
+    Ok(GenerationAttempt {
+        epoch,
+        credential,
+        context: ordered.context,
+        started: context.index,
+        deadline: context.now.plus(JOIN_MILLIS),
+        not_joined: context.cluster.node_ids(),
+        key: None,
+        confirmed: BTreeMap::new(),
+    })
+}
+
+fn advance<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    attempt: &mut GenerationAttempt,
+    signed: &NodeSigned<RsaGeneration>,
+) -> Result<Outcome, ApplyAbort> {
+    let (node, mut members) = (signed.node, context.cluster.node_ids());
+    match &signed.body.step {
+        GenerationStep::Join => {
+            let place = attempt.not_joined.iter().position(|awaited| *awaited == node);
+            attempt.not_joined.remove(place.ok_or(Refusal::CeremonyDuplicate { node })?);
+            if attempt.not_joined.is_empty() {
+                attempt.deadline = context.now.plus(RUN_MILLIS);
+            }
+            Ok(Outcome::Open)
+        }
+        GenerationStep::Confirm { context: confirmed, key } if attempt.not_joined.is_empty() => {
+            if *confirmed != attempt.context {
+                return Err(malformed("it is for another order, credential or roster").into());
+            }
+            if attempt.confirmed.insert(node, signed.signature.clone()).is_some() {
+                return Err(Refusal::CeremonyDuplicate { node }.into());
+            }
+            confirm(state, context, attempt, key)
+        }
+        GenerationStep::Abort { cause, suspects } => {
+            members.retain(|member| suspects.contains(member));
+            Ok(Outcome::Void(*cause, members))
+        }
+        GenerationStep::Overdue if context.now < attempt.deadline => {
+            Err(Refusal::CeremonyNotOverdue { deadline: attempt.deadline }.into())
+        }
+        GenerationStep::Overdue => {
+            members.retain(|member| !attempt.confirmed.contains_key(member));
+            let awaited = if attempt.not_joined.is_empty() { members } else { attempt.not_joined.clone() };
+            Ok(Outcome::Void(GenerationFailure::Overdue, awaited))
+        }
+        GenerationStep::Start | GenerationStep::Confirm { .. } => Err(Refusal::CeremonyStep.into()),
+    }
+}
+
+fn confirm<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    attempt: &mut GenerationAttempt,
+    key: &Blob,
+) -> Result<Outcome, ApplyAbort> {
+    let (credential, order, ordered) = first(state, context, attempt.epoch)?;
+    let decoded = ordered.decode(key.as_slice()).ok_or_else(|| malformed("its key is not as ordered"))?;
+    if attempt.key.get_or_insert_with(|| key.clone()) != key {
+        return Ok(Outcome::Void(GenerationFailure::CheckFailed, attempt.confirmed.keys().copied().collect()));
+    }
+    if attempt.confirmed.len() < context.cluster.nodes.len() {
+        return Ok(Outcome::Open);
+    }
+    let is_new = state.credential_with_key(&decoded.key().id().0)?.is_none();
+    let Some(checked) = decoded.check(attempt.epoch.0).ok().filter(|_| is_new) else {
+        return Ok(Outcome::Void(GenerationFailure::CheckFailed, Vec::new()));
+    };
+    let signatures = attempt.confirmed.values().cloned().collect();
+    let proof = OriginProof { order, credential, epoch: attempt.epoch, key: key.clone(), signatures };
+    Ok(Outcome::Confirmed(checked, Box::new(proof)))
+}
+
+fn activate<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    started: u64,
+    checked: &KeyState,
+    proof: &OriginProof,
+) -> Result<(), ApplyAbort> {
+    let (id, group_key) = (proof.credential, checked.key().id().0);
+    let (stores, members) = (state.store_numbers()?, context.cluster.node_ids());
+    let mut credential = credentials::existing(state, id)?;
+    credential.key = Some(CredentialKey { group_key, public_key_package: Blob(checked.encode()) });
+    credential.share_nodes = members.iter().filter_map(|node| stores.holding(*node)).collect();
+    credential.epoch = proof.epoch;
+    // An order to refresh that came after the start is not served by seeds that were drawn before it.
+    credential.epoch_made = EpochMade { index: started, at: context.now, given: members };
+    credential.state = CredentialState::Generated;
+    credentials::write_changed(state, id, credential);
+    state.put(key(table::GROUP_KEY, &[&group_key]), encode(&id));
+    state.put(key(table::ORIGIN_DIGEST, &[id.as_ref()]), encode(&proof.digest()));
+    // No member has joined this attempt before its archive had the previous proof.
+    state.put(key(table::ORIGIN_LATEST, &[]), encode(proof));
+    Ok(())
+}
+
+/// Returns the first key of a queue that is not empty.
+fn first<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    epoch: Epoch,
+) -> Result<(CredentialId, Order, OrderedKey), ApplyAbort> {
+    let (credential, order) = state.first_queued()?.ok_or_else(|| damaged("it is empty"))?;
+    let ordered = OrderedKey::of(context.cluster, &order.body, credential, epoch);
+    Ok((credential, order, ordered.ok_or_else(|| damaged("an order is for another roster"))?))
+}
+
+fn malformed(reason: &str) -> Refusal {
+    Refusal::Malformed { what: "the confirmation".to_owned(), reason: reason.to_owned() }
+}

@@ -1,0 +1,9 @@
+//! The replicated state of the generation of RSA keys. Orders fill a queue, and one attempt is open at a time.
+
+mod attempts;
+mod queue;
+mod reads;
+
+pub(in crate::registry) use attempts::apply;
+pub(in crate::registry) use queue::{cluster_revised, enqueue, withdraw};
+pub use reads::GenerationReads;

@@ -1,0 +1,86 @@
+//! Typed reads of the queue and of the proofs of origin.
+
+use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OriginProof};
+use warifu_protocol::{CredentialId, Order, OrderId, Sha256, UnixMillis};
+
+use crate::registry::reader::{decode, key, read, table};
+use crate::registry::records::{GenerationRecord, QueuedOrder};
+use crate::registry::store::{StateStore, StateStoreError};
+
+/// The time for which abandoned keys are reported.
+const ABANDONED_SHOWN_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
+/// Typed reads of the generation of RSA keys. Each fails only if the store does.
+pub trait GenerationReads: StateStore {
+    /// Returns the counters and the open attempt.
+    fn generation(&self) -> Result<GenerationRecord, StateStoreError> {
+        Ok(read(self, &key(table::GENERATION, &[]))?.unwrap_or_default())
+    }
+
+    /// Returns the first key of the queue, with its order.
+    fn first_queued(&self) -> Result<Option<(CredentialId, Order)>, StateStoreError> {
+        let Some((_, bytes)) = self.scan(&[table::GENERATION_QUEUE], &[table::GENERATION_QUEUE + 1], 1)?.pop() else {
+            return Ok(None);
+        };
+        let QueuedOrder { order, left } = decode(&bytes)?;
+        Ok(left.first().map(|credential| (*credential, order)))
+    }
+
+    /// Returns true if keys of this order are in the queue.
+    fn has_queued_keys(&self, order: OrderId) -> Result<bool, StateStoreError> {
+        Ok(self.get(&place_key(order))?.is_some())
+    }
+
+    /// Returns the part of the status that the state knows.
+    fn generation_status(&self, now: UnixMillis) -> Result<GenerationStatus, StateStoreError> {
+        let record = self.generation()?;
+        Ok(GenerationStatus {
+            queued: record.queued,
+            generated: record.generated,
+            failed_attempts: record.failed_attempts,
+            abandoned: record.recently_abandoned(now),
+            void: record.void,
+            ..GenerationStatus::default()
+        })
+    }
+
+    /// Returns the proof of the key that was generated last.
+    fn latest_origin_proof(&self) -> Result<Option<OriginProof>, StateStoreError> {
+        read(self, &key(table::ORIGIN_LATEST, &[]))
+    }
+
+    /// Returns the hash of a credential's proof of origin, if the nodes generated its RSA key.
+    fn origin_digest(&self, credential: CredentialId) -> Result<Option<Sha256>, StateStoreError> {
+        read(self, &key(table::ORIGIN_DIGEST, &[credential.as_ref()]))
+    }
+
+    /// Lists the credentials that have a proof of origin, in ascending order, each with the hash of its proof.
+    fn origin_digests(
+        &self,
+        after: Option<CredentialId>,
+        limit: usize,
+    ) -> Result<Vec<(CredentialId, Sha256)>, StateStoreError> {
+        let from = key(table::ORIGIN_DIGEST, &[after.as_ref().map_or(&[], AsRef::as_ref), &[0]]);
+        let entry = |(key, value): (Vec<u8>, Vec<u8>)| {
+            let id = key.last_chunk().ok_or_else(|| damaged("the key of a proof is too short"))?;
+            Ok((CredentialId::new(*id), decode(&value)?))
+        };
+        self.scan(&from, &[table::ORIGIN_DIGEST + 1], limit)?.into_iter().map(entry).collect()
+    }
+}
+
+impl<S: StateStore + ?Sized> GenerationReads for S {}
+
+impl GenerationRecord {
+    pub(super) fn recently_abandoned(&self, now: UnixMillis) -> Option<AbandonedKeys> {
+        self.abandoned.filter(|keys| now < keys.at.plus(ABANDONED_SHOWN_MILLIS))
+    }
+}
+
+pub(super) fn place_key(order: OrderId) -> Vec<u8> {
+    key(table::GENERATION_PLACE, &[order.as_ref()])
+}
+
+pub(super) fn damaged(what: &str) -> StateStoreError {
+    StateStoreError { reason: format!("the queue of RSA keys is damaged: {what}") }
+}

@@ -1,0 +1,265 @@
+//! The queue of RSA keys that the nodes generate, and the proofs of their origin.
+
+use warifu_core::origin::{OriginError, verify_origin};
+use warifu_core::registry::{
+    GenerationReads as _, GenerationRecord, Registry as _, RsaRefreshReads as _, encode, table,
+};
+use warifu_protocol::cluster::revisions;
+use warifu_protocol::generation::GenerationStep::{Abort, Confirm, Join, Overdue, Start};
+use warifu_protocol::generation::{GenerationFailure, GenerationStep, OriginProof, QUEUE_KEYS_MAX};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{
+    ApprovalRule, Blob, Command, CommandClass, CredentialId, Enrolment, Epoch, OfficerRole, OrderCommand, Origin,
+    Sha256, Threshold,
+};
+use warifu_testkit::{DAY, World, name, node};
+
+use crate::roster::{reach, replacement, roster};
+use crate::support::{Steps as _, enrolment, policy};
+
+pub(crate) fn holder(number: u64) -> Enrolment {
+    enrolment(number, &format!("dr-{number}"))
+}
+
+pub(crate) fn id(number: u64) -> CredentialId {
+    holder(number).credential
+}
+
+pub(crate) fn enqueue(world: &mut World, numbers: &[u64]) {
+    let order = world.generation_order(numbers.iter().copied().map(holder).collect(), 2048);
+    world.must(Command::Order(order));
+}
+
+pub(crate) fn queue(world: &World) -> GenerationRecord {
+    world.store.generation().unwrap()
+}
+
+fn queued(numbers: &[u64]) -> World {
+    let mut world = World::founded();
+    world.upgrade();
+    enqueue(&mut world, numbers);
+    world
+}
+
+fn log(world: &mut World, node: u8, step: GenerationStep) {
+    world.must(world.generation_step(node, step));
+}
+
+#[track_caller]
+fn refuses(world: &mut World, code: &str, node: u8, step: GenerationStep) {
+    world.refuses(step.kind(), code, world.generation_step(node, step));
+}
+
+fn abort() -> GenerationStep {
+    Abort { cause: GenerationFailure::Silence, suspects: [9, 2, 2].map(node).into() }
+}
+
+#[test]
+fn unfit_orders_are_refused() {
+    let mut world = queued(&[1]);
+    for (numbers, bits, code) in [
+        (2..2, 2048, "too-large"),
+        (2..19, 2048, "too-large"),
+        (2..3, 4096, "malformed"),
+        (2..3, 512, "malformed"),
+        (1..2, 2048, "credential-exists"),
+    ] {
+        let order = world.generation_order(numbers.map(holder).collect(), bits);
+        world.refuses(code, code, Command::Order(order));
+    }
+    let command = OrderCommand::GenerateRsaKeys { enrolments: vec![holder(2)], bits: 2048 };
+    world.refuses_order("no roster", "malformed", command);
+    let order = world.generation_order(vec![holder(2)], 3072);
+    world.refuses("one officer", "approvals-missing", Command::Order(world.approve(order.body.clone(), &["so-1"])));
+    let mut same_id = order.body.clone();
+    same_id.id = world.credential(id(1)).enrolled_by;
+    world.refuses("a queued order's id", "order-replayed", Command::Order(world.approve(same_id, &["so-1", "so-2"])));
+    world.put(table::GENERATION, &[], encode(&GenerationRecord { queued: QUEUE_KEYS_MAX, ..queue(&world) }));
+    world.refuses("a full queue", "too-large", Command::Order(order.clone()));
+    reach(&mut world);
+    world.must_order(replacement(5, 1));
+    world.refuses("an earlier roster", "object-version-moved", Command::Order(order));
+
+    let mut world = World::founded_with(|body| body.threshold = Threshold(4));
+    world.upgrade();
+    let order = world.generation_order(vec![holder(1)], 2048);
+    world.refuses("4 of 5", "malformed", Command::Order(order));
+}
+
+#[test]
+fn key_is_activated_by_the_last_of_all_confirmations() {
+    let mut world = queued(&[1, 2]);
+    let start = world.generation_step(1, Start);
+    let started = world.apply(start.clone()).index;
+    let confirm = world.confirmation_of(0);
+    let Confirm { context, key } = confirm.clone() else { unreachable!() };
+    refuses(&mut world, "ceremony-step", 2, Start);
+    refuses(&mut world, "ceremony-step", 1, confirm.clone());
+    refuses(&mut world, "node-unknown", 9, abort());
+    world.all_nodes_log(&Join);
+    refuses(&mut world, "ceremony-duplicate", 1, Join);
+    refuses(&mut world, "malformed", 1, Confirm { context: Sha256::new([1; 32]), key });
+    refuses(&mut world, "malformed", 1, Confirm { context, key: Blob(vec![1]) });
+    (1..=4).for_each(|node| log(&mut world, node, confirm.clone()));
+    refuses(&mut world, "ceremony-duplicate", 4, confirm.clone());
+    assert_eq!(world.credential(id(1)).key, None);
+    let late_abort = world.generation_step(1, abort());
+
+    log(&mut world, 5, confirm);
+    let record = world.credential(id(1));
+    assert_eq!(
+        (record.state, record.origin, record.share_nodes.len()),
+        (CredentialState::Generated, Origin::Generated, 5)
+    );
+    assert_eq!((record.epoch_made.index, queue(&world).queued), (started, 1));
+    world.refuses("a replayed start", "ceremony-step", start);
+
+    // The same modulus again, for the next holder.
+    world.begin_generation();
+    world.refuses("of the earlier attempt", "ceremony-step", late_abort);
+    world.all_nodes_log(&world.confirmation_of(0));
+    assert_eq!((world.credential(id(2)).key, queue(&world).failed_attempts), (None, 1));
+}
+
+#[test]
+fn unequal_confirmations_make_the_attempt_void() {
+    let mut world = queued(&[1]);
+    world.begin_generation();
+    let [one, other] = [0, 1].map(|key| world.confirmation_of(key));
+    (1..=4).for_each(|node| log(&mut world, node, one.clone()));
+    let is_over = |world: &World, epoch| world.store.is_epoch_over(&world.credential(id(1)), Epoch(epoch)).unwrap();
+    assert!(!is_over(&world, 1));
+    log(&mut world, 5, other);
+    assert_eq!(queue(&world).void.unwrap().cause, GenerationFailure::CheckFailed);
+    assert!(world.credential(id(1)).key.is_none() && is_over(&world, 1) && !is_over(&world, 2));
+}
+
+#[test]
+fn absent_member_costs_no_attempt_and_a_late_one_does() {
+    let mut world = queued(&[1]);
+    log(&mut world, 1, Start);
+    (1..=4).for_each(|node| log(&mut world, node, Join));
+    refuses(&mut world, "ceremony-not-overdue", 1, Overdue);
+    world.now = world.now.plus(60_000);
+    log(&mut world, 1, Overdue);
+    assert_eq!((queue(&world).failed_attempts, queue(&world).void.unwrap().suspects), (0, vec![node(5)]));
+    refuses(&mut world, "ceremony-step", 5, Join);
+
+    world.now = world.now.plus(60_000);
+    world.begin_generation();
+    world.now = world.now.plus(59 * 60_000);
+    refuses(&mut world, "ceremony-not-overdue", 1, Overdue);
+    world.now = world.now.plus(60_000);
+    log(&mut world, 1, Overdue);
+    assert_eq!(queue(&world).failed_attempts, 1);
+}
+
+#[test]
+fn there_is_no_ninth_attempt_and_the_holder_can_be_enrolled_again() {
+    let (mut world, mut pauses) = (queued(&[1]), Vec::new());
+    for attempt in 1..=8 {
+        world.begin_generation();
+        log(&mut world, 3, abort());
+        refuses(&mut world, if attempt < 8 { "ceremony-not-overdue" } else { "ceremony-step" }, 1, Start);
+        let void = queue(&world).void.unwrap();
+        assert_eq!((void.reported_by, void.suspects), (node(3), vec![node(2)]));
+        pauses.push(void.paused_until.distance(world.now) / 60_000);
+        world.now = void.paused_until;
+    }
+    assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 60]);
+    assert_is_empty(&world);
+    let abandoned = |now| world.store.generation_status(now).unwrap().abandoned.map(|keys| keys.count);
+    assert_eq!([world.now, world.now.plus(DAY)].map(abandoned), [Some(1), None]);
+    world.generate_as_if(holder(1), 0);
+    assert_eq!((queue(&world).void, queue(&world).failed_attempts), (None, 0));
+}
+
+fn assert_is_empty(world: &World) {
+    let tables = [table::CREDENTIAL, table::HOLDER, table::HISTORY, table::GENERATION_QUEUE, table::GENERATION_PLACE];
+    assert_eq!(
+        (tables.map(|table| world.records_in(table)), queue(world).queued, queue(world).attempt),
+        ([0; 5], 0, None)
+    );
+}
+
+#[test]
+fn change_of_roster_or_approval_rule_abandons_the_queue() {
+    let stricter = policy(|policy| {
+        policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
+    });
+    for change in [replacement(5, 1), stricter] {
+        let mut world = queued(&[1, 2]);
+        enqueue(&mut world, &[3]);
+        world.begin_generation();
+        reach(&mut world);
+        world.must_order(policy(|policy| policy.clock_skew_millis_max += 1));
+        assert!(queue(&world).attempt.is_some(), "other changes of the policy do not matter");
+        world.must_order(change);
+        assert_is_empty(&world);
+        assert_eq!(queue(&world).abandoned.unwrap().count, 3);
+    }
+}
+
+#[test]
+fn roster_change_writes_nothing_new_where_no_key_was_ordered() {
+    let mut world = World::founded();
+    reach(&mut world);
+    world.must_order(replacement(5, 1));
+    assert_eq!(world.records_in(table::GENERATION), 0, "a node of version 3 would reach another state");
+}
+
+#[test]
+fn stop_takes_a_key_out_of_the_queue() {
+    let mut world = queued(&[1, 2, 3]);
+    world.begin_generation();
+    world.must_order(OrderCommand::Destroy { credential: id(2) });
+    assert!(queue(&world).attempt.is_some());
+    world.must_order(OrderCommand::Revoke { credential: id(1) });
+    assert_eq!((queue(&world).attempt, queue(&world).queued), (None, 1));
+    world.begin_generation();
+    world.all_nodes_log(&world.confirmation_of(0));
+    let states = [1, 2, 3].map(|number| world.credential(id(number)).state);
+    assert_eq!(states, [CredentialState::Revoked, CredentialState::Destroyed, CredentialState::Generated]);
+    assert!(world.store.is_epoch_over(&world.credential(id(1)), Epoch(1)).unwrap());
+}
+
+#[test]
+fn proof_holds_for_its_key_alone_and_outlasts_the_roster() {
+    let mut world = World::founded();
+    world.upgrade();
+    reach(&mut world);
+    world.must_order(roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".parse().unwrap()));
+    let [proof, other] = [1, 2].map(|number| world.generate_as_if(holder(number), number as usize));
+    reach(&mut world);
+    world.must_order(replacement(5, 1));
+    let known = revisions(&world.genesis, &world.store.roster_orders(0, 9).unwrap()).unwrap();
+    let [key, other_key] = [1, 2].map(|number| Sha256::new(world.group_key(id(number))));
+    let verify = |proof: &OriginProof, key| verify_origin(&known, proof, (id(1), Some(&name("dr-1"))), key);
+    let edited = |edit: &dyn Fn(&mut OriginProof)| {
+        let mut proof = proof.clone();
+        edit(&mut proof);
+        proof
+    };
+    assert_eq!(verify(&proof, key), Ok((1..=5).map(node).collect()));
+    assert_eq!(world.store.origin_digests(None, 9).unwrap(), [(id(1), proof.digest()), (id(2), other.digest())]);
+    assert_eq!(world.store.origin_digests(Some(id(1)), 9).unwrap(), [(id(2), other.digest())]);
+    for (result, expected) in [
+        (verify(&proof, other_key), OriginError::OtherKey),
+        (verify_origin(&known, &other, (id(1), None), other_key), OriginError::OtherHolder),
+        (verify_origin(&known, &proof, (id(1), Some(&name("dr-2"))), key), OriginError::OtherHolder),
+        (verify_origin(&known[..1], &proof, (id(1), None), key), OriginError::NotOrdered),
+        (verify(&edited(&|proof| proof.order.approvals.truncate(1)), key), OriginError::NotOrdered),
+        (
+            verify(&edited(&|proof| proof.signatures.truncate(4)), key),
+            OriginError::Confirmations { present: 4, needed: 5 },
+        ),
+        (
+            verify(&edited(&|proof| proof.signatures[4] = other.signatures[4].clone()), key),
+            OriginError::Unconfirmed(node(5)),
+        ),
+        (verify(&edited(&|proof| proof.epoch.0 += 1), key), OriginError::Unconfirmed(node(1))),
+        (verify(&edited(&|proof| proof.key = other.key.clone()), other_key), OriginError::Unconfirmed(node(1))),
+    ] {
+        assert_eq!(result, Err(expected));
+    }
+}

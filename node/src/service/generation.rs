@@ -1,0 +1,187 @@
+//! The loop that generates RSA keys with the other nodes.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rand_core::OsRng;
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use warifu_core::ceremony::{GenerationEffect, GenerationInputs, RsaGenerations, SystemKeys};
+use warifu_core::site::DELIVERY_MILLIS;
+use warifu_protocol::generation::RoundMessage;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply, Verdict};
+use warifu_protocol::{Command, Epoch, NodeId};
+
+use super::context::NodeContext;
+use super::in_flight::InFlight;
+use super::order::OrderService;
+use crate::archive::OriginProofs;
+use crate::background::bulk::BulkThread;
+use crate::background::pace::Pace;
+use crate::local::Mark;
+use crate::replicated::Progress;
+use crate::{blocking, clock};
+
+/// The interval of steps while nothing arrives. Deadlines and retries are in seconds.
+const TICK: Duration = Duration::from_millis(250);
+/// The pause after a failure of the disk, so that it does not fill the log.
+const FAILURE_REST: Duration = Duration::from_secs(5);
+/// Longer messages leave one at a time, so that they take no more of a slow link from Raft and signing than one
+/// connection can.
+const SHORT_MESSAGE_BYTES: usize = 12_000;
+
+/// This node's part in the generation of RSA keys.
+pub struct GenerationService {
+    context: NodeContext,
+    orders: Arc<OrderService>,
+    origins: Arc<OriginProofs>,
+    generations: RsaGenerations,
+    /// Its priority is not the lowest, because the other nodes wait only a minute for a round.
+    thread: BulkThread,
+    pace: Arc<Pace>,
+    /// Rings when the next step should not wait for its tick.
+    again: Notify,
+    in_flight: InFlight,
+    long_message: tokio::sync::Mutex<()>,
+}
+
+impl GenerationService {
+    /// Starts the thread.
+    pub fn new(
+        context: NodeContext,
+        orders: Arc<OrderService>,
+        origins: Arc<OriginProofs>,
+        pace: Arc<Pace>,
+    ) -> std::io::Result<Self> {
+        Ok(Self {
+            generations: RsaGenerations::new(context.identity.clone(), SystemKeys),
+            thread: BulkThread::start_at(blocking::BEHIND_SIGNING)?,
+            context,
+            orders,
+            origins,
+            pace,
+            again: Notify::new(),
+            in_flight: InFlight::default(),
+            long_message: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// Takes another node's message.
+    pub fn handle(&self, from: NodeId, message: RoundMessage) -> CeremonyReply {
+        let reply = self.generations.handle(from, self.context.current.cluster().roster_version, message);
+        if reply == CeremonyReply::Taken {
+            self.again.notify_one();
+        }
+        reply
+    }
+
+    /// Wipes the seeds of the open attempt, which this node then aborts.
+    pub async fn forget(self: &Arc<Self>) {
+        let service = Arc::clone(self);
+        self.thread.run(move || service.generations.forget()).await;
+    }
+
+    /// Works until `stop` says so.
+    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
+        let mut calls = JoinSet::new();
+        let work = async {
+            loop {
+                let is_busy = self.context.metrics.generation().is_some_and(|status| status.batches.is_some());
+                let held = Some(self.pace.held(clock::now())).filter(|held| is_busy && !held.is_zero());
+                tokio::select! {
+                    Ok(()) = progress.changed(), if is_busy => {}
+                    () = self.again.notified() => {}
+                    () = tokio::time::sleep(held.unwrap_or(TICK).min(TICK)) => {}
+                }
+                while calls.try_join_next().is_some() {}
+                if let Err(error) = self.step_and_perform(&mut calls).await {
+                    tracing::error!("this node cannot generate RSA keys: {error:#}");
+                    tokio::time::sleep(FAILURE_REST).await;
+                }
+            }
+        };
+        tokio::select! {
+            _ = stop.wait_for(|stop| *stop) => {}
+            () = work => {}
+        }
+    }
+
+    async fn step_and_perform(self: &Arc<Self>, calls: &mut JoinSet<()>) -> anyhow::Result<()> {
+        let service = Arc::clone(self);
+        let stepped = self.thread.run(move || service.step()).await;
+        let (effects, kept) = stepped.ok_or_else(|| anyhow::anyhow!("a step panicked"))??;
+        for effect in effects {
+            let local = Arc::clone(&self.context.local);
+            match effect {
+                GenerationEffect::Propose(command) => drop(calls.spawn(Arc::clone(self).propose(command))),
+                GenerationEffect::Send { to, message } => drop(calls.spawn(Arc::clone(self).send(to, message))),
+                GenerationEffect::RecordEpoch(epoch) => {
+                    blocking::run(move || local.set_mark(Mark::GenerationEpoch, epoch.0.into())).await??;
+                }
+                GenerationEffect::Store(shares) => local.store_shares(&[shares]).await?,
+                GenerationEffect::Erase(credential, epoch) => {
+                    self.context.metrics.shares_superseded.inc_by(local.erase_shares(vec![(credential, epoch)]).await?);
+                }
+            }
+            self.again.notify_one();
+        }
+        kept
+    }
+
+    /// Returns the effects of one step, and the result of archiving the latest proof.
+    fn step(&self) -> anyhow::Result<(Vec<GenerationEffect>, anyhow::Result<()>)> {
+        let NodeContext { gate, local, metrics, .. } = &self.context;
+        let Some(view) = self.context.current_view().filter(|_| gate.is_open()) else {
+            self.generations.forget();
+            metrics.set_generation(None);
+            return Ok((Vec::new(), Ok(())));
+        };
+        let (kept, away, now) = (self.origins.keep_latest(&view), self.orders.peer_watch.away(), clock::now());
+        let inputs = GenerationInputs {
+            now,
+            recorded_epoch: Epoch(local.mark(Mark::GenerationEpoch)?.try_into()?),
+            has_latest_proof: kept.is_ok(),
+            leads: self.orders.leads() && away.is_some(),
+            away: away.unwrap_or_default(),
+            are_refreshes_due: metrics.refreshes_due.get() > 0,
+            may_compute: self.pace.held(now).is_zero(),
+        };
+        let started = Instant::now();
+        let (effects, status) = self.generations.step(&inputs, &view, local.as_ref(), &mut OsRng)?;
+        if inputs.may_compute && status.batches.is_some() {
+            self.pace.busy(clock::now());
+            // Looking whether there is something to do is no work to rest from.
+            if !effects.is_empty() {
+                self.pace.worked(clock::now(), started.elapsed());
+            }
+        }
+        metrics.set_generation(Some(status));
+        Ok((effects, kept))
+    }
+
+    async fn propose(self: Arc<Self>, command: Command) {
+        let Some(_in_flight) = self.in_flight.begin(&command) else { return };
+        let kind = command.kind();
+        if let OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) = self.orders.propose(command).await {
+            tracing::info!(kind, %refusal, "ceremony step refused");
+        }
+    }
+
+    async fn send(self: Arc<Self>, to: NodeId, message: RoundMessage) {
+        let (epoch, round) = (message.epoch, message.round);
+        let Some(_in_flight) = self.in_flight.begin(&(to, epoch, round)) else { return };
+        let Ok(request) = postcard::to_stdvec(&CeremonyCall::Generation(message)) else { return };
+        let _turn = if request.len() > SHORT_MESSAGE_BYTES { Some(self.long_message.lock().await) } else { None };
+        self.context.metrics.rsa_generation_sent_bytes.inc_by(request.len() as u64);
+        match self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(DELIVERY_MILLIS)).await {
+            Ok(reply) if postcard::from_bytes(&reply) == Ok(CeremonyReply::Taken) => {
+                self.generations.acknowledged(to, epoch, round)
+            }
+            Ok(_) => tracing::debug!(%to, round, "a message of a key generation was not taken"),
+            Err(error) => {
+                tracing::info!(%to, round, error = &error as &dyn std::error::Error, "a message of a key generation was not delivered")
+            }
+        }
+    }
+}
