@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use warifu_core::registry::GenerationReads as _;
 use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
 use warifu_protocol::transport::Role;
@@ -19,11 +20,13 @@ use crate::state::StateView;
 
 /// The pause between two pages. It limits a check to 500 files a second.
 const PAGE_REST: Duration = Duration::from_millis(200);
-/// The pause after a check that left proofs missing, and after one that did not.
+/// The pause before missing proofs are asked for again, and the interval of checks.
 const RETRY_REST: Duration = Duration::from_secs(60);
 const CHECK_REST: Duration = Duration::from_secs(24 * 60 * 60);
 /// The time for one node's proofs.
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
+
+type Lacking = BTreeMap<CredentialId, Sha256>;
 
 /// Writes proofs to the archive, checks them daily, and exchanges them with other nodes.
 pub struct OriginProofs {
@@ -67,12 +70,17 @@ impl OriginProofs {
                 while !self.context.gate.is_open() {
                     tokio::time::sleep(PAGE_REST).await;
                 }
-                let missing = self.check().await;
-                match &missing {
-                    Ok(count) => self.context.metrics.origin_proofs_missing.set(*count),
-                    Err(error) => tracing::warn!("cannot check the proofs of origin: {error:#}"),
+                let next = Instant::now() + CHECK_REST;
+                match self.lacking().await {
+                    Ok(lacking) => {
+                        self.restore(lacking, next).await;
+                        tokio::time::sleep_until(next).await;
+                    }
+                    Err(error) => {
+                        tracing::warn!("cannot check the proofs of origin: {error:#}");
+                        tokio::time::sleep(RETRY_REST).await;
+                    }
                 }
-                tokio::time::sleep(if matches!(missing, Ok(0)) { CHECK_REST } else { RETRY_REST }).await;
             }
         };
         tokio::select! {
@@ -81,11 +89,9 @@ impl OriginProofs {
         }
     }
 
-    /// Fetches the proofs that are missing or damaged, and returns the number of those that still are.
-    async fn check(self: &Arc<Self>) -> anyhow::Result<i64> {
-        let (mut after, mut missing) = (None, 0);
-        let mut others = self.context.current.cluster().node_ids();
-        others.retain(|node| *node != self.context.identity.node());
+    /// Returns the hashes of the proofs that are missing or damaged, in pages.
+    async fn lacking(&self) -> anyhow::Result<Vec<Lacking>> {
+        let (mut after, mut pages) = (None, Vec::new());
         loop {
             let NodeContext { state, local, .. } = self.context.clone();
             let look = move || {
@@ -93,24 +99,40 @@ impl OriginProofs {
                     (state.view()?.origin_digests(after, PROOFS_ASKED_MAX)?, local.attached()?.archive());
                 let last = page.last().map(|(credential, _)| *credential);
                 page.retain(|(id, digest)| archive.origin_proof(*id).is_none_or(|proof| proof.digest() != *digest));
-                anyhow::Ok((last, BTreeMap::from_iter(page)))
+                anyhow::Ok((last, Lacking::from_iter(page)))
             };
-            let (Some(last), mut lacking) = blocking::run_behind_signing(look).await?? else { return Ok(missing) };
-            for node in others.clone() {
-                if !lacking.is_empty()
-                    && let Err(error) = self.fetch(node, &mut lacking).await
-                {
-                    tracing::warn!(%node, "cannot restore proofs of origin from a node: {error:#}");
-                    // It is not waited for again on every page.
-                    others.retain(|other| *other != node);
-                }
-            }
-            (after, missing) = (Some(last), missing + lacking.len() as i64);
+            let (Some(last), page) = blocking::run_behind_signing(look).await?? else { return Ok(pages) };
+            after = Some(last);
+            pages.push(page);
             tokio::time::sleep(PAGE_REST).await;
         }
     }
 
-    async fn fetch(self: &Arc<Self>, node: NodeId, lacking: &mut BTreeMap<CredentialId, Sha256>) -> anyhow::Result<()> {
+    /// Asks the other nodes for these proofs until it has them all, or the next check is due.
+    async fn restore(self: &Arc<Self>, mut pages: Vec<Lacking>, until: Instant) {
+        loop {
+            let mut others = self.context.current.cluster().node_ids();
+            others.retain(|node| *node != self.context.identity.node());
+            for node in others {
+                pages.retain(|page| !page.is_empty());
+                for page in &mut pages {
+                    if let Err(error) = self.fetch(node, page).await {
+                        tracing::warn!(%node, "cannot restore proofs of origin from a node: {error:#}");
+                        break;
+                    }
+                    tokio::time::sleep(PAGE_REST).await;
+                }
+            }
+            let missing: usize = pages.iter().map(Lacking::len).sum();
+            self.context.metrics.origin_proofs_missing.set(missing as i64);
+            if missing == 0 || Instant::now() >= until {
+                return;
+            }
+            tokio::time::sleep(RETRY_REST).await;
+        }
+    }
+
+    async fn fetch(self: &Arc<Self>, node: NodeId, lacking: &mut Lacking) -> anyhow::Result<()> {
         let request = postcard::to_stdvec(&CeremonyCall::OriginProofs(lacking.keys().copied().collect()))?;
         let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await?;
         let CeremonyReply::OriginProofs(proofs) = postcard::from_bytes(&reply)? else { anyhow::bail!("it sent none") };

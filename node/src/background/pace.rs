@@ -7,6 +7,7 @@
 //!
 //! Only beginnings are held. A ceremony needs all of its participants, so one that has begun goes on at every node, and
 //! the node that holds longest sets the pace of all. Were each step held, rests of different nodes would add up.
+//! The generation of an RSA key is held before each round instead: its nodes work at the same time, and so rest together.
 //!
 //! All nodes rest together for two seconds of every thirty. The limit is the slowest hundredth of the shares that
 //! were timed then, and a third more. If at most one of a hundred shares is over it, bulk work may take a quarter

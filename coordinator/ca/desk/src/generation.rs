@@ -1,25 +1,15 @@
 //! What officers learn of RSA keys that the sites generate: their progress, and then their origin.
 
-use std::time::{Duration, Instant};
-
 use warifu_api::CredentialView;
 use warifu_client::clock::now;
-use warifu_client::error::ErrorKind;
 use warifu_pages::{Explain as _, Text, messages};
-use warifu_protocol::facts::QUESTIONS_MAX;
 use warifu_protocol::generation::GenerationStatus;
-use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Enrolment, NodeId, Origin, Sha256};
+use warifu_protocol::{NodeId, Origin, Sha256};
+use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeyState;
 
 use crate::directory::CredentialRef;
 use crate::facts::{FactsError, Provenance, Sites};
-use crate::orders::OrderError;
-use crate::progress::{Activity, Progress};
-
-/// The time for which a wait outlasts an obstacle: longer than a restart and the pause after one void attempt.
-const OBSTACLE_DEADLINE: Duration = Duration::from_secs(90);
-const PAUSE: Duration = Duration::from_millis(500);
 
 messages! {
     /// A statement about the queue.
@@ -78,7 +68,7 @@ impl QueueNote {
     pub fn obstacles(status: Option<&GenerationStatus>) -> Vec<Self> {
         let Some(status) = status else { return vec![Self::Unknown] };
         let away = (!status.away.is_empty()).then(|| Self::Away { nodes: listed(&status.away) });
-        let void = status.void.as_ref().map(|void| {
+        let void = status.void.as_ref().filter(|void| status.queued > 0 || now() < void.paused_until).map(|void| {
             let nodes =
                 listed(if void.suspects.is_empty() { std::slice::from_ref(&void.reported_by) } else { &void.suspects });
             Self::Void { count: void.count as usize, cause: void.cause.as_str(), nodes }
@@ -122,7 +112,9 @@ impl OriginNote {
             return Ok(None);
         }
         let Some(package) = &view.public_key_package else { return Ok(Some(Self::Pending)) };
-        let Ok(public) = KeyState::decode(package.as_slice()) else { return Ok(None) };
+        let Ok(public) = KeyState::decode(package.as_slice()) else {
+            return Ok((Suite::of(package.as_slice()) != Some(Suite::Ed25519)).then_some(Self::Contradicted));
+        };
         let (sites, key) = (sites()?, Sha256::new(public.key().id().0));
         let verify = async {
             let row = sites.credential(&CredentialRef::Credential(view.credential)).await?;
@@ -140,56 +132,4 @@ impl OriginNote {
 
 fn listed(nodes: &[NodeId]) -> String {
     Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ")
-}
-
-/// Waits for the keys of applied orders, and verifies their proofs of origin.
-///
-/// # Errors
-/// [`OrderError::KeysDelayed`] if the queue is held up, and [`OrderError::KeysAbandoned`] if a key has left it.
-pub async fn await_generated(
-    sites: &Sites,
-    enrolments: &[Enrolment],
-    progress: &dyn Progress,
-) -> Result<(), OrderError> {
-    let (activity, total) = (Activity::start(progress, "the sites are generating the keys"), enrolments.len());
-    let (mut done, mut abandoned, mut advanced) = (0, Vec::new(), Instant::now());
-    loop {
-        // The queue keeps the order, so only the first keys can have changed.
-        let next = &enrolments[done..total.min(done + QUESTIONS_MAX)];
-        match sites.by_id(&Vec::from_iter(next.iter().map(|one| one.credential))).await {
-            Ok(mut rows) => {
-                let mut generated = Vec::new();
-                for one in next {
-                    match rows.remove(&one.credential) {
-                        Some(row) if row.state == CredentialState::Generating => break,
-                        Some(row) if row.key.is_some() => generated.push(row),
-                        Some(_) | None => abandoned.push(&one.holder),
-                    }
-                    done += 1;
-                }
-                sites.check_origins(&generated).await?.into_iter().try_for_each(|checked| checked.map(drop))?;
-            }
-            Err(error) if error.kind() == ErrorKind::Unknown && advanced.elapsed() < OBSTACLE_DEADLINE => {
-                tokio::time::sleep(PAUSE).await;
-                continue;
-            }
-            Err(error) => return Err(error.into()),
-        }
-        if done == total {
-            let Some(&holder) = abandoned.first() else { return Ok(()) };
-            return Err(OrderError::KeysAbandoned { holder: holder.clone(), count: abandoned.len() });
-        }
-        let status = sites.client().generation().await.ok().flatten();
-        let reasons = QueueNote::obstacles(status.as_ref());
-        let is_retrying = status.is_some_and(|status| status.batches.is_some() && status.away.is_empty());
-        let why = reasons.first().map(|reason| format!("; {reason}")).unwrap_or_default();
-        if reasons.is_empty() {
-            advanced = Instant::now();
-        } else if advanced.elapsed() >= OBSTACLE_DEADLINE && !is_retrying {
-            return Err(OrderError::KeysDelayed { left: total - done, reasons });
-        }
-        activity.update(&format!("{} of {total} keys generated{why}", done - abandoned.len()));
-        progress.count(done, total);
-        tokio::time::sleep(PAUSE).await;
-    }
 }

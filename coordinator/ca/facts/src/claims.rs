@@ -7,7 +7,6 @@ use warifu_client::error::ErrorKind;
 use warifu_pki::Crl;
 use warifu_protocol::directory::{Annotation, Lookup};
 use warifu_protocol::facts::{Answer, CrlIssue, Question};
-use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name, Reference, Sha256};
 
 use crate::error::FactsError;
@@ -26,8 +25,8 @@ pub enum Claim {
         approved_by: Vec<Name>,
     },
     Declined(Sha256),
-    /// The nodes have stored their shares of the credential's key, which is `key` if that is given. For an RSA key they
-    /// have also verified its test signature.
+    /// The nodes have stored their shares of the credential's key, which is `key` if that is given. For a dealt RSA key
+    /// they have also verified its test signature.
     HasKey {
         credential: CredentialId,
         key: Option<Sha256>,
@@ -67,11 +66,14 @@ impl Claim {
         match (self, answer) {
             (Self::Applied(_), Answer::Order(order)) => order.is_applied,
             (Self::Posted { approved_by, .. }, Answer::Order(order)) => {
-                order.is_applied || (order.is_in_inbox && approved_by.iter().all(|by| order.approved_by.contains(by)))
+                order.is_applied
+                    || (order.is_in_inbox
+                        && !order.is_declined
+                        && approved_by.iter().all(|by| order.approved_by.contains(by)))
             }
             (Self::Declined(_), Answer::Order(order)) => order.is_declined,
             (Self::HasKey { key, .. }, Answer::Credentials(rows)) => {
-                rows.iter().any(|row| row.state != CredentialState::Generating && (key.is_none() || row.key == *key))
+                rows.iter().any(|row| row.key.is_some() && (key.is_none() || row.key == *key))
             }
             (Self::Noted(_), Answer::Note(is_noted)) => *is_noted,
             (Self::CrlActive { issue, .. }, Answer::Crls(active)) => active.contains(issue),

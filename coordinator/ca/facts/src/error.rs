@@ -51,6 +51,11 @@ pub enum FactsError {
          have the sites follow the runbook key-generation if this persists"
     )]
     OriginMissing { holder: Name },
+    #[error(
+        "the key of holder {holder} was to be generated at the sites, but has no verified proof of origin: unless officers \
+         dealt it on purpose, report it to the security officers"
+    )]
+    NotGenerated { holder: Name },
     #[error("a roster pin is set, but no genesis is given")]
     NoGenesis,
     #[error("the genesis that this machine remembers for the coordinator cannot be read: give the genesis again")]
@@ -97,7 +102,7 @@ impl FactsError {
             Self::Unsigned { kind, .. } => *kind,
             Self::Unconfirmed { .. } | Self::OtherCertificate { .. } | Self::OriginMissing { .. } => ErrorKind::Unknown,
             Self::NoGenesis => ErrorKind::Usage,
-            Self::Memory(_) | Self::OriginFalse { .. } => ErrorKind::Refused,
+            Self::Memory(_) | Self::NotGenerated { .. } | Self::OriginFalse { .. } => ErrorKind::Refused,
             Self::Directory(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),

@@ -33,6 +33,18 @@ pub struct CheckedKey {
     pub provenance: Provenance,
 }
 
+impl CheckedKey {
+    /// Refuses a key without a verified proof. A caller who ordered a generated key does not let the state waive that.
+    pub fn require_generated(self) -> Result<Self, FactsError> {
+        match self.provenance {
+            Provenance::Generated(_) => Ok(self),
+            Provenance::OnceWhole | Provenance::NotChecked => {
+                Err(FactsError::NotGenerated { holder: self.row.holder.clone() })
+            }
+        }
+    }
+}
+
 /// The result of verifying a proof; `Err(None)` if there is none.
 type Verified = Result<Vec<NodeId>, Option<OriginError>>;
 

@@ -15,6 +15,7 @@ use warifu_facts::directory::HolderRow;
 use warifu_facts::{Fact, FactsError};
 use warifu_pki::TrustAnchor;
 use warifu_protocol::Sha256;
+use warifu_threshold::Suite;
 
 use crate::authority::Exchange;
 use crate::error::Failure;
@@ -134,10 +135,17 @@ async fn write_csr(
         return Ok(true);
     }
     exchange.withdraw_csr();
-    match registrar.sites.csr(row).await {
+    let config = &registrar.config;
+    let needs_proof = config.keys.at_sites && config.suite() != Suite::Ed25519 && row.certificate.is_none();
+    let csr = async {
+        let key = registrar.sites.check_origin(row).await?;
+        registrar.sites.csr_for(&if needs_proof { key.require_generated()? } else { key }).await
+    };
+    match csr.await {
         Ok(csr) => exchange.write_csr(&csr).map(|()| true),
         Err(
             error @ (FactsError::Unsigned { kind: ErrorKind::Refused, .. }
+            | FactsError::NotGenerated { .. }
             | FactsError::OriginFalse { .. }
             | FactsError::OriginMissing { .. }),
         ) => Err(chain(&error)),

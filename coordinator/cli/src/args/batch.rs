@@ -78,6 +78,7 @@ impl BatchArgs {
         let planned = Report::of(batch.lines.clone());
         console.print_lines(rows_table(planned.lines.iter(), &planned.summary()));
         if !order.submits() {
+            batch.check_approvals(desk)?;
             order.write(desk, batch.plan.orders(), console)?;
             self.write_report(&planned)?;
             return verdict(&planned);
@@ -88,6 +89,7 @@ impl BatchArgs {
         for path in &order.approve_with {
             batch.approve(desk, last_officer.insert(order.passphrase.open_key(path)?))?;
         }
+        batch.check_approvals(desk)?;
         if let Some(officer) = last_officer {
             batch.post_incomplete(&inbox, &officer, &console).await;
         }

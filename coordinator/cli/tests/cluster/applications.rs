@@ -179,6 +179,25 @@ async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::R
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    office.card("dentist", NAME)?;
+    office.json(&apply("dentist", 1, ""))?;
+    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+    let settings = fs::read_to_string(&office.files.config_file)?;
+    fs::write(&office.files.config_file, settings.replace("dealer = \"security-2\"", "at_sites = true"))?;
+    office.crash().await?;
+    Desk { run: &office.run }.by("security-2", 0, "officer inbox approve --yes --key")?;
+    let dossier = async || anyhow::Ok(office.desk.dossiers(&Stage::RUNNING).await?.remove(0));
+    until("the registrar has seen the key", async || Ok(dossier().await?.standing.stage >= Stage::Certificate)).await?;
+    let dossier = dossier().await?;
+    ensure!(
+        dossier.issued.is_none() && dossier.problem.is_some_and(|text| text.contains("no verified proof of origin"))
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> {
     let (mut office, metrics) = (Office::open(1).await?, warifu_trial::cluster::free_addresses(1)?[0]);
     let (file, log) = (office.files.config_file.clone(), office.files.directory.join("registrar.log"));

@@ -53,6 +53,9 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     generated(&run, 1).await?;
     until("no node is missed", async || is_away(&[]).await).await?;
 
+    let desk = Desk { run: &run };
+    ensure!(desk.by("security-1", 2, "credential replace-key doctor --yes --approve-with")?.err.contains("in one run"));
+    desk.ends(2, &words("credential replace-key doctor"))?;
     for status in ["done", "already-done"] {
         let report = by_both(&run, 0, "credential replace-key doctor dr-1 --no-wait")?.json()?;
         ensure!(report["lines"][0]["status"] == status && report["lines"][1]["status"] == "already-done", "{report}");

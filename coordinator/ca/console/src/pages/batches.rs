@@ -43,7 +43,7 @@ pub(super) struct Kind {
     columns: Option<&'static str>,
 }
 
-pub(super) const KINDS: [Kind; 10] = [
+pub(super) const KINDS: [Kind; 9] = [
     Kind {
         key: "enrol",
         title: ["加入者の登録", "Enrol holders"],
@@ -91,15 +91,6 @@ pub(super) const KINDS: [Kind; 10] = [
         title: ["一括で失効", "Revoke holders"],
         help: ["名簿の全員の署名を、永久に止めます。", "Stop everybody on a list from signing, permanently."],
         columns: Some("holder, (reason)"),
-    },
-    Kind {
-        key: "replace-keys",
-        title: ["鍵の交換", "Replace keys"],
-        help: [
-            "インポートまたは配布した鍵を廃棄し、拠点で生成する鍵に替えます。新しい証明書を登録してカードをひも付け直すまで、加入者は署名できません。",
-            "Destroy imported or dealt keys, and have the sites generate new ones. A holder cannot sign until her new certificate is installed and her card is bound again.",
-        ],
-        columns: Some("holder"),
     },
     Kind {
         key: "facilities",
@@ -219,7 +210,6 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
         "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
         "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: note(&form, "reason")? },
         "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: note(&form, "reason")? },
-        "replace-keys" => BatchRequest::ReplaceKeys { holders: Holders::List(list()?), size: None },
         "facilities" => BatchRequest::Facilities(list()?),
         "terminals" => BatchRequest::Terminals(list()?),
         "names" => BatchRequest::Names(list()?),

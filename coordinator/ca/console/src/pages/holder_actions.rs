@@ -16,6 +16,7 @@ use super::jobs::download;
 use super::runbooks;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
+use crate::fields::{Fields, encode};
 use crate::jobs::Download;
 use crate::orders::{offer_order, offer_order_for};
 use crate::page::{Page, Tab};
@@ -29,12 +30,12 @@ pub(super) fn routes() -> Router<Arc<App>> {
 async fn act(
     State(app): State<Arc<App>>,
     Path((credential, action)): Path<(String, String)>,
-    page: Page,
+    query: Fields,
     form: Submission,
 ) -> Reply {
     let credential: CredentialId = credential.parse().map_err(|_| Failure::not_found())?;
     // The page had the credential from a coordinator, so a stop names the holder whom the officer saw.
-    let holder: Option<Name> = page.query.optional("holder")?;
+    let holder: Option<Name> = query.optional("holder")?;
     let holders =
         Holders::Named(vec![holder.clone().map_or(CredentialRef::Credential(credential), CredentialRef::Holder)]);
     let batch = |kind, request| prepare(&app, Tab::Holders, words::kind(kind), request);
@@ -129,7 +130,7 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
 }
 
 fn address((credential, holder): (CredentialId, &Name), action: &str) -> String {
-    format!("/holders/{credential}/{action}?holder={holder}")
+    format!("/holders/{credential}/{action}?holder={}", encode(holder.as_str()))
 }
 
 pub(super) fn card_button(

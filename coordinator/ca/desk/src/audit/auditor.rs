@@ -213,7 +213,6 @@ impl Auditor {
         Ok(answers.filter_map(|reply| if let AuditReply::Facts(facts) = reply { Some(*facts) } else { None }))
     }
 
-    /// A node speaks only for its own stores.
     /// Returns the valid proofs of origin for at most 100 keys, each given with its holder if that is known. A proof needs
     /// nobody's word, so the first node that has it is enough.
     pub(super) async fn origin_proofs(
@@ -249,6 +248,7 @@ impl Auditor {
         valid
     }
 
+    /// A node speaks only for its own stores.
     pub(super) fn is_log_of(&self, node: NodeId, log: LogId) -> bool {
         log.node == node && self.cluster.log_key(log).is_some()
     }

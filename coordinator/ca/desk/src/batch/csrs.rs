@@ -10,7 +10,7 @@ use warifu_client::files::pem;
 use warifu_pages::Explain as _;
 use warifu_pages::Text;
 use warifu_protocol::CredentialId;
-use warifu_protocol::directory::{HolderRow, Lookup};
+use warifu_protocol::directory::{HolderRow, LOOKUP_KEYS_MAX, Lookup};
 use warifu_protocol::wire::CredentialState;
 
 use crate::facts::{CheckedKey, Fact, FactsError, Sites, is_csr_of};
@@ -108,7 +108,8 @@ async fn await_keys(
         if waiting.is_empty() || Instant::now() >= until {
             return Ok((ready, BTreeSet::from_iter(waiting)));
         }
-        tokio::time::sleep(KEYS_PAUSE).await;
+        // A long list is asked about less often.
+        tokio::time::sleep((KEYS_PAUSE * waiting.len().div_ceil(LOOKUP_KEYS_MAX) as u32).min(KEYS_DEADLINE)).await;
     }
 }
 

@@ -6,6 +6,7 @@ use warifu_protocol::{Note, ObjectVersion, OrderCommand};
 
 use super::line::{Line, Status};
 use super::reason::Reason;
+use super::replacement::is_new_key;
 use crate::Desk;
 use crate::orders::OrderFile;
 
@@ -88,8 +89,8 @@ impl<'a> Draft<'a> {
     /// Returns the lines and their orders. Names and notes come last, because a stop must not wait for a leader.
     pub(super) fn finish(mut self) -> (Vec<Line>, Vec<OrderFile>) {
         let (names, notes) = (std::mem::take(&mut self.names), std::mem::take(&mut self.notes));
-        let with_keys = !self.new_keys.is_empty();
         self.orders.append(&mut self.new_keys);
+        let with_keys = self.orders.iter().any(is_new_key);
         self.share(&names, |names| OrderCommand::RecordNames { names, with_keys });
         self.share(&notes, |notes| OrderCommand::AnnotateAll { notes });
         (self.lines, self.orders)

@@ -32,6 +32,10 @@ pub enum BatchError {
     TooLong { max: usize },
     #[error("no key is replaced while the sites may be unable to generate new ones: {0}")]
     CannotGenerate(QueueNote),
+    #[error(
+        "keys are replaced only with all approvals in one run, so that no destruction is approved without its new key"
+    )]
+    ApprovalsApart,
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -58,7 +62,7 @@ impl Explain for BatchError {
             Self::CannotGenerate(note) => {
                 format!("新しい鍵を生成できないおそれがあるため、鍵を交換しません。{}", note.japanese()?)
             }
-            Self::File(_) | Self::Connection(_) => return None,
+            Self::File(_) | Self::Connection(_) | Self::ApprovalsApart => return None,
         })
     }
 }
@@ -73,6 +77,7 @@ impl BatchError {
             Self::Order(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),
+            Self::ApprovalsApart => ErrorKind::Usage,
             Self::File(_)
             | Self::List { .. }
             | Self::Empty { .. }

@@ -1,9 +1,10 @@
 //! Replacing dealt and imported RSA keys by generated ones.
 //!
-//! A holder has one credential, so her old key is destroyed first. The order for her new key is posted to the inbox
-//! before that, and the nodes apply it once she is free. An interrupted batch therefore leaves nobody without either.
+//! A holder has one credential, so her old key is destroyed first. The complete order for her new key is in the inbox
+//! before that, so the nodes apply it even if the batch is interrupted. A destruction never waits in the inbox or in a
+//! file, where it could be approved alone, or after the order for the new key has become outdated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_client::clock::now;
 use warifu_pages::{Explain as _, Text};
@@ -21,16 +22,19 @@ use super::error::BatchError;
 use super::line::{Line, Status};
 use super::names::naming;
 use super::reason::Reason;
+use super::run::Batch;
 use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
-use crate::facts::{Provenance, Sites};
+use crate::facts::{Claim, Provenance, Sites};
 use crate::generation::QueueNote;
-use crate::orders::{OrderError, OrderFile};
+use crate::orders::{Attachment, OrderError, OrderFile, Pace};
+use crate::{Desk, Plan, Progress, StopWait};
 
 pub(super) async fn plan(
     draft: &mut Draft<'_>,
     sites: &Sites,
     holders: &Holders,
     size: Option<KeySize>,
+    also_destroyed: bool,
 ) -> Result<(), BatchError> {
     let (selected, reading) = holders.select(sites, Source::Facts, ONLY_HOLDER).await?;
     draft.reading = reading;
@@ -49,6 +53,10 @@ pub(super) async fn plan(
         let provenance = origins.remove(&row.credential).map(|checked| checked.map(|key| key.provenance));
         match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
             (CredentialState::Generating, ..) => line.skip(&Reason::KeyQueued),
+            (CredentialState::Destroyed, Some(Suite::Rsa(old)), Some(Ok(Provenance::OnceWhole))) if also_destroyed => {
+                replace(draft, line, &row, size.unwrap_or(old))?;
+                continue;
+            }
             // A new credential would end the stop.
             (state @ (CredentialState::Suspended | CredentialState::Revoked | CredentialState::Destroyed), ..) => {
                 line.refuse(&Reason::State { state });
@@ -68,11 +76,14 @@ pub(super) async fn plan(
 }
 
 fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize) -> Result<(), OrderError> {
-    // Every run derives the same credential, so that a second officer's run approves the orders of the first.
+    // Every run derives the same credential, so that a second run finds the orders of an interrupted one.
     let hash = sha256(row.credential.as_bytes());
     let credential = CredentialId::new(std::array::from_fn(|place| hash[place]));
     let enrolments = vec![Enrolment { credential, holder: row.holder.clone(), subject: row.subject.clone() }];
-    line.action = format!("DESTROY the key, and generate {}", Suite::Rsa(size));
+    let has_key = row.state != CredentialState::Destroyed;
+    line.action = format!("{}generate {}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
+    let [kanji, kana] = [&row.kanji, &row.kana].map(|name| name.as_deref().unwrap_or_default());
+    let name = naming(credential, kanji, kana).unwrap_or_default();
     // Each holder has an order of her own, so that a key that is not destroyed holds nobody else up.
     match OrderFile::draft_generation(
         &draft.desk.cluster,
@@ -82,10 +93,9 @@ fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize
         draft.desk.life_millis(),
     ) {
         Err(Unsupported::Size { .. }) => draft.add(line, Err(Reason::SizeNotGenerated)),
+        new_key if !has_key => draft.add(line, Ok(Changes { order: Some(new_key?), name, note: None })),
         new_key => {
-            let [kanji, kana] = [&row.kanji, &row.kana].map(|name| name.as_deref().unwrap_or_default());
             let destroy = draft.order(OrderCommand::Destroy { credential: row.credential }, ObjectVersion(0));
-            let name = naming(credential, kanji, kana).unwrap_or_default();
             draft.add(line, Ok(Changes { order: Some(destroy.for_row(row)), name, note: None }));
             draft.add_new_key(new_key?);
         }
@@ -106,6 +116,15 @@ pub(super) const fn is_new_key(order: &OrderFile) -> bool {
     matches!(order.0.body.command, OrderCommand::GenerateRsaKeys { .. })
 }
 
+impl Batch {
+    /// Refuses a batch that replaces keys and lacks an approval. The orders of other batches can wait for theirs.
+    pub fn check_approvals(&self, desk: &Desk) -> Result<(), BatchError> {
+        let orders = self.plan.orders();
+        let is_apart = orders.iter().any(is_new_key) && !orders.iter().all(|order| desk.cluster.is_complete(&order.0));
+        if is_apart { Err(BatchError::ApprovalsApart) } else { Ok(()) }
+    }
+}
+
 /// The order for a new key, by the destruction that it follows.
 pub(super) struct Successors(BTreeMap<OrderId, OrderFile>);
 
@@ -117,14 +136,45 @@ impl Successors {
         Self(lines.iter().filter_map(pair).collect())
     }
 
-    /// Holds back each destruction whose successor is not in the inbox.
-    pub(super) fn hold_back(&self, results: &mut BTreeMap<OrderId, (Status, Text)>) {
-        for (destruction, new_key) in &self.0 {
-            let kept = || (Status::NotSent, Reason::KeyKept.text());
-            if !matches!(results.entry(new_key.0.body.id).or_insert_with(kept), (Status::InInbox | Status::Done, _)) {
-                results.entry(*destruction).or_insert_with(kept);
+    /// Holds back each destruction unless the sites show its successor in the inbox, with all its approvals.
+    pub(super) async fn hold_back(&self, sites: &Sites, results: &mut BTreeMap<OrderId, (Status, Text)>) {
+        let (mut pairs, mut claims) = (Vec::new(), Vec::new());
+        let kept = || (Status::NotSent, Reason::KeyKept.text());
+        for (destruction, OrderFile(new_key, _)) in &self.0 {
+            if matches!(results.entry(new_key.body.id).or_insert_with(kept), (Status::InInbox | Status::Done, _)) {
+                let approved_by = new_key.approvals.iter().map(|approval| approval.officer.clone()).collect();
+                claims.push(Claim::Posted { order: new_key.body.digest(), approved_by });
+                pairs.push([*destruction, new_key.body.id]);
+            } else {
+                results.insert(*destruction, kept());
             }
         }
+        for (place, _) in sites.unconfirmed(&claims).await {
+            results.extend(pairs[place].map(|order| (order, kept())));
+        }
+    }
+
+    /// Submits the successors of the destructions that are done, because the leader retries blocked orders only now and
+    /// then. Returns them, for the sites to confirm.
+    pub(super) async fn submit(
+        &self,
+        sites: &Sites,
+        results: &mut BTreeMap<OrderId, (Status, Text)>,
+        progress: &dyn Progress,
+    ) -> Plan {
+        let mut orders = Vec::new();
+        for (destruction, new_key) in &self.0 {
+            if matches!(results.get(destruction), Some((Status::Done, _))) {
+                results.insert(new_key.0.body.id, (Status::Done, Text::default()));
+                orders.push(new_key.clone());
+            }
+        }
+        let plan = Plan::new(orders, Attachment::None);
+        if !plan.orders().is_empty() {
+            // An order that is refused here is still in the inbox.
+            plan.deliver(sites, Pace::Together { repeated: &BTreeSet::new() }, StopWait::No, progress).await;
+        }
+        plan
     }
 
     /// Says so on each line whose old key is destroyed while its new one is not known to be in the queue.
@@ -139,9 +189,5 @@ impl Successors {
                 line.detail = Reason::KeyNotQueued { reason: reason.clone() }.text();
             }
         }
-    }
-
-    pub(super) fn after(&self, destruction: OrderId) -> Option<&OrderFile> {
-        self.0.get(&destruction)
     }
 }

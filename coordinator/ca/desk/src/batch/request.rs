@@ -33,8 +33,9 @@ pub enum BatchRequest {
     Facilities(List),
     /// Records holders' names from the columns `holder`, `kanji` and `kana`.
     Names(List),
-    /// Destroys dealt or imported RSA keys, and orders generated ones, by default of the same size.
-    ReplaceKeys { holders: Holders, size: Option<KeySize> },
+    /// Destroys dealt or imported RSA keys, and orders generated ones, by default of the same size. With
+    /// `also_destroyed`, holders whose old key is destroyed already get a new one too.
+    ReplaceKeys { holders: Holders, size: Option<KeySize>, also_destroyed: bool },
     /// Ends a facility.
     EndFacility(Name),
 }
@@ -62,7 +63,9 @@ impl Desk {
             BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, sites, &list).await?,
             BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, sites, &list).await?,
             BatchRequest::Names(list) => names::plan(&mut draft, sites, list).await?,
-            BatchRequest::ReplaceKeys { holders, size } => replacement::plan(&mut draft, sites, &holders, size).await?,
+            BatchRequest::ReplaceKeys { holders, size, also_destroyed } => {
+                replacement::plan(&mut draft, sites, &holders, size, also_destroyed).await?
+            }
             BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, sites, facility).await?,
         }
         let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));

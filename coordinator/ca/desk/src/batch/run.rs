@@ -74,7 +74,7 @@ impl Batch {
         let sites = desk.sites()?;
         let Self { mut lines, plan, mut results, repeats, .. } = self;
         let (successors, mut ready) = (Successors::of(&lines, plan.orders()), Vec::new());
-        successors.hold_back(&mut results);
+        successors.hold_back(sites, &mut results).await;
         for order in plan.orders() {
             let id = order.0.body.id;
             if results.contains_key(&id) {
@@ -100,17 +100,14 @@ impl Batch {
         for (order, sent) in plan.orders().iter().zip(sent) {
             let result = result_of(&sent, wait);
             done.extend((result.0 == Status::Done).then_some(order));
-            let successor = successors.after(order.0.body.id).filter(|next| desk.cluster.is_complete(&next.0));
-            if let Some(next) = successor.filter(|_| result.0 == Status::Done) {
-                done.push(next);
-                results.insert(next.0.body.id, (Status::Done, Reason::KeyQueued.text()));
-            }
             results.insert(order.0.body.id, result);
             if let Ok(Sent { stop: Some(SentStop { report, .. }), .. }) = sent {
                 let stop = StopCommand::Order(order.0.clone());
                 receipts.push(ReceiptsFile { stop, receipts: report.receipts, gone: report.gone });
             }
         }
+        let new_keys = successors.submit(sites, &mut results, progress).await;
+        done.extend(new_keys.orders());
         for (place, error) in plan.unconfirmed(sites, &done).await {
             results.insert(done[place].0.body.id, (Status::Unknown, error.text()));
         }

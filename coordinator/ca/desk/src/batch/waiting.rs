@@ -13,7 +13,7 @@ use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
 use super::replacement::is_new_key;
 use super::run::Batch;
-use crate::inbox::{Inbox, InboxState, Reference, Scope};
+use crate::inbox::{Inbox, InboxState, Item, Reference, Scope};
 use crate::orders::{OrderError, OrderFile};
 use crate::{Desk, Progress};
 
@@ -21,10 +21,11 @@ impl Batch {
     /// Posts the orders that lack approvals or follow a destruction to the inbox, in the name of an officer who has
     /// approved the batch. [`Self::run`] then sends the others, and reports on all.
     pub async fn post_incomplete(&mut self, inbox: &Inbox, officer: &OfficerKey, progress: &dyn Progress) {
-        let mut orders: Vec<OrderFile> =
+        if self.check_approvals(inbox.desk()).is_err() {
+            return;
+        }
+        let orders: Vec<OrderFile> =
             self.plan.orders().iter().filter(|order| !inbox.is_complete(order) || is_new_key(order)).cloned().collect();
-        // If the posting is interrupted, no destruction waits without its new key.
-        orders.sort_by_key(|order| !is_new_key(order));
         if orders.is_empty() {
             return;
         }
@@ -35,8 +36,7 @@ impl Batch {
                     let status = match item.state {
                         InboxState::Done { .. } => return (id, (Status::Done, Text::default())),
                         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
-                        // It waits for the destruction of the old key.
-                        InboxState::Blocked { .. } if item.order.as_ref().is_some_and(is_new_key) => Status::InInbox,
+                        _ if awaits_destruction(&item) => Status::InInbox,
                         _ => Status::Failed,
                     };
                     let detail = format!("{} (reference {})", item.status(), Reference::of(item.batch));
@@ -63,8 +63,12 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
     }
     let items = Inbox::open(desk).await?.list(Scope::Open).await?;
     let until = now().plus(REMAINING_MILLIS_MIN);
-    let waiting = items.into_iter().filter(|item| item.state == InboxState::Waiting && item.not_after > until);
+    let waiting = items
+        .into_iter()
+        .filter(|item| (item.state == InboxState::Waiting || awaits_destruction(item)) && item.not_after > until);
     let waiting = waiting.filter_map(|item| item.order);
+    let waiting = waiting
+        .filter(|order| order.0.body.dealing_roster().is_none_or(|roster| roster == desk.cluster.roster_version));
     let mut waiting: BTreeMap<Sha256, OrderFile> = waiting.map(|order| (content(&order), order)).collect();
     let mut replaced = BTreeMap::new();
     for order in orders {
@@ -87,6 +91,10 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
         *id = replaced.get(id).copied().unwrap_or(*id);
     }
     Ok(())
+}
+
+fn awaits_destruction(item: &Item) -> bool {
+    matches!(item.state, InboxState::Blocked { .. }) && item.order.as_ref().is_some_and(is_new_key)
 }
 
 /// The hash of an order without its identifier and expiry.

@@ -55,12 +55,6 @@ impl Expected {
             (InboxState::Expired, Arrival::Ended) if body.is_some_and(|body| body.not_after < now()) => Vec::new(),
             (_, Arrival::Ended) => vec![Claim::Declined(order)],
             (InboxState::Dealing { .. }, _) => vec![Claim::Applied(order)],
-            // An old key may be destroyed because this order waits for that.
-            (InboxState::Blocked { .. }, _)
-                if body.is_some_and(|body| matches!(body.command, OrderCommand::GenerateRsaKeys { .. })) =>
-            {
-                vec![Claim::Posted { order, approved_by: item.approved_by.clone() }]
-            }
             (InboxState::Waiting | InboxState::Submitting | InboxState::NeedsFiles, arrival) => {
                 let mut approved_by = item.approved_by.clone();
                 if let Arrival::ApprovedBy(officer) = arrival

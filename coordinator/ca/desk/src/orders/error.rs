@@ -140,7 +140,7 @@ pub enum OrderError {
     NotAtSites(#[from] Unsupported),
     /// Ordered keys have left the queue.
     #[error(
-        "the sites generated no key for {count} holder(s), the first of whom is {holder}: the roster changed, 8 attempts \
+        "the sites show no key for {count} holder(s), the first of whom is {holder}: the roster changed, 8 attempts \
          were void, or officers ended the credential. Enrol these holders again"
     )]
     KeysAbandoned { holder: Name, count: usize },

@@ -9,6 +9,7 @@ mod desk;
 mod error;
 mod faults;
 mod file;
+mod generated;
 mod holder_lookup;
 mod holder_sources;
 mod import;
@@ -28,6 +29,7 @@ pub use faults::{
     CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault, RosterEntry,
 };
 pub use file::OrderFile;
+pub use generated::await_generated;
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};

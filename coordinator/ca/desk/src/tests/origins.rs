@@ -4,7 +4,7 @@ use warifu_api::paths;
 use warifu_core::origin::OriginError;
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Origin, SubjectFields, Threshold};
+use warifu_protocol::{CredentialId, Enrolment, OrderCommand, Origin, SubjectFields, Threshold};
 use warifu_testkit::{MockTls, World, name, node};
 use warifu_threshold::rsa::KeySize;
 
@@ -13,8 +13,7 @@ use super::results::run;
 use crate::batch::{BatchError, BatchRequest, Holders, Status, fetch_csrs, plan_csrs};
 use crate::directory::CredentialRef;
 use crate::facts::{FactsError, Provenance};
-use crate::generation::await_generated;
-use crate::orders::OrderError;
+use crate::orders::{OrderError, await_generated};
 use crate::{Request, Silent};
 
 fn holder(number: u8) -> Enrolment {
@@ -74,6 +73,8 @@ async fn proof_comes_from_the_next_coordinator_and_a_dealt_key_needs_none() {
     let checked = sites.check_origins(&Vec::from_iter(rows.into_values())).await.expect("facts");
     let found = Vec::from_iter(checked.into_iter().map(|key| key.expect("checked").provenance));
     assert_eq!(found, [Provenance::OnceWhole, Provenance::Generated((1..=5).map(node).collect())]);
+    let dealt = await_generated(sites, &[holder(1)], &Silent).await;
+    assert!(matches!(dealt, Err(OrderError::Facts(FactsError::NotGenerated { .. }))), "{dealt:?}");
     let waited = await_generated(sites, &[holder(3), holder(4)], &Silent).await;
     assert!(matches!(waited, Err(OrderError::KeysAbandoned { count: 1, .. })), "{waited:?}");
 }
@@ -91,8 +92,11 @@ async fn unserved_roster_or_size_gets_no_order() {
 async fn old_key_is_kept_unless_a_new_one_can_follow() {
     let (tls, (world, _)) = (MockTls::default(), three_holders());
     let one = Coordinator::of(&world, &tls);
-    let (desk, request) =
-        (desk(&world, &tls, &[&one]), |size| BatchRequest::ReplaceKeys { holders: holders(&[1, 2, 3]), size });
+    let (desk, request) = (desk(&world, &tls, &[&one]), |size| BatchRequest::ReplaceKeys {
+        holders: holders(&[1, 2, 3]),
+        size,
+        also_destroyed: false,
+    });
     // Nothing was posted to the inbox.
     for (size, first) in [(None, Status::NotSent), (Some(KeySize::Rsa4096), Status::Invalid)] {
         let lines = run(&world, &desk, request(size)).await;
@@ -103,4 +107,17 @@ async fn old_key_is_kept_unless_a_new_one_can_follow() {
     assert!(matches!(desk.plan_batch(request(None), &Silent).await, Err(BatchError::TooLong { max: 0 })));
     one.script.lock().queue.away = vec![node(4)];
     assert!(matches!(desk.plan_batch(request(None), &Silent).await, Err(BatchError::CannotGenerate(_))));
+}
+
+#[tokio::test]
+async fn holder_of_a_destroyed_key_gets_a_new_one_only_on_request() {
+    let (tls, (mut world, _)) = (MockTls::default(), three_holders());
+    let credential = holder(1).credential;
+    world.must_order(OrderCommand::Destroy { credential });
+    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    for (also_destroyed, status) in [(false, Status::Invalid), (true, Status::Done)] {
+        let holders = Holders::Named(vec![CredentialRef::Credential(credential)]);
+        let lines = run(&world, &desk, BatchRequest::ReplaceKeys { holders, size: None, also_destroyed }).await;
+        assert_eq!(lines[0].status, status, "{lines:?}");
+    }
 }

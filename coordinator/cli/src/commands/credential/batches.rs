@@ -62,6 +62,9 @@ pub(crate) struct ReplaceKeyArgs {
     /// Type of the new keys: rsa-2048 or rsa-3072 [default: that of each old key]
     #[arg(long)]
     suite: Option<Suite>,
+    /// Also give new keys to listed holders whose old key is destroyed already, as after an abandoned generation
+    #[arg(long)]
+    also_destroyed: bool,
     #[command(flatten)]
     list: ListArgs,
     #[command(flatten)]
@@ -79,7 +82,9 @@ pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Resu
     let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
     console
         .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
-    args.batch.run(BatchRequest::ReplaceKeys { holders, size }, &args.order, console).await
+    args.batch
+        .run(BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, &args.order, console)
+        .await
 }
 
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {

@@ -12,7 +12,8 @@ use warifu_desk::credential::{
     CredentialError, Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select,
 };
 use warifu_desk::directory::DirectoryError;
-use warifu_desk::generation::{QueueNote, await_generated};
+use warifu_desk::generation::QueueNote;
+use warifu_desk::orders::await_generated;
 use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile};
 use warifu_desk::{Desk, Plan, Progress as _, Request};
 use warifu_protocol::generation::ORDER_KEYS_MAX;

@@ -55,7 +55,7 @@ pub(crate) enum CredentialCommand {
         --approve-with op-1.key")]
     Enrol(Box<EnrolArgs>),
     /// Destroy imported or dealt RSA keys, and have the sites generate new ones
-    #[command(after_help = "Needs two security officers, and every site must be running. The old key is destroyed at \
+    #[command(after_help = "Needs both security officers in one run, and every site. The old key is destroyed at \
         once. Its holder CANNOT SIGN until the new key is generated, the CA has certified it, and her card is bound \
         again.\n\n\
         Examples:\n  \

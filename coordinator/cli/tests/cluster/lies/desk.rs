@@ -196,6 +196,29 @@ async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> a
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn old_key_is_kept_if_the_order_for_the_new_one_loses_an_approval() -> anyhow::Result<()> {
+    let run = running().await?;
+    let (case, relay) = (Case::new(&run, Given::Certificate).await?, Relay::of_coordinator(&run.cluster)?);
+    let before = case.row(&run).await?;
+    relay.behave(|request, forward| {
+        let mut request = request.clone();
+        if request.path == paths::INBOX {
+            let mut body: Value = serde_json::from_slice(&request.body).ok()?;
+            body["post"][0]["order"]["approvals"].as_array_mut()?.remove(0);
+            request.body = body.to_string().into();
+        }
+        forward(&request)
+    });
+    let command = "credential replace-key {holder} --no-wait --json --timeout 8 +2 +3";
+    let Ended { code, out, err } = case.run(&run, command, Some(&relay), READY).await?;
+    ensure!(
+        code == Some(3) && out.contains("the old key is not destroyed") && case.row(&run).await? == before,
+        "{out}{err}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::Result<()> {
     let run = running().await?;
     let relay = Relay::of_coordinator(&run.cluster)?;
@@ -241,7 +264,7 @@ async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -
         eventually(async || case.judge(run, &workflow.truth).await).await.context(context.clone())?;
     }
     let after = other.row(run).await?;
-    let has_got_key = before.to_string().contains("generating") && after.to_string().contains("generated");
+    let has_got_key = before.contains("generating") && after.contains("generated");
     ensure!(after == before || has_got_key, "another holder has changed: {context}");
     Ok(match ended.code {
         _ if !told.is_told() => "no lie",

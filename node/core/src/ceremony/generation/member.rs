@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
 use warifu_protocol::generation::{GenerationFailure, GenerationStep};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, UnixMillis};
-use warifu_threshold::rsa::generate::{Abort, Generation, Mail, Next, OneTimeKey};
+use warifu_threshold::rsa::generate::{Abort, Generation, Mail, Next, OneTimeKey, STACK_WIPED_BYTES};
 use warifu_threshold::rsa::{KeyOrder, KeyState, Packet, Shares};
-use zeroize::Zeroizing;
+use zeroize::{Zeroizing, zeroize_stack};
 
 use super::driver::{GenerationEffect, GenerationInputs};
 use super::mailbox::Mailbox;
@@ -106,8 +106,10 @@ impl<M: OneTimeKeys + Clone> Stage<M> {
 
     fn storing(terms: &Terms, key: &KeyOrder, packet: &Packet, since: UnixMillis) -> Option<Self> {
         let public = key.check(terms.epoch.0).ok()?;
-        let shares =
-            ShareRecord::of_rsa(terms.credential, &Shares::from_packet(&public, terms.own.get(), packet).ok()?);
+        let shares = Shares::from_packet(&public, terms.own.get(), packet);
+        // The seeds have just been hashed.
+        zeroize_stack::<STACK_WIPED_BYTES>();
+        let shares = ShareRecord::of_rsa(terms.credential, &shares.ok()?);
         Some(Self::Storing { key: Blob(key.encode()), public, shares, since })
     }
 

@@ -41,7 +41,7 @@ pub const BODY_BYTES_MAX: usize = 45 * biprime::BASES_PER_REVEAL * KeySize::Rsa3
 
 /// The stack that is overwritten after each round, because hash functions leave their input there. It is several times
 /// what the arithmetic of a round uses.
-const STACK_WIPED_BYTES: usize = 64 * 1024;
+pub const STACK_WIPED_BYTES: usize = 64 * 1024;
 
 /// The messages of one round: by recipient when sent, and by sender when received. There is one for each other member,
 /// and it may be empty.

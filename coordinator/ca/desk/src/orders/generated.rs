@@ -1,0 +1,71 @@
+//! Waiting for RSA keys that the sites generate.
+
+use std::time::{Duration, Instant};
+
+use warifu_client::error::ErrorKind;
+use warifu_protocol::Enrolment;
+use warifu_protocol::facts::QUESTIONS_MAX;
+use warifu_protocol::wire::CredentialState;
+
+use super::error::OrderError;
+use crate::facts::Sites;
+use crate::generation::QueueNote;
+use crate::progress::{Activity, Progress};
+
+/// The time for which a wait outlasts an obstacle: longer than a restart and the pause after one void attempt.
+const OBSTACLE_DEADLINE: Duration = Duration::from_secs(90);
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Waits for the keys of applied orders, and verifies their proofs of origin.
+///
+/// # Errors
+/// [`OrderError::KeysDelayed`] if the queue is held up, and [`OrderError::KeysAbandoned`] if a key has left it.
+pub async fn await_generated(
+    sites: &Sites,
+    enrolments: &[Enrolment],
+    progress: &dyn Progress,
+) -> Result<(), OrderError> {
+    let (activity, total) = (Activity::start(progress, "the sites are generating the keys"), enrolments.len());
+    let (mut done, mut abandoned, mut advanced) = (0, Vec::new(), Instant::now());
+    loop {
+        // The queue keeps the order, so only the first keys can have changed.
+        let next = &enrolments[done..total.min(done + QUESTIONS_MAX)];
+        match sites.by_id(&Vec::from_iter(next.iter().map(|one| one.credential))).await {
+            Ok(mut rows) => {
+                let mut generated = Vec::new();
+                for one in next {
+                    match rows.remove(&one.credential) {
+                        Some(row) if row.state == CredentialState::Generating => break,
+                        Some(row) if row.key.is_some() => generated.push(row),
+                        Some(_) | None => abandoned.push(&one.holder),
+                    }
+                    done += 1;
+                }
+                for checked in sites.check_origins(&generated).await? {
+                    checked?.require_generated()?;
+                }
+            }
+            Err(error) if error.kind() == ErrorKind::Unknown && advanced.elapsed() < OBSTACLE_DEADLINE => {
+                tokio::time::sleep(PAUSE).await;
+                continue;
+            }
+            Err(error) => return Err(error.into()),
+        }
+        if done == total {
+            let Some(&holder) = abandoned.first() else { return Ok(()) };
+            return Err(OrderError::KeysAbandoned { holder: holder.clone(), count: abandoned.len() });
+        }
+        let status = sites.client().generation().await.ok().flatten();
+        let reasons = QueueNote::obstacles(status.as_ref());
+        let is_retrying = status.is_some_and(|status| status.batches.is_some() && status.away.is_empty());
+        let why = reasons.first().map(|reason| format!("; {reason}")).unwrap_or_default();
+        if reasons.is_empty() {
+            advanced = Instant::now();
+        } else if advanced.elapsed() >= OBSTACLE_DEADLINE && !is_retrying {
+            return Err(OrderError::KeysDelayed { left: total - done, reasons });
+        }
+        activity.update(&format!("{} of {total} keys generated{why}", done - abandoned.len()));
+        progress.count(done, total);
+        tokio::time::sleep(PAUSE).await;
+    }
+}
