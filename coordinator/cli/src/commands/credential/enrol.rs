@@ -13,8 +13,7 @@ use warifu_desk::credential::{
 };
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::generation::QueueNote;
-use warifu_desk::orders::await_generated;
-use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile};
+use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile, await_generated};
 use warifu_desk::{Desk, Plan, Progress as _, Request};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
