@@ -95,12 +95,12 @@ mod tests {
 
     #[test]
     fn only_the_invariant_that_is_meant_counts_where_one_is() {
-        let broken = || ["no_share_in_raft_log", "nonce_used_at_most_once"].map(str::to_owned).into_iter();
+        let broken = || ["no_secret_in_the_clear", "nonce_used_at_most_once"].map(str::to_owned).into_iter();
         let by = |invariant: Option<&str>| BySeeds {
             focus: SeedFocus(Focus::Stops),
             invariant: invariant.map(str::to_owned),
         };
-        assert_eq!(noticed(&by(None), broken()).as_deref(), Some("no_share_in_raft_log"));
+        assert_eq!(noticed(&by(None), broken()).as_deref(), Some("no_secret_in_the_clear"));
         assert_eq!(noticed(&by(Some("nonce_used_at_most_once")), broken()).as_deref(), Some("nonce_used_at_most_once"));
         assert_eq!(noticed(&by(Some("t_minus_one_learn_nothing")), broken()), None);
     }

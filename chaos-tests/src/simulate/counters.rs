@@ -37,6 +37,10 @@ pub struct Counters {
     pub rsa_refreshes: u64,
     /// Of these, those that came to their switch.
     pub rsa_switches: u64,
+    /// RSA keys that the nodes generated.
+    pub rsa_generated: u64,
+    /// Void attempts at these, by cause.
+    pub rsa_generations_void: BTreeMap<&'static str, u64>,
     pub faults: BTreeMap<&'static str, u64>,
     /// Longest time without a signature while faults were on, in virtual milliseconds: from their beginning where
     /// holders could sign by then, otherwise from the first signature or, when there was none, all of it; to their end.
@@ -71,6 +75,10 @@ impl Counters {
         self.attempts_failed += other.attempts_failed;
         self.rsa_refreshes += other.rsa_refreshes;
         self.rsa_switches += other.rsa_switches;
+        self.rsa_generated += other.rsa_generated;
+        for (cause, times) in &other.rsa_generations_void {
+            *self.rsa_generations_void.entry(cause).or_default() += times;
+        }
         for (fault, times) in &other.faults {
             *self.faults.entry(fault).or_default() += times;
         }

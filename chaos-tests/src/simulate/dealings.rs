@@ -41,7 +41,6 @@ fn made(number: u64) -> SecretKey {
 }
 
 /// One of the keys that runs deal.
-#[cfg(test)]
 pub(super) fn trial_key() -> &'static SecretKey {
     &KEYS[0]
 }
@@ -194,7 +193,7 @@ impl World {
     }
 
     /// Who holds an RSA key that is dealt to these nodes; `None` if they are too many or too few.
-    fn members(&self, nodes: &[NodeId]) -> Option<Members> {
+    pub(super) fn members(&self, nodes: &[NodeId]) -> Option<Members> {
         let numbers: Vec<u8> = nodes.iter().map(|node| node.get()).collect();
         Members::new(self.log.cluster().threshold.0, SiteSet::new(&numbers).ok()?).ok()
     }

@@ -36,6 +36,8 @@ pub(super) struct LocalData {
     pub(super) gone: BTreeMap<CredentialId, NodeSigned<DestructionReceipt>>,
     pub(super) holds: BTreeMap<StopId, HoldRecord>,
     pub(super) witnessed: BTreeMap<LogId, WitnessRecord>,
+    /// The last attempt to generate an RSA key that the node joined.
+    pub(super) generation_epoch: Epoch,
 }
 
 /// The registry and where consensus stands.
@@ -72,6 +74,7 @@ pub(super) enum LocalWrite {
     Audit(Vec<AuditWrite>),
     Confirmed(AuditEntry),
     Shares(Vec<ShareRecord>),
+    GenerationEpoch(Epoch),
     Hold(Box<HoldRecord>),
     EndHolds(Vec<(StopId, HoldEnd)>, UnixMillis),
     /// Destroyed credentials, up to a log index.
@@ -148,6 +151,7 @@ impl Disk {
             gone: BTreeMap::new(),
             holds: BTreeMap::new(),
             witnessed: BTreeMap::new(),
+            generation_epoch: Epoch(0),
         };
         Self { local, state: StateData::new(registry, 0, BTreeMap::new()), log_through: 0, left: Vec::new() }
     }
@@ -233,6 +237,7 @@ impl LocalData {
                     self.shares.insert((share.credential, share.epoch), share);
                 }
             }
+            LocalWrite::GenerationEpoch(epoch) => self.generation_epoch = epoch,
             LocalWrite::Hold(fresh) => outcome.hold = Some(Box::new(self.hold(&fresh))),
             LocalWrite::EndHolds(ended, now) => {
                 for (stop, how) in ended {

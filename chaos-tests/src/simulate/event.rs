@@ -3,7 +3,7 @@
 use warifu_coordinator_core::AttemptId;
 use warifu_core::site::Parcel;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignReply};
-use warifu_protocol::{BootId, Command, CredentialId, Name, NodeId, StopCommand, StopId};
+use warifu_protocol::{BootId, Command, CredentialId, Epoch, Name, NodeId, StopCommand, StopId};
 
 /// A process of a node: copies of a node have numbers of their own.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -71,6 +71,12 @@ pub(super) enum Then {
     Delivered {
         to: NodeId,
         parcel: Parcel,
+    },
+    /// A node: its message in the generation of an RSA key was taken.
+    Round {
+        to: NodeId,
+        epoch: Epoch,
+        round: u32,
     },
     /// A node: shares of RSA keys that it lacks, and this peer holds.
     Shares(NodeId),
@@ -183,6 +189,8 @@ pub(super) enum Event {
     /// The adversary asks once more.
     Insist(Box<super::attack::Insistence>),
     Fault(Fault),
+    /// A fault that comes once.
+    Strike(Fault),
 }
 
 /// Faults that come by themselves, again and again.

@@ -129,6 +129,41 @@ pub enum Fact {
         shares: Unshown<Vec<Vec<u8>>>,
     },
     RsaSeedsSent(SeedsSent),
+    /// A node asks the log to count it in an attempt to generate an RSA key.
+    GenerationJoined {
+        site: NodeId,
+        boot: BootId,
+        epoch: Epoch,
+        /// The last epoch that its disk has as joined.
+        recorded: Epoch,
+        /// The epochs of the shares that its disk has for the attempt's credential.
+        kept: Vec<Epoch>,
+    },
+    /// A node's core sends a message in such an attempt.
+    RoundSent {
+        from: NodeId,
+        to: NodeId,
+        epoch: Epoch,
+        round: u32,
+        #[serde(skip)]
+        body: Unshown,
+    },
+    /// A forked log shows one node such an attempt as void.
+    ShownVoid {
+        site: NodeId,
+        epoch: Epoch,
+    },
+    /// A node's state and audit log.
+    DiskRead {
+        site: NodeId,
+        #[serde(skip)]
+        bytes: Unshown,
+    },
+    /// A node stopped signing when it applied an entry of this kind.
+    GateClosed {
+        site: NodeId,
+        kind: &'static str,
+    },
     /// An officers' tool has cut an RSA key into shares, and sealed for each node the seeds of its own.
     RsaKeyCut {
         credential: CredentialId,

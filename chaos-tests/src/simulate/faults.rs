@@ -57,6 +57,10 @@ impl World {
         let Some((every, _)) = self.recurring().find(|(_, on)| *on == fault) else { return };
         let after = 1 + self.dice.below(2 * every);
         self.after(after, Event::Fault(fault));
+        self.strike(fault);
+    }
+
+    pub(super) fn strike(&mut self, fault: Fault) {
         // An adversary that is on asks all the time.
         if fault != Fault::Attack {
             self.timeline.mark(fault.name(), self.now);
@@ -190,7 +194,11 @@ impl World {
         let stores = StoreNumbers::of(self.log.cluster());
         let is_sound = |node: NodeId| self.plan.corrupt.contains_key(&node) || !self.suspects.contains(&node);
         let is_whole = |(other, site): &(NodeId, &Site)| {
-            *other != node && is_sound(*other) && !self.may_go(*other) && !site.is_lost
+            *other != node
+                && is_sound(*other)
+                && !self.may_go(*other)
+                && !site.is_lost
+                && !self.generating.deceived.contains(other)
         };
         let others: Vec<_> = self.reached_sites().filter(is_whole).collect();
         let threshold = usize::from(self.plan.threshold);

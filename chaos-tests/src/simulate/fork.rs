@@ -3,11 +3,20 @@
 //! The registry accepts both versions, and the branches differ in that one record until the attempt ends and deletes it.
 //! The second branch is therefore kept as an overlay that the deceived node's ceremonies read. Roots and snapshots stay
 //! those of the log, so to all else the fork is an attempt in which a helper withholds its scalars.
+//!
+//! In the generation of an RSA key, the second branch has a corrupt node's abort where the log goes on to have its join
+//! or its confirmation.
 
-use warifu_core::registry::{MemoryStore, Overlay, Registry as _, encode, repair_message_key};
+use warifu_core::registry::{
+    GenerationRecord, MemoryStore, Overlay, Registry as _, encode, key, repair_message_key, table,
+};
 use warifu_protocol::{Command, NodeId};
 
+use super::fact::Fact;
 use super::world::World;
+
+/// Attempts, of a thousand, that are forked at the last join. The others can reach the last confirmation.
+const FORKED_AT_JOIN: u32 = 300;
 
 /// One record of the state in both branches.
 pub(super) struct Fork {
@@ -27,6 +36,29 @@ pub(super) fn branch<'a>(forks: &[Fork], node: NodeId, state: &'a MemoryStore) -
 }
 
 impl World {
+    /// Shows an honest node the open attempt as void, if the leader lies and only a corrupt node's entry is awaited.
+    pub(super) fn fork_generation(&mut self, record: &GenerationRecord) {
+        let Some(attempt) = record.attempt.as_ref().filter(|_| self.faults.leader_forges > 0) else { return };
+        let (members, is_joining) = (self.log.cluster().node_ids(), !attempt.not_joined.is_empty());
+        let unconfirmed = members.iter().copied().filter(|node| !attempt.confirmed.contains_key(node));
+        let awaited = if is_joining { attempt.not_joined.clone() } else { unconfirmed.collect() };
+        let awaits_liar = matches!(awaited[..], [last] if self.plan.corrupt.contains_key(&last));
+        if !awaits_liar || (is_joining && !self.dice.permille(FORKED_AT_JOIN)) {
+            return;
+        }
+        // The deceived node erases its shares, so the others must be able to repair them.
+        let mut honest = members.into_iter().filter(|node| !self.suspects.contains(node));
+        let Some(deceived) = honest.find(|node| self.can_spare(*node)) else { return };
+        let shown = encode(&GenerationRecord { attempt: None, ..record.clone() });
+        self.log.forks.push(Fork { deceived, key: key(table::GENERATION, &[]), logged: encode(record), shown });
+        self.generating.deceived.insert(deceived);
+        self.counters.injected(
+            if is_joining { "generation: log forked at a join" } else { "generation: log forked at a confirmation" },
+            1,
+        );
+        self.tell(Fact::ShownVoid { site: deceived, epoch: attempt.epoch });
+    }
+
     /// Forks the log at a command that has just taken effect, if the leader lies and its author is corrupt.
     pub(super) fn fork_at(&mut self, command: &Command) {
         let Command::RepairCommitted(logged) = command else { return };

@@ -234,6 +234,7 @@ impl World {
             self.counters.ceremonies += u64::from(self.has_ended_ceremony(&command));
             self.fork_at(&command);
             self.count_rsa_refresh(&command);
+            self.follow_generation(&command);
         }
         if let (Some(verdict), Some((leader, reply))) = (verdict, reply)
             && self.is_running(leader)
@@ -304,7 +305,7 @@ impl World {
     }
 
     /// Whether a node and its leader hear each other.
-    fn is_connected(&self, leader: Place, place: Place) -> bool {
+    pub(super) fn is_connected(&self, leader: Place, place: Place) -> bool {
         let (from, to) = (Party::Site(leader), Party::Site(place));
         place == leader || !(self.is_cut(from, to) || self.is_cut(to, from))
     }

@@ -23,6 +23,7 @@ mod fact;
 mod faults;
 mod forgery;
 mod fork;
+mod generation;
 mod imports;
 pub mod invariants;
 mod knowledge;

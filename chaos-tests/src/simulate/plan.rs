@@ -30,6 +30,12 @@ const RSA: u32 = 300;
 const RSA_HOLDERS: (u64, u64) = (1, 2);
 /// Runs that are about something, of a thousand.
 const FOCUSED: u32 = 200;
+/// n and t in runs that generate RSA keys. A key costs seconds at each node, so most clusters are the smallest.
+const GENERATING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (3, 2), (3, 2), (4, 2), (5, 3)];
+/// Random faults that end an attempt are so many times rarer in these runs, or none would reach its last steps.
+const GENERATION_CALM: u64 = 8;
+/// Time for a silent attempt to end, for the shortest pauses, and for refreshes to give way.
+const GENERATION_MILLIS_MAX: u64 = 600_000;
 
 /// What a corrupt node does differently from an honest one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -70,6 +76,15 @@ impl Misbehaviour {
         Self::FalseReceipts,
         Self::FallsSilent,
     ];
+    /// Those that affect the generation of an RSA key.
+    const IN_GENERATION: [Self; 6] = [
+        Self::FalseRound1,
+        Self::FalseRound2,
+        Self::Withholds,
+        Self::AccusesFalsely,
+        Self::FalseConfirm,
+        Self::FallsSilent,
+    ];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, ValueEnum)]
@@ -82,10 +97,12 @@ pub enum Focus {
     Orders,
     /// Failing disks, old disk images, cloned nodes, and crashing processes.
     Disks,
+    /// RSA keys that the nodes generate together. No seed chooses it, because a key takes as long as several runs.
+    Generation,
 }
 
 impl Focus {
-    const ALL: [Self; 4] = [Self::Custody, Self::Stops, Self::Orders, Self::Disks];
+    const DRAWN: [Self; 4] = [Self::Custody, Self::Stops, Self::Orders, Self::Disks];
 
     /// Has more of it happen than chance would.
     fn sharpen(self, faults: &mut Faults, dice: &mut Dice) {
@@ -110,6 +127,19 @@ impl Focus {
                 faults.clone_every = dice.between(8_000, 20_000);
                 faults.write_fails = dice.between(1, 6) as u32;
                 faults.attack_every = dice.between(60, 300);
+            }
+            Self::Generation => {
+                let Faults { crash_every, full_every, restore_every, clone_every, replace_every, roster_every, .. } =
+                    faults;
+                for every in [crash_every, full_every, restore_every, clone_every, replace_every, roster_every] {
+                    *every *= GENERATION_CALM;
+                }
+                if dice.below(GENERATION_CALM) > 0 {
+                    (faults.crash_at_effect, faults.write_fails) = (0, 0);
+                }
+                faults.attack_every *= GENERATION_CALM;
+                faults.leader_forges = faults.leader_forges.max(1);
+                faults.generation_struck = dice.between(300, 800) as u32;
             }
         }
     }
@@ -166,6 +196,8 @@ pub struct Faults {
     pub rot_every: u64,
     /// A node comes or goes for good, about this often.
     pub roster_every: u64,
+    /// A fault is aimed at one step of an attempt to generate an RSA key.
+    pub generation_struck: u32,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -181,7 +213,7 @@ pub struct Plan {
     /// Commitments that coordinators keep of each node without any demand.
     pub spare: u8,
     pub holders: u8,
-    /// The first so many of these are dealt RSA keys while there are faults; the others have Ed25519 keys.
+    /// The first so many of these get RSA keys while there are faults; the others have Ed25519 keys.
     pub rsa_holders: u8,
     /// What it is mostly about; nothing, mostly.
     pub focus: Option<Focus>,
@@ -206,7 +238,24 @@ impl Plan {
         let too_few_are_left = usize::from(self.nodes) < left_out + usize::from(self.threshold);
         let exclusion = if too_few_are_left { EXCLUSION_MILLIS } else { 0 };
         let dealing = if self.rsa_holders > 0 { DEALING_MILLIS_MAX } else { 0 };
-        LIVENESS_MILLIS_MAX + exclusion + dealing
+        // The pause after a void attempt is about as long as all those before it.
+        let generation = if self.generates() { GENERATION_MILLIS_MAX + 2 * self.safety_millis } else { 0 };
+        LIVENESS_MILLIS_MAX + exclusion + dealing + generation
+    }
+
+    /// Whether the nodes generate RSA keys.
+    pub(super) fn generates(&self) -> bool {
+        self.focus == Some(Focus::Generation)
+    }
+
+    /// Makes it a small cluster that can generate keys, mostly with t − 1 nodes that disturb this.
+    fn for_generation(self, dice: &mut Dice) -> Self {
+        let (nodes, threshold) = *dice.pick(&GENERATING_CLUSTERS).expect("the list is not empty");
+        let count = if dice.permille(700) { threshold - 1 } else { 0 };
+        let liar =
+            |_| NodeId::new(dice.between(1, nodes.into()) as u8).zip(dice.pick(&Misbehaviour::IN_GENERATION).copied());
+        let (corrupt, liars) = ((0..count).filter_map(liar).collect(), u8::from(nodes >= 5));
+        Self { nodes, threshold, liars, corrupt, minority: true, holders: 2, rsa_holders: 1, warms_up: false, ..self }
     }
 
     /// Draws a run: about `focus`, or about what is drawn too.
@@ -224,7 +273,7 @@ impl Plan {
         };
         let mut faults = Faults::draw(&mut tree.rng("faults", 0));
         let mut lens = tree.rng("focus", 0);
-        let drawn = lens.permille(FOCUSED).then(|| lens.pick(&Focus::ALL).copied()).flatten();
+        let drawn = lens.permille(FOCUSED).then(|| lens.pick(&Focus::DRAWN).copied()).flatten();
         let focus = focus.or(drawn);
         if let Some(focus) = focus {
             focus.sharpen(&mut faults, &mut lens);
@@ -260,7 +309,7 @@ impl Plan {
                 }
             }
         }
-        plan
+        if plan.generates() { plan.for_generation(&mut lens) } else { plan }
     }
 
     /// Whether no more nodes lie than stops are promised against.
@@ -299,6 +348,7 @@ impl Faults {
             // What an adversary asks for costs little, and finds more than anything else does.
             attack_every: if dice.permille(750) { dice.between(60, 500) } else { 0 },
             ambush: if dice.permille(500) { dice.between(100, 700) as u32 } else { 0 },
+            generation_struck: 0,
         }
     }
 

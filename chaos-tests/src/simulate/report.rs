@@ -194,6 +194,14 @@ impl Report {
                 "refreshes of RSA keys",
                 format!("{} attempts, {} switched", counters.rsa_refreshes, counters.rsa_switches),
             ),
+            (
+                "RSA keys generated",
+                format!(
+                    "{}, and {} void attempts",
+                    counters.rsa_generated,
+                    counters.rsa_generations_void.values().sum::<u64>()
+                ),
+            ),
             ("signatures a virtual second", format!("{:.2}", signed as f64 / virtual_seconds as f64)),
             ("signature shares", counters.shares.to_string()),
             (

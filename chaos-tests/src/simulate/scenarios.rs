@@ -20,7 +20,7 @@ use super::plan::{Faults, Misbehaviour, Plan, SAFETY_MILLIS};
 use super::world::World;
 
 /// So many honest nodes, and no faults.
-fn faultless(nodes: u8, threshold: u8, liars: u8) -> Plan {
+pub(super) fn faultless(nodes: u8, threshold: u8, liars: u8) -> Plan {
     let drawn = Plan::draw(1, SAFETY_MILLIS, None);
     Plan { nodes, threshold, liars, corrupt: BTreeMap::new(), faults: Faults::none(), ..drawn }
 }

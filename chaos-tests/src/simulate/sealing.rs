@@ -12,6 +12,8 @@ use warifu_testkit::Dice;
 use zeroize::Zeroizing;
 
 const TAG_BYTES: usize = 16;
+/// The length of a real public one-time key.
+const PUBLIC_BYTES: usize = 1216;
 
 /// What one node opens, and whoever knows its public sealing key seals: nobody in a run looks inside otherwise.
 pub(super) struct Sealing([u8; 32]);
@@ -54,7 +56,10 @@ impl OpenPacket for Sealing {
 
 /// One-time keys of a node's process, from draws of its own, and what it sealed for those of others.
 #[derive(Clone)]
-pub(super) struct TrialKeys(Arc<Mutex<Drawn>>);
+pub(super) struct TrialKeys {
+    drawn: Arc<Mutex<Drawn>>,
+    public_bytes: usize,
+}
 
 struct Drawn {
     seed: u64,
@@ -65,12 +70,17 @@ struct Drawn {
 impl TrialKeys {
     /// For a process of a run of this seed.
     pub(super) fn new(seed: u64, dice: Dice) -> Self {
-        Self(Arc::new(Mutex::new(Drawn { seed, dice, sealed: Vec::new() })))
+        Self { drawn: Arc::new(Mutex::new(Drawn { seed, dice, sealed: Vec::new() })), public_bytes: 32 }
+    }
+
+    /// The same with public keys as long as real ones, which the generation of RSA keys demands.
+    pub(super) fn at_full_length(&self) -> Self {
+        Self { public_bytes: PUBLIC_BYTES, ..self.clone() }
     }
 
     /// What was sealed since this was asked last, in the clear.
     pub(super) fn take_sealed(&self) -> Vec<Vec<u8>> {
-        std::mem::take(&mut self.0.lock().sealed)
+        std::mem::take(&mut self.drawn.lock().sealed)
     }
 }
 
@@ -78,13 +88,14 @@ impl OneTimeKeys for TrialKeys {
     type Key = Sealing;
 
     fn make(&mut self) -> Result<(Sealing, Blob), PacketError> {
-        let mut drawn = self.0.lock();
-        let public: [u8; 32] = drawn.dice.bytes();
-        Ok((Sealing::new(drawn.seed, &public), Blob(public.to_vec())))
+        let mut drawn = self.drawn.lock();
+        let mut public = drawn.dice.bytes::<32>().to_vec();
+        public.resize(self.public_bytes, 0);
+        Ok((Sealing::new(drawn.seed, &public), Blob(public)))
     }
 
     fn seal(&self, recipient: &[u8], context: &[u8], plaintext: &[u8]) -> Result<Blob, PacketError> {
-        let mut drawn = self.0.lock();
+        let mut drawn = self.drawn.lock();
         drawn.sealed.push(plaintext.to_vec());
         Ok(Sealing::new(drawn.seed, recipient).seal(context, plaintext))
     }

@@ -313,7 +313,7 @@ impl World {
                 return self.begin_anew(number, known);
             }
             let Some(enrolment) = holder.enrolment() else { return };
-            if self.is_for_rsa(number) && self.deal(number) {
+            if self.order_generation(number) || (self.is_for_rsa(number) && self.deal(number)) {
                 return;
             }
             if self.workload.dice.permille(IMPORTS) {
@@ -325,6 +325,7 @@ impl World {
         match record.state {
             CredentialState::Generating => {
                 // A ceremony that was given up leaves nothing behind: the holder is enrolled anew.
+                self.maybe_withdraw(number, credential, &record);
             }
             CredentialState::Generated => match &holder.certificate {
                 None => self.want(number, Wish::Csr(credential)),

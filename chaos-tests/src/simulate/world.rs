@@ -11,6 +11,7 @@ use super::coordinator::Coordinator;
 use super::counters::Counters;
 use super::event::{Call, CallId, Event, Packet, Party, Place, Reply, ReplyTo, Request, Then};
 use super::fact::Fact;
+use super::generation::Generating;
 use super::invariants::{Ground, Invariants, Violation};
 use super::knowledge::Knowledge;
 use super::log::OrderedLog;
@@ -62,6 +63,7 @@ pub(super) struct World {
     pub(super) workload: Workload,
     pub(super) adversary: Adversary,
     pub(super) known: Knowledge,
+    pub(super) generating: Generating,
     pub(super) trace: Trace,
     invariants: Invariants,
     pub(super) violations: Vec<Violation>,
@@ -110,6 +112,7 @@ impl World {
             workload,
             adversary: Adversary::new(&tree),
             known: Knowledge::default(),
+            generating: Generating::default(),
             trace: Trace::new(keep_facts),
             invariants: Invariants::all(),
             violations: Vec::new(),
@@ -194,6 +197,9 @@ impl World {
             .reached_sites()
             .flat_map(|(node, site)| site.disk.local.shares.keys().map(move |(id, epoch)| (node, *id, *epoch)))
             .collect();
+        if self.plan.generates() {
+            self.tell_disks();
+        }
         self.tell(Fact::SharesLeft { shares });
         let stores = self.reached_sites().map(|(node, site)| (node, site.disk.local.starts.store)).collect();
         self.tell(Fact::Healed { open_holds: self.open_holds(), stores });
@@ -247,6 +253,7 @@ impl World {
             Event::Work => self.work(),
             Event::Insist(insistence) => self.insist(*insistence),
             Event::Fault(fault) => self.fault(fault),
+            Event::Strike(fault) => self.strike(fault),
         }
     }
 

@@ -246,6 +246,7 @@ impl World {
                 Some(_) | None => self.propose_errand(number, errand, tried),
             },
             Then::Delivered { .. }
+            | Then::Round { .. }
             | Then::Shares(_)
             | Then::Root(_)
             | Then::Witness(_)

@@ -14,15 +14,18 @@ mod audit_on_t_sites_for_each_signature;
 mod blamed_node_was_faulty;
 mod dead_nonce_makes_no_share;
 mod destroyed_never_returns;
+mod epoch_is_joined_once;
 mod epoch_never_goes_back;
 mod evaluations;
 mod expunged_node_never_signs;
 mod fewer_than_threshold_reveals_nothing_signable;
 mod forged_command_changes_nothing;
 mod forged_snapshot_yields_nothing;
+mod generated_key_has_a_proof;
+mod generation_closes_no_gate;
 mod held_order_survives_a_censoring_leader;
 mod no_honest_secret_in_accusation;
-mod no_share_in_raft_log;
+mod no_secret_in_the_clear;
 mod no_signature_after_acknowledged_revocation;
 mod no_signature_without_open_session;
 mod nonce_used_at_most_once;
@@ -75,7 +78,7 @@ pub struct Ground<'a> {
     /// What the log comes to.
     pub truth: &'a MemoryStore,
     /// Every signing share that a node ever had; of RSA keys the end of each share, and the seeds that shares are made
-    /// of.
+    /// of, with the contributions to them.
     pub secrets: &'a BTreeSet<[u8; 32]>,
     pub cards: &'a BTreeMap<CertificateHash, CardLife>,
     pub credentials: &'a [(CredentialId, CredentialRecord)],
@@ -126,14 +129,17 @@ impl Invariants {
             blamed_node_was_faulty,
             dead_nonce_makes_no_share,
             destroyed_never_returns,
+            epoch_is_joined_once,
             epoch_never_goes_back,
             expunged_node_never_signs,
             fewer_than_threshold_reveals_nothing_signable,
             forged_command_changes_nothing,
             forged_snapshot_yields_nothing,
+            generated_key_has_a_proof,
+            generation_closes_no_gate,
             held_order_survives_a_censoring_leader,
             no_honest_secret_in_accusation,
-            no_share_in_raft_log,
+            no_secret_in_the_clear,
             no_signature_after_acknowledged_revocation,
             no_signature_without_open_session,
             nonce_used_at_most_once,

@@ -36,6 +36,7 @@ impl Invariant for Promise {
                 self.applied.insert(*site, *index);
             }
             Fact::ScalarsSent { from, to, .. }
+            | Fact::RoundSent { from, to, .. }
             | Fact::RsaSharesSent { from, to, .. }
             | Fact::RsaSeedsSent(SeedsSent { from, to, .. }) => {
                 let applied = self.applied.get(from).copied().unwrap_or_default();

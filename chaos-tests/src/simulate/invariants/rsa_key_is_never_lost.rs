@@ -1,10 +1,12 @@
 //! A refresh never loses an RSA key. At a switch, every honest member has stored its new shares, and these sign. The
 //! old epoch ends only when every honest member has seen the switch. And no honest node erases shares that the log
 //! still has, so a crash at any step leaves a whole epoch.
+//!
+//! The same holds for the first epoch of a generated key, except that a forked log can make a node erase its shares.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::{CredentialRecord, Holding, Registry as _, RsaRefreshReads as _};
+use warifu_core::registry::{CredentialRecord, GenerationReads as _, Holding, Registry as _, RsaRefreshReads as _};
 use warifu_protocol::{CredentialId, Epoch, NodeId};
 use warifu_threshold::rsa::{Gathering, KeyState, Shares, SiteSet};
 
@@ -17,6 +19,8 @@ pub(super) struct Promise {
     applied: BTreeMap<NodeId, u64>,
     /// Keys with two epochs: the log index of the switch, and the new members.
     switched: BTreeMap<CredentialId, (u64, Vec<Holding>)>,
+    seen: BTreeSet<CredentialId>,
+    shown_void: BTreeSet<(NodeId, Epoch)>,
 }
 
 impl Invariant for Promise {
@@ -29,11 +33,18 @@ impl Invariant for Promise {
                 let applied = self.applied.entry(*site).or_default();
                 *applied = (*applied).max(*index);
             }
-            Fact::SharesDeleted { site, credential, epoch: Some(epoch), .. } if !ground.suspects.contains(site) => {
+            Fact::ShownVoid { site, epoch } => {
+                self.shown_void.insert((*site, *epoch));
+            }
+            Fact::SharesDeleted { site, credential, epoch: Some(epoch), .. }
+                if !ground.suspects.contains(site) && !self.shown_void.contains(&(*site, *epoch)) =>
+            {
+                let attempt = ground.truth.generation().ok().and_then(|record| record.attempt);
+                let is_generating = attempt.is_some_and(|open| (open.credential, open.epoch) == (*credential, *epoch));
                 let is_open =
                     ground.truth.rsa_refresh().is_ok_and(|open| open.is_some_and(|open| open.epoch == *epoch));
                 let mut keys = live_keys(ground).filter(|(id, _)| id == credential);
-                if keys.any(|(_, record)| is_open || record.share_nodes_of(*epoch).is_some()) {
+                if is_generating || keys.any(|(_, record)| is_open || record.share_nodes_of(*epoch).is_some()) {
                     return Err(format!("node {site} erased epoch {} of {credential}, which the log has", epoch.0));
                 }
             }
@@ -62,6 +73,9 @@ impl Promise {
         ground: &Ground<'_>,
     ) -> Result<(), String> {
         let is_honest = |site: &NodeId| !ground.suspects.contains(site);
+        if self.seen.insert(id) && ground.truth.origin_digest(id).is_ok_and(|digest| digest.is_some()) {
+            return self.check_stored(id, record, ground);
+        }
         if record.previous.is_none() {
             let Some((switch, members)) = self.switched.remove(&id) else { return Ok(()) };
             let stores = ground.truth.store_numbers().map_err(|error| error.to_string())?;
@@ -75,8 +89,13 @@ impl Promise {
             return Ok(());
         }
         self.switched.insert(id, (index, record.share_nodes.clone()));
+        self.check_stored(id, record, ground)
+    }
+
+    /// Whether every honest member has stored its shares of the current epoch, and these sign.
+    fn check_stored(&mut self, id: CredentialId, record: &CredentialRecord, ground: &Ground<'_>) -> Result<(), String> {
         let stored = self.stored.entry((id, record.epoch)).or_default();
-        let mut honest = record.share_nodes.iter().map(|held| held.node).filter(is_honest);
+        let mut honest = record.share_nodes.iter().map(|held| held.node).filter(|site| !ground.suspects.contains(site));
         if let Some(site) = honest.find(|site| !stored.contains_key(site)) {
             return Err(format!("it is in use, and node {site} has not stored its shares"));
         }
@@ -150,6 +169,24 @@ mod tests {
         };
         assert_eq!(ends_after(5), Ok(()));
         assert!(ends_after(4).is_err());
+    }
+
+    #[test]
+    fn a_generated_key_whose_shares_are_missing_or_of_another_key_is_a_breach() {
+        let mut world = generated();
+        assert!(check_in::<Promise>(&world.store, &stored_by(5, |_| {})).is_err());
+        let record = CredentialRecord { key: Some(RsaDealt::get().key()), ..world.credential(CREDENTIAL) };
+        world.put_credential(CREDENTIAL, &record);
+        assert_eq!(check_in::<Promise>(&world.store, &stored_by(5, |_| {})), Ok(()));
+        assert!(check_in::<Promise>(&world.store, &stored_by(4, |_| {})).is_err());
+    }
+
+    #[test]
+    fn erasing_the_shares_of_an_open_generation_is_a_breach_unless_the_log_was_forked() {
+        let (truth, site, epoch) = (generating().store, node(1), Epoch(1));
+        let erased = || Fact::SharesDeleted { site, store: store(1), credential: CREDENTIAL, epoch: Some(epoch) };
+        assert!(check_in::<Promise>(&truth, &[erased()]).is_err());
+        assert_eq!(check_in::<Promise>(&truth, &[Fact::ShownVoid { site, epoch }, erased()]), Ok(()));
     }
 
     #[test]

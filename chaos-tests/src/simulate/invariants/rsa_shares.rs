@@ -4,11 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::{CredentialKey, Registry as _, RsaRefreshReads as _};
+use warifu_core::origin::parameters;
+use warifu_core::registry::{CredentialKey, GenerationReads as _, Registry as _, RsaRefreshReads as _};
 use warifu_protocol::{CredentialId, Epoch, NodeId};
 use warifu_threshold::rsa::{Members, SiteSet};
 
 use super::Ground;
+use crate::simulate::generation::BITS;
 
 /// Where the shares begin in what a node stores of a key: after version, name of the key, epoch, node, length of the
 /// modulus and their number.
@@ -135,6 +137,9 @@ fn members(credential: CredentialId, epoch: Epoch, ground: &Ground<'_>) -> Optio
     if let Some(open) = ground.truth.rsa_refresh().ok()?.filter(|open| open.epoch == epoch) {
         return Some(open.attempt().ok()?.members());
     }
+    if ground.truth.generation().ok()?.attempt.is_some_and(|open| open.epoch == epoch) {
+        return Some(parameters(&ground.truth.cluster().ok()?, BITS).ok()?.members());
+    }
     let record = ground.truth.credential(credential).ok()??;
     let in_use = ground.truth.key_in_epoch(credential, &record, epoch).ok()?;
     let key = in_use.or_else(|| ground.truth.key_being_dealt(credential).ok()?.map(|dealt| dealt.key()));
@@ -195,7 +200,8 @@ mod tests {
 
     #[test]
     fn the_shares_of_one_epoch_in_another_and_those_of_an_ended_epoch_at_rest_are_breaches() {
-        let (truth, mut known) = (with_credential(|record| record.epoch = Epoch(2)), RsaShares::default());
+        let truth = with_credential(|record| (record.key, record.epoch) = (Some(RsaDealt::get().key()), Epoch(2)));
+        let mut known = RsaShares::default();
         let record = RsaDealt::get().record(1);
         assert_eq!(known.stored(node(1), KEY, &record, &ground(&truth)), Ok(()));
         assert!(known.stored(node(1), (CREDENTIAL, Epoch(2)), &record, &ground(&truth)).is_err());
@@ -204,7 +210,8 @@ mod tests {
 
     #[test]
     fn shares_of_a_key_that_was_given_up_are_not_kept() {
-        let (truth, mut known) = (with_credential(|_| {}), RsaShares::default());
+        let truth = with_credential(|record| record.key = Some(RsaDealt::get().key()));
+        let mut known = RsaShares::default();
         let gone = (CredentialId::new([0xdd; 16]), Epoch(1));
         for key in [KEY, gone] {
             assert_eq!(known.stored(node(1), key, &RsaDealt::get().record(1), &ground(&truth)), Ok(()));

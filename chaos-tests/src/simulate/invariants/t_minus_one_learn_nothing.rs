@@ -4,7 +4,8 @@
 //! *RSA:* seen at once, [by value](super::rsa_shares): each seed that the officers' tool sends, and each share that a
 //! node has or is sent, stays with the nodes that are to have it, so that any t−1 lack one. The [seeds of a
 //! refresh](super::rsa_seeds) do the same, and no share is that of another epoch. No node keeps shares of an epoch
-//! that has ended, or of a dealing or an attempt that was given up.
+//! that has ended, or of a dealing or an attempt that was given up. Those of a void attempt to generate a key are gone
+//! before the node joins the next.
 //!
 //! *Ed25519:* seen at once, by value: no scalar that an honest node sends is a share; none is sent in two attempts or
 //! to two nodes, since what is drawn for one recipient hides the share only from the others; packets of an import hold
@@ -114,6 +115,9 @@ impl Invariant for Promise {
             }
             Fact::RsaSharesSent { to, shares, .. } => return self.rsa.sent(*to, &shares.0, ground),
             Fact::RsaSeedsSent(sent) => return self.rsa_seeds.sent(sent),
+            Fact::GenerationJoined { site, kept, .. } if !kept.is_empty() && !ground.suspects.contains(site) => {
+                return Err(format!("node {site} joins an attempt, and has kept the shares of void ones: {kept:?}"));
+            }
             Fact::SharesLeft { shares } => {
                 self.rsa.check_left(shares, ground)?;
                 for (site, credential, epoch) in shares {
@@ -237,6 +241,12 @@ mod tests {
         let left = |epoch| Fact::SharesLeft { shares: vec![(node(1), CREDENTIAL, Epoch(epoch))] };
         assert_eq!(Promise::default().check(&left(3), &ground(&truth)), Ok(()));
         assert!(Promise::default().check(&left(2), &ground(&truth)).is_err());
+    }
+
+    #[test]
+    fn shares_of_a_void_attempt_that_last_until_the_next_are_a_breach() {
+        assert_eq!(check_all::<Promise>(&[joined(1, 1, 2, &[])]), Ok(()));
+        assert!(check_all::<Promise>(&[joined(1, 1, 2, &[Epoch(1)])]).is_err());
     }
 
     fn weight(helpers: [u8; 3], of: u8, at: u8) -> Scalar {

@@ -15,8 +15,8 @@ use warifu_core::registry::{
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CertificateHash, ClusterId, Command, CredentialId, DocumentDigest, DocumentKind,
-    Epoch, LogEntry, Name, NodeId, NonceId, OrderCommand, OrderId, Origin, Request, SessionId, Sha256, SignedRequest,
-    SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
+    Enrolment, Epoch, LogEntry, Name, NodeId, NonceId, OrderCommand, OrderId, Origin, Request, SessionId, Sha256,
+    SignedRequest, SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
 };
 use warifu_testkit::{SeedTree, cluster_record, name, order_body, unapproved};
 pub(super) use warifu_testkit::{node, node_entry as entry};
@@ -98,6 +98,41 @@ pub(super) fn applied(site: u8, index: u64) -> Fact {
 pub(super) fn stored(site: u8, scalar: [u8; 32]) -> Fact {
     let (shares, scalars) = (vec![(CREDENTIAL, Epoch(1))], Unshown(vec![scalar]));
     Fact::SharesStored { site: node(site), store: store(1), shares, scalars }
+}
+
+/// A node joins epoch 2 of a key generation, with this epoch recorded and shares of these on its disk.
+pub(super) fn joined(site: u8, start: u8, recorded: u32, kept: &[Epoch]) -> Fact {
+    Fact::GenerationJoined {
+        site: node(site),
+        boot: boot(start),
+        epoch: Epoch(2),
+        recorded: Epoch(recorded),
+        kept: kept.to_vec(),
+    }
+}
+
+/// A node's message to node 2 in that attempt.
+pub(super) fn round_sent(site: u8, round: u32, body: Vec<u8>) -> Fact {
+    Fact::RoundSent { from: node(site), to: node(2), epoch: Epoch(2), round, body: Unshown(body) }
+}
+
+/// A cluster whose nodes have joined an attempt at the key of [`CREDENTIAL`], in epoch 1.
+pub(super) fn generating() -> warifu_testkit::World {
+    let mut world = warifu_testkit::World::founded();
+    world.upgrade();
+    let subject = SubjectFields::new("JP", None, "Trial Holder", "TRIAL-1").expect("a subject");
+    let order =
+        world.generation_order(vec![Enrolment { credential: CREDENTIAL, holder: name("holder-1"), subject }], 2048);
+    world.must(Command::Order(order));
+    world.begin_generation();
+    world
+}
+
+/// The same once all have confirmed a key.
+pub(super) fn generated() -> warifu_testkit::World {
+    let mut world = generating();
+    world.all_nodes_log(&world.confirmation_of(0));
+    world
 }
 
 /// The value of 5 + 7x + 11x² at a node.

@@ -4,7 +4,7 @@
 use warifu_core::registry::{EntryOutcome, Overlay};
 use warifu_core::site::{AuditWrite, Watcher};
 use warifu_node::state::applied_event;
-use warifu_protocol::AuditEntry;
+use warifu_protocol::{AuditEntry, LogEntry};
 
 use super::process::Process;
 use super::storage::{Ended, LocalWait};
@@ -69,12 +69,20 @@ impl World {
         let starts = &site.disk.local.starts;
         let watcher = Watcher { node: place.node, store: starts.store, boots: Some(&starts.boots), gate, holds };
         let was_alarmed = gate.alarm().is_some();
+        let mut closed_by = None;
         for (bytes, outcome) in &batch.commands {
+            let was_open = gate.is_open();
             batch.ended.extend(watcher.notice(own_start, bytes, outcome, boot_now));
+            if was_open && !gate.is_open() {
+                closed_by = LogEntry::decode(bytes).ok().map(|entry| entry.command.kind());
+            }
         }
         if let (false, Some(text)) = (was_alarmed, gate.alarm()) {
             let boot = gate.boot();
             self.tell(Fact::Alarmed { site: place.node, boot, text });
+        }
+        if let Some(kind) = closed_by {
+            self.tell(Fact::GateClosed { site: place.node, kind });
         }
         self.judge_self(place);
         let event = |(bytes, outcome): &(Vec<u8>, EntryOutcome)| applied_event(outcome.verdict.index, bytes, outcome);
@@ -100,6 +108,7 @@ impl World {
         debug_assert!(batch.through <= process.known);
         self.apply_next(place);
         self.ceremony_step(place);
+        self.generation_step(place);
         self.confirm_step(place);
     }
 }

@@ -190,6 +190,9 @@ impl World {
 
     pub(super) fn ceremony_called(&mut self, place: Place, from: ReplyTo, call: CeremonyCall) {
         let Party::Site(asker) = from.party else { return };
+        if let CeremonyCall::Generation(message) = call {
+            return self.round_called(place, from, asker.node, message);
+        }
         if let CeremonyCall::Witness(offer) = call {
             return self.witness_called(place, from, asker.node, offer);
         }

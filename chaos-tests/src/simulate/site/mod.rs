@@ -4,6 +4,7 @@ mod apply;
 mod ceremony;
 mod confirm;
 mod destroy;
+mod generation;
 mod import;
 mod process;
 mod sign;
@@ -244,6 +245,7 @@ impl World {
         self.confirm_step(place);
         self.look_at_snapshot(place);
         self.ceremony_step(place);
+        self.generation_step(place);
         self.holds_tick(place);
         self.destroy_tick(place);
         self.offer_checkpoint(place);
@@ -282,6 +284,7 @@ impl World {
     pub(super) fn site_answered(&mut self, place: Place, then: Then, reply: Option<Reply>) {
         match then {
             Then::Delivered { to, parcel } => self.delivered(place, to, parcel, reply.as_ref()),
+            Then::Round { to, epoch, round } => self.round_answered(place, to, epoch, round, reply.as_ref()),
             Then::Shares(node) => self.shares_answered(place, node, reply),
             Then::Root(node) => self.root_answered(place, node, reply),
             Then::Witness(node) => self.witness_answered(place, node, reply),

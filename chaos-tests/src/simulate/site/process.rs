@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 use rand_core::SeedableRng as _;
-use warifu_core::ceremony::CeremonyEffect;
+use warifu_core::ceremony::{CeremonyEffect, RsaGenerations};
 use warifu_core::registry::log_version;
 use warifu_core::signer::NoncePools;
 use warifu_core::site::gate::Gate;
@@ -32,6 +32,9 @@ pub(in crate::simulate) struct Process {
     pub(in crate::simulate) pools: Mutex<NoncePools>,
     pub(super) refusals: RateBound,
     pub(super) ceremonies: Ceremonies<Sealing, TrialKeys>,
+    pub(super) generations: RsaGenerations<TrialKeys>,
+    /// Writes that the next step of these waits for.
+    pub(super) generation_writes: usize,
     /// What it makes one-time keys with.
     pub(super) one_time_keys: TrialKeys,
     pub(super) dice: Dice,
@@ -133,6 +136,8 @@ impl World {
             pools: Mutex::new(NoncePools::new(&mut dice.0)),
             refusals: RateBound::new(REFUSALS_AUDITED_PER_SECOND),
             ceremonies: Ceremonies::new(site.identity.clone(), boot, sealing, one_time_keys.clone(), SWEEP_REST),
+            generations: RsaGenerations::new(site.identity.clone(), one_time_keys.at_full_length()),
+            generation_writes: 0,
             one_time_keys,
             known: site.disk.log_through.max(site.disk.state.applied),
             dice,

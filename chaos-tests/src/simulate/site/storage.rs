@@ -49,6 +49,8 @@ pub(super) enum LocalWait {
     Applied(Box<AppliedBatch>),
     /// A ceremony's shares are stored.
     Ceremony,
+    /// The generation of an RSA key goes on.
+    Generation,
     /// A stop is recorded.
     Hold {
         stop: StopCommand,
@@ -187,6 +189,7 @@ impl World {
             LocalWait::Shares(wait) => self.sign_recorded(place, *wait, outcome),
             LocalWait::Applied(batch) => self.applied_recorded(place, *batch, outcome.is_some()),
             LocalWait::Ceremony => self.shares_stored(place, outcome.is_some()),
+            LocalWait::Generation => self.generation_written(place, outcome.is_some()),
             LocalWait::Hold { stop, from, ended } => self.hold_recorded(place, from, stop, ended, outcome),
             LocalWait::Confirmed { boot, confirmed } => {
                 self.confirmation_recorded(place, boot, confirmed, outcome.is_some())
@@ -266,6 +269,7 @@ fn deleted_by(write: &LocalWrite) -> Vec<(warifu_protocol::CredentialId, Option<
         LocalWrite::Audit(_)
         | LocalWrite::Confirmed(_)
         | LocalWrite::Shares(_)
+        | LocalWrite::GenerationEpoch(_)
         | LocalWrite::Hold(_)
         | LocalWrite::EndHolds(..)
         | LocalWrite::Witnessed(..)

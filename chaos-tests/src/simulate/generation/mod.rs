@@ -1,0 +1,167 @@
+//! RSA keys that the nodes generate together: the officers' orders, and what the observer sees of the attempts.
+
+mod seeds;
+mod trouble;
+
+use std::collections::BTreeSet;
+
+use warifu_core::ceremony::GenerationEffect;
+use warifu_core::origin::parameters;
+use warifu_core::registry::{CredentialRecord, GenerationReads as _};
+use warifu_protocol::generation::GenerationStep;
+use warifu_protocol::{AuditEntry, Command, CredentialId, Epoch, NodeId, OrderCommand, OrderId};
+
+use self::seeds::Seeds;
+use self::trouble::Trouble;
+use super::event::Place;
+use super::fact::{Fact, Unshown};
+use super::invariants::Violation;
+use super::world::World;
+
+pub(super) const BITS: u16 = 2048;
+/// Keys in one run. Further ones are dealt, which costs far less.
+const KEYS_MAX: u64 = 2;
+/// Chance in a thousand, at each look at a key in the queue, that officers revoke its credential.
+const WITHDRAWN: u32 = 1;
+
+#[derive(Default)]
+pub(super) struct Generating {
+    /// Whether the log has an open attempt.
+    is_open: bool,
+    trouble: Trouble,
+    seeds: Seeds,
+    /// The nodes that a fork may have cost their shares.
+    pub(super) deceived: BTreeSet<NodeId>,
+}
+
+impl World {
+    /// Has officers order that the nodes generate a holder's key. Returns false if the holder gets another kind.
+    pub(super) fn order_generation(&mut self, number: usize) -> bool {
+        let keys = if self.is_quiet { 1 } else { KEYS_MAX };
+        let is_wanted = self.plan.generates() && number < usize::from(self.plan.rsa_holders);
+        if !is_wanted || self.counters.rsa_generated >= keys || parameters(self.log.cluster(), BITS).is_err() {
+            return false;
+        }
+        if self.is_warming {
+            return true;
+        }
+        let credential = CredentialId::new(self.workload.dice.bytes());
+        self.begin_anew(number, credential);
+        let enrolments = Vec::from_iter(self.workload.holders[number].enrolment());
+        let id = OrderId::of_dealing(self.log.cluster().roster_version, self.workload.dice.bytes());
+        let Some(order) = self.approved(id, OrderCommand::GenerateRsaKeys { enrolments, bits: BITS }) else {
+            return false;
+        };
+        self.begin_errand(Some(number), Command::Order(order));
+        true
+    }
+
+    /// Now and then officers revoke a credential whose key is in the queue.
+    pub(super) fn maybe_withdraw(&mut self, number: usize, credential: CredentialId, record: &CredentialRecord) {
+        let is_queued = self.truth().has_queued_keys(record.enrolled_by) == Ok(true);
+        if is_queued && !self.is_quiet && self.workload.dice.permille(WITHDRAWN) {
+            self.counters.injected("generation: credential revoked", 1);
+            self.stop_something(number, OrderCommand::Revoke { credential });
+        }
+    }
+
+    /// Looks at a command that has just taken effect, which may have opened or ended an attempt.
+    pub(super) fn follow_generation(&mut self, command: &Command) {
+        let record = self.truth().generation().expect("a map in memory does not fail");
+        let (is_step, is_open) = (matches!(command, Command::RsaGeneration(_)), record.attempt.is_some());
+        match (std::mem::replace(&mut self.generating.is_open, is_open), is_open) {
+            (false, true) => self.generating.trouble = Trouble::draw(&mut self.dice, self.faults.generation_struck),
+            (true, true) if is_step => self.fork_generation(&record),
+            (true, false) => {
+                if std::mem::replace(&mut self.counters.rsa_generated, record.generated) == record.generated {
+                    let cause = record.void.filter(|_| is_step).map_or("order", |void| void.cause.as_str());
+                    *self.counters.rsa_generations_void.entry(cause).or_default() += 1;
+                }
+                self.tell_disks();
+            }
+            _ => {}
+        }
+    }
+
+    /// Shows the invariants each node's state and audit log.
+    pub(super) fn tell_disks(&mut self) {
+        for place in self.places() {
+            let disk = &self.sites[&place].disk;
+            let state = disk.state.registry.0.iter().flat_map(|(key, value)| [key.clone(), value.clone()]);
+            let bytes = Vec::from_iter(state.chain(disk.local.audit.iter().map(AuditEntry::encode))).concat();
+            self.tell(Fact::DiskRead { site: place.node, bytes: Unshown(bytes) });
+        }
+    }
+
+    /// Tells what a node's step has sealed and asked for, and returns the effects with a corrupt node's lies in them.
+    pub(super) fn watch_generation(
+        &mut self,
+        place: Place,
+        effects: Vec<GenerationEffect>,
+        sealed: &[Vec<u8>],
+    ) -> Vec<GenerationEffect> {
+        if !sealed.is_empty()
+            && let Some(members) = self.members(&self.sites[&place].disk.state.cluster.node_ids())
+        {
+            self.secrets.extend(self.generating.seeds.sealed(place, members, sealed));
+        }
+        for effect in &effects {
+            match effect {
+                GenerationEffect::Send { to, message } => {
+                    let (from, epoch, round) = (place.node, message.epoch, message.round);
+                    if !self.generating.seeds.sent(place, message) {
+                        let what = format!("node {from} has a seed that does not follow from what was sealed");
+                        self.violations.push(Violation { invariant: "the_simulator_knows_every_seed", what });
+                    }
+                    self.tell(Fact::RoundSent { from, to: *to, epoch, round, body: Unshown(message.body.0.clone()) });
+                }
+                GenerationEffect::Propose(Command::RsaGeneration(signed))
+                    if signed.body.step == GenerationStep::Join =>
+                {
+                    self.tell_joined(place, signed.body.epoch)
+                }
+                _ => {}
+            }
+        }
+        effects.into_iter().filter_map(|effect| self.trouble(place, effect)).collect()
+    }
+
+    fn tell_joined(&mut self, place: Place, epoch: Epoch) {
+        let disk = &self.sites[&place].disk;
+        let (Some(process), Ok(Some((credential, _)))) = (self.process(place), disk.state.registry.first_queued())
+        else {
+            return;
+        };
+        let kept = disk.local.shares.keys().filter(|(id, _)| *id == credential).map(|(_, epoch)| *epoch).collect();
+        let (boot, recorded) = (process.gate.boot(), disk.local.generation_epoch);
+        self.tell(Fact::GenerationJoined { site: place.node, boot, epoch, recorded, kept });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::plan::{Focus, Plan};
+    use super::super::scenarios::faultless;
+    use super::*;
+
+    /// It ends with the first batch, so it costs far less than a key.
+    #[test]
+    fn the_observer_knows_the_seeds_of_an_attempt_and_a_crash_makes_it_void() {
+        let plan = Plan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(3, 2, 0) };
+        let mut world = World::found(plan, false).expect("a world");
+        let run_until = |world: &mut World, is_there: fn(&World) -> bool| {
+            while !is_there(world) {
+                world.run_for(1);
+                assert!(world.violations.is_empty() && world.now < 60_000, "{:?}", world.violations);
+            }
+        };
+        world.start();
+        world.is_warming = false;
+        run_until(&mut world, |world| world.generating.seeds.hashes.len() == 3);
+        assert_eq!(world.secrets.len(), 9, "each pair of nodes has two contributions and a seed");
+        world.run_for(10);
+        world.crash(world.places()[0]);
+        run_until(&mut world, |world| !world.generating.is_open);
+        assert_eq!(Vec::from_iter(world.counters.rsa_generations_void), [("interrupted", 1)]);
+    }
+}
