@@ -9,6 +9,8 @@ pub mod disk_faults;
 pub mod find_holders;
 mod fixture;
 pub mod gateway_holders;
+pub mod generation;
+mod key_queue;
 pub mod measure;
 pub mod mutants;
 mod numbers;

@@ -337,7 +337,7 @@ pub async fn node_page(cluster: &LocalCluster, node: NodeId, path: &str) -> Opti
     Some(tokio::time::timeout(ANSWER_DEADLINE, http::get(cluster.node_http(node)?, path)).await.ok()?.ok()?.text())
 }
 
-fn value_of(metrics: &str, name: &str) -> Option<f64> {
+pub(crate) fn value_of(metrics: &str, name: &str) -> Option<f64> {
     metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
 }
 

@@ -11,8 +11,8 @@ use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupte
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::simulate::{ReplayError, ReplayOptions};
 use crate::{
-    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, mutants, raft_lines, runbooks,
-    sign_latency, simulate, state_size, torment, years,
+    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, mutants, raft_lines,
+    runbooks, sign_latency, simulate, state_size, torment, years,
 };
 
 /// Simulate, disturb and measure Warifu clusters.
@@ -30,6 +30,7 @@ enum Tool {
     SignLatency(sign_latency::Options),
     GatewayHolders(gateway_holders::Options),
     Custody(custody::Options),
+    Generation(generation::Options),
     StateSize(state_size::Options),
     FindHolders(find_holders::Options),
     CrlLists(crl_lists::Options),
@@ -68,6 +69,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         Tool::SignLatency(options) => run_until_interrupted(&options.cluster.common, sign_latency::run(&options)),
         Tool::GatewayHolders(options) => run_until_interrupted(&options.cluster.common, gateway_holders::run(&options)),
         Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
+        Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),
         Tool::FindHolders(options) => run_until_interrupted(&options.cluster.common, find_holders::run(&options)),
         Tool::CrlLists(options) => run_until_interrupted(&options.cluster.common, crl_lists::run(&options)),
         Tool::AuditScale(options) => run_until_interrupted(&options.cluster.common, audit_scale::run(&options)),

@@ -72,7 +72,7 @@ impl fmt::Display for PerDocument {
 }
 
 /// Processor time of a process and of its threads that have ended.
-fn processor_seconds(process: u32) -> Option<f64> {
+pub(crate) fn processor_seconds(process: u32) -> Option<f64> {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     Some(ticks(&stat)? as f64 / USER_HZ)
 }

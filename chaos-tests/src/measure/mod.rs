@@ -7,7 +7,7 @@ mod machine;
 mod memory;
 
 pub use cost::PerDocument;
-pub(crate) use cost::Spent;
+pub(crate) use cost::{Spent, processor_seconds};
 pub use disk::durable_writes;
 pub use latencies::{Latencies, Spread};
 pub(crate) use latencies::{median, optional_seconds};

@@ -1,0 +1,5 @@
+//! Another name for `chaos generation`.
+
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("generation"))
+}

@@ -1,0 +1,81 @@
+//! Orders for RSA keys that the nodes of a real cluster generate, and the wait for them.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use tokio::time::{Instant, sleep};
+use warifu_desk::orders::{OrderError, await_generated};
+use warifu_desk::{Desk, Request, Silent, StopWait};
+use warifu_protocol::generation::GenerationStatus;
+use warifu_protocol::{CredentialId, Enrolment};
+use warifu_threshold::rsa::KeySize;
+use warifu_trial::cluster::{LocalCluster, NewHolder};
+
+use crate::site::numbered_holder;
+
+const CALL_DEADLINE: Duration = Duration::from_secs(60);
+/// The time for which the queue may show no change: more than its wait for refreshes, or the pause after three void
+/// attempts. A key has no deadline, because its search takes a random time.
+const STANDSTILL_MAX: Duration = Duration::from_secs(420);
+const POLL: Duration = Duration::from_millis(250);
+
+/// Keys that were ordered while the queue was empty.
+pub(crate) struct OrderedKeys {
+    desk: Desk,
+    pub(crate) enrolments: Vec<Enrolment>,
+    /// The void attempts that were seen since.
+    pub(crate) void_attempts: u32,
+    seen: GenerationStatus,
+}
+
+impl OrderedKeys {
+    /// Orders keys for new holders, and waits until the nodes search for the first.
+    pub(crate) async fn begin(cluster: &LocalCluster, count: u32, size: KeySize) -> anyhow::Result<Self> {
+        let enrolment = |_| {
+            let NewHolder { holder, subject } = numbered_holder("joint", rand::random::<u32>().into())?;
+            Ok(Enrolment { credential: CredentialId::new(rand::random()), holder, subject })
+        };
+        let enrolments = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
+        let desk = cluster.desk(CALL_DEADLINE).refreshed().await?;
+        let seen = desk.sites()?.client().generation().await?.context("no node reports on key generation")?;
+        let mut plan = desk.plan(Request::RsaAtSites { enrolments: enrolments.clone(), size }, &Silent).await?;
+        for rule in cluster.genesis().body().policy.rules_for(plan.orders()[0].0.body.command.class()) {
+            for officer in cluster.officers.of_role(rule.role, rule.count.into()) {
+                desk.approve(&mut plan, officer)?;
+            }
+        }
+        plan.submit(desk.sites()?, StopWait::No, &Silent).await.map_err(|failure| failure.error)?;
+        let (before, mut keys) = (seen.generated, Self { desk, enrolments, void_attempts: 0, seen });
+        keys.until(|status| status.batches > Some(0) || status.generated > before).await?;
+        Ok(keys)
+    }
+
+    /// Waits until the queue is empty, and verifies the proofs of origin. Returns false if a key was abandoned.
+    pub(crate) async fn finish(&mut self) -> anyhow::Result<bool> {
+        self.until(|status| status.queued == 0).await?;
+        match await_generated(self.desk.sites()?, &self.enrolments, &Silent).await {
+            Err(OrderError::KeysAbandoned { .. }) => Ok(false),
+            verified => Ok(verified.map(|()| true)?),
+        }
+    }
+
+    async fn until(&mut self, is_there: impl Fn(&GenerationStatus) -> bool) -> anyhow::Result<()> {
+        let void = |status: &GenerationStatus| status.void.as_ref().map_or(0, |void| void.count);
+        let place = |status: &GenerationStatus| (status.generated, void(status), status.batches);
+        let mut advanced = Instant::now();
+        loop {
+            // The node that answers may be behind the one that answered before.
+            if let Ok(Some(status)) = self.desk.sites()?.client().generation().await {
+                if place(&status) > place(&self.seen) {
+                    self.void_attempts += void(&status).saturating_sub(void(&self.seen));
+                    (self.seen, advanced) = (status.clone(), Instant::now());
+                }
+                if is_there(&status) {
+                    return Ok(());
+                }
+            }
+            ensure!(advanced.elapsed() < STANDSTILL_MAX, "the generation of RSA keys stands still: {:?}", self.seen);
+            sleep(POLL).await;
+        }
+    }
+}
