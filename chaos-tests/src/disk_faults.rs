@@ -84,6 +84,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         heal: ROUND,
         is_restless: false,
         has_goals: false,
+        generates: false,
         netns: false,
         keep: false,
         html: html.as_deref(),

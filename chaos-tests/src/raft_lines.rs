@@ -131,6 +131,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Ran> {
         heal,
         is_restless: true,
         has_goals: false,
+        generates: false,
         netns: false,
         keep: options.keep,
         html: options.html.as_deref(),

@@ -12,6 +12,7 @@ use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, OrderCommand, versions};
 use warifu_testkit::Dice;
 use warifu_testkit::proxy::{Faults, Mesh, Party};
+use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, TriedDisk};
@@ -20,6 +21,7 @@ use super::oracle::Oracle;
 use super::platform::Platform;
 use crate::commands::Commands;
 use crate::fixture::Fixture;
+use crate::key_queue::OrderedKeys;
 use crate::preload::Disk;
 use crate::site::numbered_holder;
 
@@ -60,6 +62,8 @@ pub(super) struct Cluster {
     pub(super) hold: Duration,
     /// Whether the next fault comes before the last one on the lines has healed.
     pub(super) is_restless: bool,
+    /// Whether each fault meets the generation of an RSA key.
+    pub(super) generates: bool,
 }
 
 impl Cluster {
@@ -73,6 +77,33 @@ impl Cluster {
             self.oracle.made(keys);
         }
         Ok(())
+    }
+
+    /// Orders an RSA key, and waits until the nodes search for it.
+    pub(super) async fn begin_generation(&self) -> anyhow::Result<OrderedKeys> {
+        let key = OrderedKeys::begin(&self.fixture.cluster, 1, KeySize::Rsa2048).await?;
+        self.oracle.ordered(key.enrolments[0].credential);
+        Ok(key)
+    }
+
+    /// Waits for that key, has it sign its CSR, and says what became of it.
+    pub(super) async fn finish_generation(
+        &self,
+        mut key: OrderedKeys,
+        is_roster_changed: bool,
+    ) -> anyhow::Result<String> {
+        if !key.finish().await? {
+            ensure!(is_roster_changed, "an RSA key was abandoned under the roster that it was ordered for");
+            return Ok("the RSA key was abandoned with its roster".to_owned());
+        }
+        let credential = key.enrolments[0].credential;
+        self.oracle.made(vec![credential]);
+        self.fixture
+            .cluster
+            .certify(credential, &["Medical Doctor"])
+            .await
+            .context("the generated key cannot be certified")?;
+        Ok(format!("the RSA key was generated after {} void attempt(s)", key.void_attempts))
     }
 
     /// Orders new shares of the RSA key that signs, and does not wait for them. What fails may have been done.

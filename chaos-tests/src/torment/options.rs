@@ -42,6 +42,10 @@ pub struct Options {
     /// Seconds without faults at the start, as a baseline.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=120))]
     pub quiet: u64,
+    /// Let each fault meet the generation of an RSA key, and wait for that key afterwards. A round then takes minutes,
+    /// so select a few kinds with --only.
+    #[arg(long)]
+    pub generate: bool,
     /// Run each node in its own network namespace, with its own address. Needs root and `ip`.
     #[arg(long)]
     pub netns: bool,

@@ -21,6 +21,8 @@ pub(super) struct Said {
     pub(super) opened: Vec<SessionId>,
     /// Credentials whose keys were made.
     pub(super) keys: Vec<CredentialId>,
+    /// Credentials whose RSA keys the nodes were ordered to generate.
+    pub(super) ordered: Vec<CredentialId>,
     /// Orders of clients that write.
     pub(super) writes: Vec<Write>,
     /// Stops that were acknowledged with as many receipts as it takes.
@@ -73,6 +75,10 @@ impl Oracle {
 
     pub(super) fn opened(&self, session: SessionId) {
         self.0.lock().opened.push(session);
+    }
+
+    pub(super) fn ordered(&self, credential: CredentialId) {
+        self.0.lock().ordered.push(credential);
     }
 
     pub(super) fn made(&self, keys: Vec<CredentialId>) {

@@ -52,6 +52,8 @@ const RSA_RATE: u32 = 2;
 const CONDEMNED_SIGNATURES: u32 = 20;
 /// Longest that rounds take beyond the time in which they are begun: those of every kind, once.
 const OVERTIME: Duration = Duration::from_secs(900);
+/// What a generated key adds to a round: a silent attempt, the pause after it, and a search behind signing.
+const GENERATION_TIME: Duration = Duration::from_secs(400);
 
 /// One round as it went, before anything is known of its documents.
 struct Struck {
@@ -90,6 +92,8 @@ pub(crate) struct Course<'a> {
     pub(crate) is_restless: bool,
     /// Whether times have goals; if not, a run must have met a fault.
     pub(crate) has_goals: bool,
+    /// Whether each fault meets the generation of an RSA key.
+    pub(crate) generates: bool,
     pub(crate) netns: bool,
     pub(crate) keep: bool,
     pub(crate) html: Option<&'a Path>,
@@ -100,6 +104,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let seed = options.seed.unwrap_or_else(rand::random);
     let kinds = if options.only.is_empty() { Nemesis::value_variants().to_vec() } else { options.only.clone() };
     let length = Duration::from_secs(options.length());
+    let for_keys = if options.generate { GENERATION_TIME * kinds.len() as u32 } else { Duration::ZERO };
     let course = Course {
         progress: Progress("torment"),
         cluster: &options.cluster,
@@ -107,7 +112,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         sites: [NODES, THRESHOLD],
         needs_disks: kinds.iter().any(|kind| kind.needs_disks()),
         plan: Box::new(plan(kinds.clone(), seed, length, kinds.len() as u64)),
-        length: Duration::from_secs(options.quiet) + length + OVERTIME,
+        length: Duration::from_secs(options.quiet) + length + OVERTIME + for_keys,
         rate: options.rate,
         clients: CLIENTS,
         quiet: Duration::from_secs(options.quiet),
@@ -115,6 +120,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         heal: LEVEL_DEADLINE,
         is_restless: false,
         has_goals: true,
+        generates: options.generate,
         netns: options.netns,
         keep: options.keep,
         html: options.html.as_deref(),
@@ -177,6 +183,7 @@ impl Course<'_> {
             told: Checked::new("disk_fault_is_told"),
             hold: self.hold,
             is_restless: self.is_restless,
+            generates: self.generates,
         };
         let writers = Writers::start(
             &cluster.fixture.cluster,
@@ -317,6 +324,9 @@ async fn round(cluster: &mut Cluster, number: u64, planned: Planned, progress: P
     if planned.nemesis.needs_disks() {
         cluster.make_key(number).await?;
     }
+    // Before the refresh, which would go first.
+    let key = if cluster.generates { Some(cluster.begin_generation().await?) } else { None };
+    let replaced = cluster.replaced.len();
     // The fault then meets a refresh. A restless run must not wait for the log here, and the log may still be
     // recovering from the round before.
     if !cluster.is_restless
@@ -328,10 +338,14 @@ async fn round(cluster: &mut Cluster, number: u64, planned: Planned, progress: P
     if planned.untidy {
         cluster.everywhere(Faults::UNTIDY);
     }
-    let injection = planned.strike(cluster).await?;
+    let mut injection = planned.strike(cluster).await?;
     cluster.mesh.link_faults().clear();
     cluster.check_processes()?;
     let (until, datagrams) = (Instant::now(), cluster.mesh.link_faults().injected().since(&before));
+    // The pause doubles with each void attempt, so without this wait few faults would meet one.
+    if let Some(key) = key {
+        injection.notes.push(cluster.finish_generation(key, cluster.replaced.len() > replaced).await?);
+    }
     let took = (until - from).as_secs_f64();
     progress.tell(&format!("{}: {} ({took:.1} s)", planned.title(), injection.notes.join("; ")))?;
     Ok(Struck { planned, injection, from, until, datagrams })

@@ -21,6 +21,7 @@ use warifu_protocol::{
     NodeStarted, OrderId, PublicKey, SessionId, Sha256, StoreId,
 };
 
+use super::generation_leaves_a_key_or_nothing::Remains;
 use crate::torment::oracle::Said;
 
 /// Audit entries that are read at once.
@@ -52,6 +53,8 @@ pub(in crate::torment) struct Evidence {
     pub(super) remembered: Vec<(NodeId, NodeRecord)>,
     /// The keys that nodes have and had.
     pub(super) identities: BTreeMap<NodeId, Vec<PublicKey>>,
+    /// What each node that lives has of each RSA key that the nodes were to generate.
+    pub(super) generated: Vec<Remains>,
     /// Disks that were read to their end.
     pub(super) disks: u64,
     pub(super) damage: Vec<String>,
@@ -133,6 +136,7 @@ impl Evidence {
             spoken: BTreeMap::new(),
             remembered: Vec::new(),
             identities: BTreeMap::new(),
+            generated: Vec::new(),
             disks: 0,
             damage: Vec::new(),
         }
@@ -169,6 +173,9 @@ impl Evidence {
             let state = StateDatabase::open(&file, DatabaseOptions::default(), Arc::new(genesis.clone()))?;
             evidence.states.push(evidence.read_state(node, &state)?);
             let view = state.view()?;
+            for credential in &evidence.said.ordered {
+                evidence.generated.push(Remains::read(genesis, &config, &view, *credential)?);
+            }
             for entry in &view.cluster()?.nodes {
                 note(entry.id, entry.identity);
                 evidence.remembered.extend(view.node(entry.id)?.map(|record| (entry.id, record)));

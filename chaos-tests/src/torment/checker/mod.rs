@@ -7,6 +7,7 @@ mod audit_on_t_sites_for_each_signature;
 mod checkpoints_are_of_the_audit_logs;
 mod client_was_never_misled;
 mod evidence;
+mod generation_leaves_a_key_or_nothing;
 mod logs_agree;
 mod nonce_used_at_most_once;
 mod old_disk_gave_no_share;
@@ -65,7 +66,7 @@ impl fmt::Display for Checked {
     }
 }
 
-/// Makes all checks; that of old disks where there are any.
+/// Makes all checks; those of old disks and generated keys where there are any.
 pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
     let mut checks: Vec<(&'static str, Check)> = vec![
         ("released_signature_verifies", released_signature_verifies::check),
@@ -87,6 +88,9 @@ pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
     ];
     if !evidence.tried.is_empty() {
         checks.push(("old_disk_gave_no_share", old_disk_gave_no_share::check));
+    }
+    if !evidence.said.ordered.is_empty() {
+        checks.push(("generation_leaves_a_key_or_nothing", generation_leaves_a_key_or_nothing::check));
     }
     checks.into_iter().map(|(invariant, check)| make(invariant, check, evidence)).collect()
 }
