@@ -15,6 +15,7 @@ mod kek;
 mod keys;
 mod lost_shares;
 mod membership;
+mod never_whole;
 mod old_disks;
 mod pushed_snapshots;
 mod refusals_audited;

@@ -43,6 +43,25 @@ impl Thief {
         self.files.iter().any(|file| file.windows(bytes.len()).any(|window| window == bytes))
     }
 
+    /// The names of those byte strings that lie somewhere, in one pass. Each has at least two bytes.
+    pub(crate) fn finds<'a>(&self, wanted: &'a [(String, Vec<u8>)]) -> BTreeSet<&'a str> {
+        let (beginnings, mut found) = (&mut vec![[false; 256]; 256][..], BTreeSet::new());
+        wanted.iter().for_each(|(_, bytes)| beginnings[usize::from(bytes[0])][usize::from(bytes[1])] = true);
+        for mut file in self.files.iter().map(Vec::as_slice) {
+            while let [first, rest @ ..] = file
+                && let [second, ..] = rest
+            {
+                if beginnings[*first as usize][*second as usize] {
+                    found.extend(
+                        wanted.iter().filter(|(_, bytes)| file.starts_with(bytes)).map(|(name, _)| name.as_str()),
+                    );
+                }
+                file = rest;
+            }
+        }
+        found
+    }
+
     /// Wrapped record keys at every place where there could be one.
     pub(crate) fn wrapped_keys(&self) -> BTreeSet<Vec<u8>> {
         self.files.iter().flat_map(|file| random_looking(file)).collect()
