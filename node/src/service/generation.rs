@@ -30,6 +30,8 @@ const FAILURE_REST: Duration = Duration::from_secs(5);
 /// Longer messages leave one at a time, so that they take no more of a slow link from Raft and signing than one
 /// connection can.
 const SHORT_MESSAGE_BYTES: usize = 12_000;
+/// The time for a longer message. It may share a link of 1 Mbit/s with those of ten other senders.
+const LONG_DELIVERY_MILLIS: u64 = 20_000;
 
 /// This node's part in the generation of RSA keys.
 pub struct GenerationService {
@@ -172,9 +174,13 @@ impl GenerationService {
         let (epoch, round) = (message.epoch, message.round);
         let Some(_in_flight) = self.in_flight.begin(&(to, epoch, round)) else { return };
         let Ok(request) = postcard::to_stdvec(&CeremonyCall::Generation(message)) else { return };
-        let _turn = if request.len() > SHORT_MESSAGE_BYTES { Some(self.long_message.lock().await) } else { None };
+        let (_turn, millis) = if request.len() > SHORT_MESSAGE_BYTES {
+            (Some(self.long_message.lock().await), LONG_DELIVERY_MILLIS)
+        } else {
+            (None, DELIVERY_MILLIS)
+        };
         self.context.metrics.rsa_generation_sent_bytes.inc_by(request.len() as u64);
-        match self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(DELIVERY_MILLIS)).await {
+        match self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(millis)).await {
             Ok(reply) if postcard::from_bytes(&reply) == Ok(CeremonyReply::Taken) => {
                 self.generations.acknowledged(to, epoch, round)
             }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
 use warifu_protocol::generation::{GenerationFailure, GenerationStatus, GenerationStep, RoundMessage, RsaGeneration};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
-use warifu_protocol::wire::CeremonyReply;
+use warifu_protocol::wire::{CeremonyReply, CredentialState};
 use warifu_protocol::{Command, CredentialId, Epoch, NodeId, ObjectVersion, UnixMillis};
 
 use super::mailbox::Mailbox;
@@ -157,11 +157,13 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         }
         (self.member, self.batches, self.proposed, self.yielding_since) = (None, 0, None, None);
         let Some((credential, epoch)) = std::mem::replace(&mut self.seen, open) else { return Ok(None) };
-        if let Some(void) = state.generation()?.void {
+        let record = state.credential(credential)?;
+        let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
+        if let Some(void) = state.generation()?.void.filter(|_| was_not_withdrawn) {
             let (cause, reported_by, suspects) = (void.cause.as_str(), void.reported_by, site_set(&void.suspects));
             tracing::warn!(%credential, cause, %reported_by, %suspects, "an attempt to generate an RSA key is void");
         }
-        let is_over = state.credential(credential)?.map_or(Ok(true), |record| state.is_epoch_over(&record, epoch))?;
+        let is_over = record.map_or(Ok(true), |record| state.is_epoch_over(&record, epoch))?;
         Ok(is_over.then_some(GenerationEffect::Erase(credential, epoch)))
     }
 
