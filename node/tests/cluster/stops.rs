@@ -127,6 +127,19 @@ async fn a_node_that_is_not_confirmed_holds_a_stop_and_gives_no_receipt() -> any
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stop_that_the_credentials_state_refuses_is_not_held_for_ever() -> anyhow::Result<()> {
+    let (cluster, _) = enrolled(3, 2).await?;
+    let nodes = [node_id(1), node_id(2)];
+    until_generated_at(&cluster, &nodes).await?;
+    let suspension = StopCommand::Order(cluster.order(2, OrderCommand::Suspend { credential: CREDENTIAL }, 1));
+    must_obey(&cluster, nodes[0], &suspension).await?;
+    until("the node signs a CSR again", async || {
+        Ok(matches!(answer(&cluster, nodes[0], &csr_item(&cluster, &nodes).await?).await?, SignAnswer::Part(_)))
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let (cluster, _) = enrolled(3, 2).await?;
     let nodes = [node_id(1), node_id(2)];

@@ -159,6 +159,12 @@ impl Holds {
         due
     }
 
+    /// Returns true if this stop is held, and this refusal would end the hold once the log gives it.
+    #[must_use]
+    pub fn awaits_refusal(&self, stop: &StopCommand, refusal: &Refusal) -> bool {
+        is_about_the_object(refusal) && self.index.read().open.contains_key(&stop.id())
+    }
+
     /// The holds that an applied entry ends: the stop's own, and those of earlier stops of the same object that can no
     /// longer be logged.
     ///
@@ -177,12 +183,7 @@ impl Holds {
         }
         let how = match refusal {
             None | Some(Refusal::OrderReplayed) => HoldEnd::Logged(index),
-            Some(
-                Refusal::CredentialState { .. }
-                | Refusal::CredentialUnknown { .. }
-                | Refusal::SessionUnknown
-                | Refusal::CardUnbound,
-            ) => HoldEnd::Refused(index),
+            Some(refusal) if is_about_the_object(refusal) => HoldEnd::Refused(index),
             Some(_) => return Vec::new(),
         };
         let id = stop.id();
@@ -200,6 +201,16 @@ impl Holds {
         }
         ended
     }
+}
+
+const fn is_about_the_object(refusal: &Refusal) -> bool {
+    matches!(
+        refusal,
+        Refusal::CredentialState { .. }
+            | Refusal::CredentialUnknown { .. }
+            | Refusal::SessionUnknown
+            | Refusal::CardUnbound
+    )
 }
 
 impl Index {
