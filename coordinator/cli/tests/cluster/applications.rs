@@ -187,8 +187,8 @@ async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> 
     let settings = fs::read_to_string(&office.files.config_file)?;
     fs::write(&office.files.config_file, settings.replace("dealer = \"security-2\"", "at_sites = true"))?;
     office.crash().await?;
-    let digest = office.json("officer inbox")?["orders"][0]["digest"].take();
-    let approve = format!("officer inbox approve {} --yes --key", digest.as_str().context("an order")?);
+    let reference = office.json("officer inbox")?["orders"][0]["reference"].take();
+    let approve = format!("officer inbox approve {} --yes --key", reference.as_str().context("an order")?);
     Desk { run: &office.run }.by("security-2", 0, &approve)?;
     let dossier = async || anyhow::Ok(office.desk.dossiers(&Stage::RUNNING).await?.remove(0));
     until("the registrar has seen the key", async || Ok(dossier().await?.standing.stage >= Stage::Certificate)).await?;

@@ -1,6 +1,7 @@
 //! RSA keys that the sites generate, from the order to the evidence.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -49,6 +50,10 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     let says = |line: &str, text: &str| Ok(Ended::of(&mut desk.command(&words(line)))?.out.contains(text));
     until("the status names it", async || says("status", "waits for node(s) 3")).await?;
     ensure!(by_both(&run, 1, "credential replace-key doctor")?.err.contains("waits for node(s) 3"));
+    let change = desk.ends(0, &words("roster minority-threshold allow --order-out change.json"))?;
+    ensure!(change.err.contains("abandons the 1 RSA key(s)"), "{}", change.err);
+    // The nodes enforce it until the log refuses it, and the CSR at the end needs that.
+    desk.by("operator-1", 1, "credential suspend dr-1 --yes --approve-with")?;
     run.cluster.start_node(node(3))?;
     generated(&run, 1).await?;
     until("no node is missed", async || is_away(&[]).await).await?;
@@ -70,16 +75,15 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
     let mut session = doctor.log_in(&run.cluster, &desk.path("session.json"), KeyKind::Ed25519, 5).await?;
     fs::write(desk.path("signed.xml"), session.sign(sample::prescription("1"), DocumentKind::Prescription).await?.xml)?;
+    // The evidence must get its proof from the second archive.
+    damage(&proof_file(&desk, 1, &doctor.credential.to_string()))?;
     evidence_has_the_origin(&desk)?;
 
     // The first proof is in the archives alone.
     let first: String = serde_json::from_value(id("dr-1")?)?;
-    let files =
-        [1, 2, 3].map(|site| desk.path(&format!("cluster/node-{site}/data/archive/origins/{first:.2}/{first}.proof")));
+    let files = [1, 2, 3].map(|site| proof_file(&desk, site, &first));
     let proof = fs::read(&files[0])?;
-    let mut damaged = proof.clone();
-    *damaged.last_mut().context("a signature")? ^= 1;
-    files.iter().try_for_each(|file| fs::write(file, &damaged))?;
+    files.iter().try_for_each(|file| damage(file))?;
     ensure!(desk.ends(3, &words("credential csr dr-1"))?.err.contains("proof of origin"));
     ensure!(desk.ends(0, &words("credential show dr-1"))?.out.contains("NOT VERIFIED"));
     desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
@@ -91,6 +95,16 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     run.cluster.start_node(node(3))?;
     until("node 3 restores its proof", async || Ok(fs::read(&files[2])? == proof)).await?;
     Desk { run: &run }.json(&words("credential csr dr-1")).map(drop)
+}
+
+fn proof_file(desk: &Desk<'_>, site: u8, credential: &str) -> PathBuf {
+    desk.path(&format!("cluster/node-{site}/data/archive/origins/{credential:.2}/{credential}.proof"))
+}
+
+fn damage(file: &Path) -> anyhow::Result<()> {
+    let mut proof = fs::read(file)?;
+    *proof.last_mut().context("a signature")? ^= 1;
+    Ok(fs::write(file, proof)?)
 }
 
 fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {

@@ -57,6 +57,7 @@ pub(super) async fn plan(
                 replace(draft, line, &row, size.unwrap_or(old))?;
                 continue;
             }
+            (CredentialState::Destroyed, _, Some(Ok(Provenance::OnceWhole))) => line.refuse(&Reason::OldKeyDestroyed),
             // A new credential would end the stop.
             (state @ (CredentialState::Suspended | CredentialState::Revoked | CredentialState::Destroyed), ..) => {
                 line.refuse(&Reason::State { state });

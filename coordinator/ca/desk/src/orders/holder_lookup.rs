@@ -16,9 +16,9 @@ use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::SessionView;
-use warifu_protocol::{ClusterRecord, CredentialId, OrderCommand, SessionId};
+use warifu_protocol::{ClusterRecord, CredentialId, SessionId};
 
-use super::departures::NodesNow;
+use super::departures::{NodesNow, changes_roster};
 use super::desk::Desk;
 use super::file::OrderFile;
 use super::holder_sources::{
@@ -58,10 +58,7 @@ impl HolderLookup {
             (Some(_), Err(error)) => lookup.reason = Some(chain(&error)),
             (Some(_), Ok(sites)) => lookup.ask_cluster(sites, orders).await,
         }
-        let changes_nodes = |order: &OrderFile| {
-            matches!(order.0.body.command, OrderCommand::ReplaceStore { .. } | OrderCommand::UpdateRoster { .. })
-        };
-        if orders.iter().any(changes_nodes) {
+        if orders.iter().any(|order| changes_roster(&order.0.body.command)) {
             lookup.nodes = timeout(LOOKUPS_DEADLINE, NodesNow::ask(desk)).await.ok().flatten();
         }
         Ok(lookup)

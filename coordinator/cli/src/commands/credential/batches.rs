@@ -82,6 +82,7 @@ pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Resu
     let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
     console
         .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
+    console.warn("afterwards, have the CA revoke the old certificates: until then, a copy of an old key still signs");
     args.batch
         .run(BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, &args.order, console)
         .await
