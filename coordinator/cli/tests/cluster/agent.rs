@@ -275,7 +275,10 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     // An answer is lost, and the doctor logs in again: the document is the one that was sent before.
     must_fail_with(&without_answer(&run, &agent, "visit-lost")?, "outcome-unknown", "same")?;
     let pin = std::fs::read_to_string(&first.pin_file)?;
-    ensure!(agent.type_pin("dr-1", &pin)?.1.contains("ログインしました"), "a new login");
+    // The coordinator may have lost its connections while it was stopped.
+    run.cluster.wait_ready(READY).await?;
+    let (_, page) = agent.type_pin("dr-1", &pin)?;
+    ensure!(page.contains("ログインしました"), "a new login: {page}");
     signed(&agent.sign("dr-1", "visit-lost")?)?;
     ensure!(agent.next_number("dr-1")? == 1, "it was signed in the session before");
 

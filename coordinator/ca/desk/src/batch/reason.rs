@@ -140,7 +140,7 @@ messages! {
             "新しい鍵を生成中です。",
             "its new key is being generated";
         OldKeyDestroyed =>
-            "鍵は破棄済みです。鍵の交換が中断された場合、新しい鍵の指示は承認箱にあり、自動的に適用されます。承認箱になければ、破棄済みの鍵も対象にしてやり直してください。",
+            "鍵は廃棄済みです。鍵の交換が中断された場合、新しい鍵の指示は承認箱にあり、自動的に適用されます。承認箱になければ、廃棄済みの鍵も対象にしてやり直してください。",
             "its key is destroyed. After an interrupted replacement, the new key's order is in the inbox and applies \
              itself shortly. If it is not there, repeat the batch for destroyed keys too";
         NoRsaKey =>
