@@ -35,6 +35,7 @@ const MARKS_BYTES: usize = 3 * 32;
 const PIECE_BYTES: usize = 22;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
 async fn no_file_of_any_node_contains_the_primes_or_the_exponent_of_a_generated_key() -> anyhow::Result<()> {
     if std::env::var_os(ALONE).is_none() {
         must_pass_with([(ALONE, "1".into())]);

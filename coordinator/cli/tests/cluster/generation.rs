@@ -134,7 +134,7 @@ fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED"]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
 async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
     let run = running().await?;
     let desk = Desk { run: &run };
