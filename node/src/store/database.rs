@@ -244,7 +244,9 @@ where
     }
 
     fn finish(self: Box<Self>, outcome: Result<(), StoreError>) {
-        let Self { done, value, .. } = *self;
+        let Self { f, done, value } = *self;
+        // It may own a handle of the store, which would keep the file locked after its caller has dropped the last one.
+        drop(f);
         done(outcome.and_then(|()| value.ok_or(StoreError::Closed)));
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use futures::TryFutureExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use warifu_node::admin::{self, AdminReply, AdminRequest};
@@ -141,10 +142,13 @@ impl TestCluster {
         });
     }
 
+    #[expect(clippy::print_stderr, reason = "a failed test shows it")]
     pub(crate) fn start_node(&mut self, id: NodeId, found: bool) {
         let (stop, stopped) = watch::channel(false);
         let config = self.configs[&id].clone();
-        self.running.insert(id, (stop, tokio::spawn(daemon::run(config, found, stopped))));
+        // Otherwise a test whose node cannot start shows only what the other nodes wait for.
+        let run = daemon::run(config, found, stopped).inspect_err(move |error| eprintln!("node {id} ended: {error:#}"));
+        self.running.insert(id, (stop, tokio::spawn(run)));
     }
 
     pub(crate) async fn stop_node(&mut self, id: NodeId) -> anyhow::Result<()> {

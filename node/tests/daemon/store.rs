@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use redb::backends::InMemoryBackend;
 use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition, WriteTransaction};
 use tokio::task::JoinHandle;
-use warifu_node::store::{Database, StoreError, StoreHealth};
+use warifu_node::store::{Database, StoreError, StoreHealth, WriteDurability};
 
 use super::disk::{Disk, Fate};
 use super::support::OPTIONS;
@@ -47,6 +47,16 @@ async fn what_was_acknowledged_is_there_after_reopening() {
         }
     }
     assert_eq!(keys(&Database::open(&path, OPTIONS).unwrap()), (0..200).collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn a_job_owns_nothing_any_more_when_its_caller_is_answered() {
+    let database = Database::open_backend(InMemoryBackend::new(), OPTIONS).unwrap();
+    let (owned, (answer, answered)) = (Arc::new(0), channel());
+    let watched = Arc::downgrade(&owned);
+    let done = move |_| answer.send(watched.strong_count()).unwrap();
+    database.submit(WriteDurability::Fsync, move |_| Ok(*owned), done).await.unwrap();
+    assert_eq!(answered.recv(), Ok(0));
 }
 
 #[tokio::test]
