@@ -44,7 +44,7 @@ pub struct Options {
     #[arg(long, default_value_t = NODES, value_parser = clap::value_parser!(u8).range(3..=15))]
     pub nodes: u8,
     /// Number of nodes that sign together.
-    #[arg(long, default_value_t = THRESHOLD, value_parser = clap::value_parser!(u8).range(2..=8))]
+    #[arg(long, default_value_t = THRESHOLD, value_parser = clap::value_parser!(u8).range(2..=4))]
     pub threshold: u8,
     /// Length of the keys: 2048 or 3072.
     #[arg(long, default_value = "2048", value_parser = key_size)]

@@ -361,7 +361,8 @@ impl Node {
             self.context.metrics.vm_generations.with_label_values(&[sign]).inc();
             tracing::warn!(sign, "the VM generation has changed; dropping all nonces");
             self.signing.drop_nonces();
-            self.key_generation.forget().await;
+            // That waits for the running round, and the next change must not.
+            tokio::spawn(Arc::clone(&self.key_generation).forget());
         }
     }
 

@@ -498,7 +498,9 @@ impl NodeMetrics {
     }
 
     fn update_generation_gauges(&self) {
-        let Some(status) = self.generation() else { return };
+        // Alerts take the highest value of all nodes, so a node that does not follow the queue reports an empty one.
+        let generated = self.rsa_generation_keys.get().unsigned_abs();
+        let status = self.generation().unwrap_or_else(|| GenerationStatus { generated, ..Default::default() });
         self.rsa_generation_queued.set(status.queued.into());
         self.rsa_generation_keys.set(whole(status.generated));
         self.rsa_generation_void_attempts.set(status.void.as_ref().map_or(0, |void| void.count.into()));
@@ -516,6 +518,18 @@ impl NodeMetrics {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_that_stops_following_the_queue_keeps_only_its_count_of_keys() {
+        let metrics = NodeMetrics::register();
+        for (status, queued) in
+            [(Some(GenerationStatus { queued: 2, generated: 5, ..Default::default() }), 2), (None, 0)]
+        {
+            metrics.set_generation(status);
+            metrics.update_generation_gauges();
+            assert_eq!((metrics.rsa_generation_queued.get(), metrics.rsa_generation_keys.get()), (queued, 5));
+        }
+    }
 
     #[test]
     fn the_guide_has_every_metric() {

@@ -27,7 +27,6 @@ impl Archive {
         for store in self.stores()? {
             segments += copy_store(&store, backup.store(*store.info()).directory())?;
         }
-        self.back_up_origin_proofs(backup)?;
         // The keys come after the segments, so that every copied record has its key.
         if let (Some(keys), Some(copies)) = (self.keys(), backup.keys()) {
             for name in files::list(&keys.directory, KeyName::parse)? {
@@ -45,6 +44,7 @@ impl Archive {
                 store.remove_before(before)?;
             }
         }
+        self.back_up_origin_proofs(backup)?;
         Ok(segments)
     }
 }

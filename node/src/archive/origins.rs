@@ -136,19 +136,24 @@ impl OriginProofs {
         let request = postcard::to_stdvec(&CeremonyCall::OriginProofs(lacking.keys().copied().collect()))?;
         let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await?;
         let CeremonyReply::OriginProofs(proofs) = postcard::from_bytes(&reply)? else { anyhow::bail!("it sent none") };
-        for proof in proofs {
+        for proof in genuine(proofs, lacking) {
             let (credential, service) = (proof.credential, Arc::clone(self));
-            if lacking.get(&credential) == Some(&proof.digest()) {
-                let keep = move || {
-                    let _writing = service.kept.lock();
-                    service.context.local.attached()?.archive().keep_origin_proof(&proof)
-                };
-                blocking::run(keep).await??;
-                lacking.remove(&credential);
-            }
+            let keep = move || {
+                let _writing = service.kept.lock();
+                service.context.local.attached()?.archive().keep_origin_proof(&proof)
+            };
+            blocking::run(keep).await??;
+            lacking.remove(&credential);
         }
         Ok(())
     }
+}
+
+/// Returns those of another node's proofs that were asked for and have the hashes that the state knows.
+fn genuine(mut proofs: Vec<OriginProof>, lacking: &Lacking) -> Vec<OriginProof> {
+    proofs.truncate(lacking.len());
+    proofs.retain(|proof| lacking.get(&proof.credential) == Some(&proof.digest()));
+    proofs
 }
 
 /// Returns those proofs of the first [`PROOFS_ASKED_MAX`] credentials that this node has undamaged. Blocks.
@@ -161,4 +166,20 @@ pub(crate) fn read_proofs(context: &NodeContext, credentials: &[CredentialId]) -
         proofs.extend(logged.or_else(|| archive.origin_proof(*credential)).filter(|proof| proof.digest() == digest));
     }
     Ok(proofs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_proof_that_the_state_knows_is_restored() {
+        let proofs = |reply| if let CeremonyReply::OriginProofs(proofs) = reply { proofs } else { Vec::new() };
+        let proof = warifu_testkit::golden().into_iter().flat_map(proofs).next().expect("a sample");
+        let lacking = Lacking::from([(proof.credential, proof.digest())]);
+        let changed = OriginProof { signatures: Vec::new(), ..proof.clone() };
+        let unasked = OriginProof { credential: CredentialId::new([0; 16]), ..proof.clone() };
+        let restored = [proof, changed, unasked].map(|sent| genuine(vec![sent; 2], &lacking).len());
+        assert_eq!(restored, [1, 0, 0]);
+    }
 }

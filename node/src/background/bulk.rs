@@ -13,7 +13,7 @@ const NICE: i32 = 19;
 
 type Work = Box<dyn FnOnce() + Send>;
 
-/// One thread that does what it is given, in order, at the lowest priority. It ends when the last handle is dropped and
+/// One thread that does what it is given, in order, at a low priority. It ends when the last handle is dropped and
 /// the work that waits is done.
 #[derive(Clone, Debug)]
 pub struct BulkThread {

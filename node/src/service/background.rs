@@ -93,9 +93,7 @@ impl CeremonyService {
         }
         // The state is read after the shares: an earlier view may lack the credential of a key that was just generated.
         let view = LazyCell::new(|| self.context.state.view());
-        let current = |credential, epoch| {
-            view.as_ref().map_or(Ok(ShareStatus::Lives), |view| share_standing(view, credential, epoch))
-        };
+        let current = |credential, epoch| share_standing(view.as_ref().map_err(StoreError::clone)?, credential, epoch);
         match self.context.local.sweep_shares(&mut sweep.cursor, now, current) {
             Ok(swept) => {
                 self.context.metrics.shares_superseded.inc_by(swept.superseded as u64);

@@ -25,6 +25,8 @@ use crate::{blocking, clock};
 
 /// The interval of steps while nothing arrives. Deadlines and retries are in seconds.
 const TICK: Duration = Duration::from_millis(250);
+/// The same while the queue is empty.
+const IDLE_TICK: Duration = Duration::from_secs(1);
 /// The pause after a failure of the disk, so that it does not fill the log.
 const FAILURE_REST: Duration = Duration::from_secs(5);
 /// Longer messages leave one at a time, so that they take no more of a slow link from Raft and signing than one
@@ -79,8 +81,8 @@ impl GenerationService {
     }
 
     /// Wipes the seeds of the open attempt, which this node then aborts.
-    pub async fn forget(self: &Arc<Self>) {
-        let service = Arc::clone(self);
+    pub async fn forget(self: Arc<Self>) {
+        let service = Arc::clone(&self);
         self.thread.run(move || service.generations.forget()).await;
     }
 
@@ -89,12 +91,14 @@ impl GenerationService {
         let mut calls = JoinSet::new();
         let work = async {
             loop {
-                let is_busy = self.context.metrics.generation().is_some_and(|status| status.batches.is_some());
+                let status = self.context.metrics.generation();
+                let tick = if status.as_ref().is_some_and(|status| status.queued == 0) { IDLE_TICK } else { TICK };
+                let is_busy = status.is_some_and(|status| status.batches.is_some());
                 let held = Some(self.pace.held(clock::now())).filter(|held| is_busy && !held.is_zero());
                 tokio::select! {
                     Ok(()) = progress.changed(), if is_busy => {}
                     () = self.again.notified() => {}
-                    () = tokio::time::sleep(held.unwrap_or(TICK).min(TICK)) => {}
+                    () = tokio::time::sleep(held.unwrap_or(tick).min(tick)) => {}
                 }
                 while calls.try_join_next().is_some() {}
                 if let Err(error) = self.step_and_perform(&mut calls).await {

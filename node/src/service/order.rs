@@ -136,11 +136,11 @@ impl OrderService {
         };
         let service = Arc::clone(self);
         let tried = command.clone();
-        let own_stop = command.as_stop().filter(|_| matches!(peer, PeerId::Node(_)));
+        let nodes_stop = command.as_stop().filter(|_| matches!(peer, PeerId::Node(_)));
         match run(Box::new(move || service.try_out(&tried, &bytes))).await.flatten() {
             // Only the log's refusal ends a hold. Without it, this node would replace one leader after the other.
             Some(Trial::Refused(refusal))
-                if own_stop.as_ref().is_some_and(|stop| self.context.holds.awaits_refusal(stop, &refusal)) => {}
+                if nodes_stop.as_ref().is_some_and(|stop| self.context.holds.awaits_refusal(stop, &refusal)) => {}
             Some(Trial::Refused(refusal)) => {
                 self.record_refusal(peer, &command, &refusal).await;
                 return refused(refusal);

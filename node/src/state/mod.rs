@@ -204,7 +204,7 @@ impl StateDatabase {
         &self,
         entries: Vec<EntryBytes>,
     ) -> Result<(Vec<Option<EntryOutcome>>, BTreeMap<u64, EntryEvidence>), StoreError> {
-        let (applied, difference, changed) = self
+        let (applied, difference, changed, deleted) = self
             .database
             .write(move |transaction| {
                 let view = store::WriteView::open(transaction)?;
@@ -249,13 +249,22 @@ impl StateDatabase {
                 }
                 let changes = overlay.into_changes();
                 let difference = Counts::difference(&view, &changes).map_err(corrupt)?;
+                let (changed, mut deleted) = (changed_credentials(&changes), Vec::new());
+                for id in &changed {
+                    if changes.get(&registry::key(registry::table::CREDENTIAL, &[id.as_ref()])) == Some(&None) {
+                        deleted.extend(view.credential(*id).map_err(corrupt)?.map(|record| (*id, record.holder)));
+                    }
+                }
                 view.write(&changes)?;
                 if let Some(last) = entries.last() {
                     transaction.open_table(POSITION)?.insert(APPLIED, last.position.as_slice())?;
                 }
-                Ok(((outcomes, all_evidence), difference, changed_credentials(&changes)))
+                Ok(((outcomes, all_evidence), difference, changed, deleted))
             })
             .await?;
+        for (credential, holder) in deleted {
+            tracing::warn!(%holder, %credential, "a credential got no key and is deleted");
+        }
         self.directory.note(changed);
         if let Some(census) = &mut *self.census.lock() {
             census.add(difference);

@@ -25,6 +25,8 @@ use crate::support::thief::Thief;
 
 /// Set in the process that runs the test alone, because a process has only one operational log.
 const ALONE: &str = "WARIFU_TEST_ALONE";
+/// The time after which the nodes themselves give an attempt up.
+const GENERATION_DEADLINE: Duration = Duration::from_secs(60 * 60);
 /// The bytes of a node's record before its shares, and those before each share of two holders.
 const HEADER_BYTES: usize = 43;
 const HOLDERS_BYTES: usize = 5;
@@ -45,7 +47,7 @@ async fn no_file_of_any_node_contains_the_primes_or_the_exponent_of_a_generated_
     let (directory, id) = (cluster.directory.path().to_owned(), cluster.genesis.cluster());
     let log = Mutex::new(File::create(directory.join("log"))?);
     tracing_subscriber::fmt().with_env_filter("info,warifu=trace").with_ansi(false).with_writer(log).init();
-    let view = generate(&cluster).await?;
+    let view = tokio::time::timeout(GENERATION_DEADLINE, generate(&cluster)).await??;
     for node in nodes {
         let archive = Archive::new(&cluster.config(node).archive_directory(), None);
         until("the proof is archived", async || Ok(archive.origin_proof(CREDENTIAL).is_some())).await?;

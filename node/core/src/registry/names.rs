@@ -7,10 +7,10 @@ use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{CredentialId, Name, Note, Refusal, TerminalId, UnixMillis};
 
 use super::context::ApplyAbort;
-use super::credentials;
 use super::reader::{encode, key, read, table};
 use super::records::CredentialRecord;
 use super::store::{Overlay, StateStore, StateStoreError};
+use super::{GenerationReads as _, credentials};
 
 /// A name waits this long for its object: the longest life of the order that enrols it, and as long again for its key.
 const WAITING_MILLIS: u64 = 2 * ORDER_MILLIS_MAX;
@@ -60,22 +60,32 @@ pub(super) fn record<S: StateStore>(
             Naming::Terminal { terminal, name } => (key(table::TERMINAL_NAME, &[terminal.as_ref()]), encode(name)),
         };
         if !has_object(state, &name_key)? {
-            let (waiting, until) = (key(table::NAME_WAITING, &[&name_key]), now.plus(WAITING_MILLIS));
-            if let Some(earlier) = read(state, &waiting)? {
-                state.delete(expiry_key(earlier, &name_key));
-            }
-            state.put(waiting, encode(&until));
-            state.put(expiry_key(until, &name_key), Vec::new());
+            wait(state, now, &name_key)?;
         }
         state.put(name_key, value);
     }
     Ok(Applied::Done)
 }
 
+/// Begins a name's time of waiting, or begins it again.
+fn wait<S: StateStore>(state: &mut Overlay<'_, S>, now: UnixMillis, name_key: &[u8]) -> Result<(), StateStoreError> {
+    let (waiting, until) = (key(table::NAME_WAITING, &[name_key]), now.plus(WAITING_MILLIS));
+    if let Some(earlier) = read(state, &waiting)? {
+        state.delete(expiry_key(earlier, name_key));
+    }
+    state.put(waiting, encode(&until));
+    state.put(expiry_key(until, name_key), Vec::new());
+    Ok(())
+}
+
 /// Removes names that have waited for their objects in vain.
 pub(super) fn clear_unused<S: StateStore>(state: &mut Overlay<'_, S>, now: UnixMillis) -> Result<(), StateStoreError> {
     for (expiry, _) in state.scan(&[table::NAME_EXPIRY], &expiry_key(now, &[]), CLEARED_PER_ORDER)? {
         let name_key = expiry.get(1 + size_of::<u64>()..).unwrap_or_default();
+        if is_queued(state, name_key)? {
+            wait(state, now, name_key)?;
+            continue;
+        }
         if !has_object(state, name_key)? {
             state.delete(name_key.to_vec());
         }
@@ -87,6 +97,13 @@ pub(super) fn clear_unused<S: StateStore>(state: &mut Overlay<'_, S>, now: UnixM
 
 fn expiry_key(until: UnixMillis, name_key: &[u8]) -> Vec<u8> {
     key(table::NAME_EXPIRY, &[&until.0.to_be_bytes(), name_key])
+}
+
+/// Returns true if the name is of a holder whose order is in the queue of RSA keys, where it may stay for weeks.
+fn is_queued(state: &impl StateStore, name_key: &[u8]) -> Result<bool, StateStoreError> {
+    let [table::HOLDER_NAMES, id @ ..] = name_key else { return Ok(false) };
+    let record: Option<CredentialRecord> = read(state, &key(table::CREDENTIAL, &[id]))?;
+    record.map_or(Ok(false), |record| state.has_queued_keys(record.enrolled_by))
 }
 
 /// Returns true if the object of a name exists for good. A credential is forgotten if it gets no key.

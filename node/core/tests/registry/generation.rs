@@ -5,6 +5,7 @@ use warifu_core::registry::{
     GenerationReads as _, GenerationRecord, Registry as _, RsaRefreshReads as _, encode, table,
 };
 use warifu_protocol::cluster::revisions;
+use warifu_protocol::directory::Naming;
 use warifu_protocol::generation::GenerationStep::{Abort, Confirm, Join, Overdue, Start};
 use warifu_protocol::generation::{GenerationFailure, GenerationStep, OriginProof, QUEUE_KEYS_MAX};
 use warifu_protocol::wire::CredentialState;
@@ -172,6 +173,37 @@ fn there_is_no_ninth_attempt_and_the_holder_can_be_enrolled_again() {
     assert_eq!([world.now, world.now.plus(DAY)].map(abandoned), [Some(1), None]);
     world.generate_as_if(holder(1), 0);
     assert_eq!((queue(&world).void, queue(&world).failed_attempts), (None, 0));
+}
+
+#[test]
+fn void_attempts_are_forgotten_after_a_day_with_an_empty_queue() {
+    for (days, is_emptied, is_kept) in [(0, true, true), (2, false, true), (2, true, false)] {
+        let mut world = queued(&[1]);
+        world.begin_generation();
+        log(&mut world, 3, abort());
+        if is_emptied {
+            world.must_order(OrderCommand::Destroy { credential: id(1) });
+        }
+        world.now = world.now.plus(days * DAY);
+        enqueue(&mut world, &[2]);
+        assert_eq!(queue(&world).void.is_some(), is_kept, "{days} {is_emptied}");
+    }
+}
+
+#[test]
+fn name_waits_as_long_as_its_key_is_queued() {
+    let mut world = queued(&[1]);
+    let names = vec![Naming::Holder { credential: id(1), kanji: "医療 花子".parse().ok(), kana: None }];
+    world.must_order(OrderCommand::RecordNames { names, with_keys: true });
+    let names_after_weeks = |world: &mut World, next| {
+        world.now = world.now.plus(15 * DAY);
+        enqueue(world, &[next]);
+        world.records_in(table::HOLDER_NAMES)
+    };
+    assert_eq!(names_after_weeks(&mut world, 2), 1);
+    reach(&mut world);
+    world.must_order(replacement(5, 1));
+    assert_eq!(names_after_weeks(&mut world, 3), 0);
 }
 
 fn assert_is_empty(world: &World) {

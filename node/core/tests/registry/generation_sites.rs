@@ -209,7 +209,12 @@ fn no_attempt_starts_while_a_site_is_away_and_refreshes_delay_it_by_five_minutes
     (0..400).for_each(|_| all.tick());
     assert_eq!(all.world.store.dealing_epoch().unwrap(), Epoch(0));
     all.sites[0].inputs.away.clear();
-    assert_eq!(all.run_until(|all| queue(&all.world).attempt.is_some()), 301);
+    (0..100).for_each(|_| all.tick());
+    // One missed probe does not begin the delay again.
+    all.sites[0].inputs.away.push(node(2));
+    all.tick();
+    all.sites[0].inputs.away.clear();
+    assert_eq!(all.run_until(|all| queue(&all.world).attempt.is_some()), 200);
 }
 
 #[test]

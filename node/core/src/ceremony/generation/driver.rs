@@ -80,7 +80,7 @@ struct Driver<M: OneTimeKeys> {
     batches: u32,
     /// The kind of step that was proposed last, and when.
     proposed: Option<(&'static str, UnixMillis)>,
-    /// The time since which only refreshes have kept the next attempt from starting.
+    /// The first time at which only refreshes kept the next attempt from starting.
     yielding_since: Option<UnixMillis>,
 }
 
@@ -171,7 +171,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         // The start is judged by its entry's time, which lags behind the leader's clock.
         let is_paused = status.void.as_ref().is_some_and(|void| inputs.now < void.paused_until.plus(ENTRY_LAG_MILLIS));
         if status.queued == 0 || is_paused || !inputs.away.is_empty() {
-            self.yielding_since = None;
+            self.yielding_since.take_if(|_| status.queued == 0);
             return false;
         }
         let since = *self.yielding_since.get_or_insert(inputs.now);
@@ -211,7 +211,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
                 effects.extend(stage.write(terms, inputs));
                 stage.entry(terms, attempt, inputs)
             }
-            // Its shares are on disk, so a restart after its confirmation does no harm.
+            // Its shares are on disk, so it need not abort if it restarts after its confirmation.
             Err(Failure(GenerationFailure::Interrupted, _)) if attempt.confirmed.contains_key(&own) => None,
             Err(Failure(cause, suspects)) => Some(GenerationStep::Abort { cause: *cause, suspects: suspects.clone() }),
         };

@@ -12,6 +12,9 @@ use crate::registry::reader::{decode, encode, key, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder};
 use crate::registry::store::{Overlay, StateStore};
 
+/// The time after its pause for which a void attempt still counts against an order into an empty queue.
+const VOID_KEPT_MILLIS: u64 = 24 * 60 * 60_000;
+
 /// Creates the credentials of an order, and puts their keys at the end of the queue.
 pub(in crate::registry) fn enqueue<S: StateStore>(
     state: &mut Overlay<'_, S>,
@@ -32,6 +35,7 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
     parameters(context.cluster, bits).map_err(|error| malformed(error.to_string()))?;
     credentials::new_ceremony(state, id)?;
     let mut record = state.generation()?;
+    record.void.take_if(|void| record.queued == 0 && context.now >= void.paused_until.plus(VOID_KEPT_MILLIS));
     record.queued += enrolments.len() as u32;
     if record.queued > QUEUE_KEYS_MAX {
         return Err(too_large("the number of keys that wait for their generation", QUEUE_KEYS_MAX.into()).into());
