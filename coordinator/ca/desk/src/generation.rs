@@ -38,6 +38,9 @@ messages! {
         Abandoned { count: usize } =>
             "{count} 本の鍵を生成せずに取り消しました。該当する加入者をもう一度登録してください。",
             "{count} ordered key(s) were recently abandoned: enrol their holders again, unless that is done";
+        Full { room: usize } =>
+            "待機できる鍵は、あと {room} 本です。",
+            "the queue has room for only {room} more key(s)";
         Unknown =>
             "鍵の生成状況を報告するノードがありません。全ノードとコーディネーターにバージョン 0.4.0 が必要です。",
             "no node reports on key generation; all nodes and the coordinator must run version 0.4.0";

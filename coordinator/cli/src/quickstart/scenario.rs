@@ -251,19 +251,10 @@ async fn enrol(
     };
     let (n, doctor) = (cluster.genesis().body().nodes.len(), holder("trial-doctor", "TRIAL Ishi", "TRIAL-0001"));
     let doctor = if cluster.desk(READY_DEADLINE).check_at_sites(KeySize::Rsa2048).is_ok() {
-        let result = |_: &_| {
-            format!(
-                "RSA-2048, never whole: made by {n} nodes
-proof of origin verified"
-            )
-        };
+        let result = |_: &_| format!("RSA-2048, never whole: made by {n} nodes\nproof of origin verified");
         recorder.step("generate the doctor's key at the sites", cluster.generate(&doctor), result).await?
     } else {
-        let result = |_: &_| {
-            "RSA-2048, once whole: these t and n
-cannot generate RSA keys"
-                .to_owned()
-        };
+        let result = |_: &_| "RSA-2048, once whole: these t and n\ncannot generate RSA keys".to_owned();
         recorder.step("import the doctor's key", import(&doctor), result).await?
     };
     let pharmacist = holder("trial-pharmacist", "TRIAL Yakuzaishi", "TRIAL-0002");

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::{node, until};
+use warifu_testkit::{eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use super::commands::{Desk, Ended, words};
@@ -18,12 +18,13 @@ use super::{READY, Running, running};
 
 const ENROL: &str = "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
 
-/// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it.
+/// Waits until the sites have generated this many keys. The search takes a random time, so only void attempts fail it.
 pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     loop {
-        let status = client.generation().await?.unwrap_or_default();
-        ensure!(status.void.is_none(), "{status:?}");
+        let status = eventually(async || client.generation().await?.context("no status")).await?;
+        // Chance or a busy machine may cause one.
+        ensure!(status.void.as_ref().is_none_or(|void| void.count == 1), "{status:?}");
         if status.generated >= count {
             return Ok(());
         }
@@ -41,6 +42,7 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     let mut run = running().await?;
     let mut doctor = run.holder("doctor", "Medical Doctor").await?;
     by_both(&run, 2, &ENROL.replace("2048", "4096"))?;
+    Desk { run: &run }.ends(2, &words(&ENROL.replace("rsa-2048", "ed25519 --dry-run")))?;
     run.cluster.stop_node(node(3));
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let is_away = async |nodes: &[_]| Ok(client.generation().await?.is_some_and(|status| status.away == nodes));

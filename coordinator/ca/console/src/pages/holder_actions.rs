@@ -123,6 +123,8 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
                     button.secondary { (page.t("内容を確認", "Review")) }
                 }
             }
+        }
+        @if is_alive || row.state == CredentialState::Generating {
             details { summary { (page.t("失効させる", "Revoke")) } (with_text("revoke", "reason", reason, false)) }
         }
         details { summary { (page.t("メモを追加する", "Add a note")) } (with_text("note", "note", page.t("メモ", "Note"), true)) }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 
 use axum::body::{Body, to_bytes};
 use axum::extract::State;
@@ -19,6 +18,7 @@ use warifu_client::connection::Connection;
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
 use warifu_desk::facts::Fallback;
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::{
     InboxCommand, InboxEntry, InboxPage, InboxState, OfficerRole, OfficerSignature, OrderCommand, Posting, Sha256,
 };

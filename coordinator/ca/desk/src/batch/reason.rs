@@ -143,6 +143,15 @@ messages! {
             "鍵は廃棄済みです。鍵の交換が中断された場合、新しい鍵の指示は承認箱にあり、自動的に適用されます。承認箱になければ、廃棄済みの鍵も対象にしてやり直してください。",
             "its key is destroyed. After an interrupted replacement, the new key's order is in the inbox and applies \
              itself shortly. If it is not there, repeat the batch for destroyed keys too";
+        HasNewCredential =>
+            "鍵は廃棄済みで、加入者には別の鍵が登録されています。",
+            "its key is destroyed, and its holder has another credential";
+        SeveralDestroyed =>
+            "この加入者には廃棄済みの鍵が複数あります。引き継ぐ鍵の ID を指定してください。",
+            "the holder has several destroyed credentials: give the id of the one to follow";
+        SuccessorTaken =>
+            "新しい鍵の ID は使用済みです。古い鍵を廃棄してから、加入者をもう一度登録してください。",
+            "the id of its successor is taken: enrol the holder again instead, once the old key is destroyed";
         NoRsaKey =>
             "RSA 鍵ではありません。",
             "it has no RSA key";
@@ -152,6 +161,9 @@ messages! {
         KeyKept =>
             "新しい鍵の指示が承認箱に届かなかったため、古い鍵は廃棄していません。",
             "the old key is not destroyed, because the order for the new one is not in the inbox";
+        KeyKeptInDoubt { reason: Text } =>
+            "古い鍵は廃棄していません。やり直すか、承認箱にある新しい鍵の指示を却下してください。{reason}",
+            "the old key is not destroyed: repeat the batch, or decline the new key's order in the inbox. The cause: {reason}";
         KeyNotQueued { reason: Text } =>
             "古い鍵は廃棄しましたが、新しい鍵の指示はまだ承認箱にある可能性があります。{reason}",
             "the old key is destroyed, but the order for the new one may still be in the inbox: {reason}";

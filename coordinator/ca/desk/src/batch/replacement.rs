@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_client::clock::now;
 use warifu_pages::{Explain as _, Text};
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::directory::HolderRow;
+use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::generation::QUEUE_KEYS_MAX;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, ObjectVersion, OrderCommand, OrderId};
@@ -44,16 +44,27 @@ pub(super) async fn plan(
     if sites.is_unverified() {
         return Err(BatchError::CannotGenerate(QueueNote::Unknown));
     }
+    let taken = sites.by_id(&Vec::from_iter(rows.iter().map(|row| successor(row.credential)))).await?;
+    let destroyed = Vec::from_iter(rows.iter().filter(|row| row.state == CredentialState::Destroyed));
+    let found = sites.look_up(&Vec::from_iter(destroyed.iter().map(|row| Lookup::Holder(row.holder.clone())))).await?;
+    let mut same_holder = BTreeMap::from_iter(destroyed.iter().map(|row| row.credential).zip(found));
     let mut planned = 0;
-    for Selected { mut line, row, .. } in selected {
+    for Selected { mut line, row, is_by_holder, .. } in selected {
         let Some(row) = row else {
             draft.add_settled(line);
             continue;
         };
         let provenance = origins.remove(&row.credential).map(|checked| checked.map(|key| key.provenance));
+        let holders_rows = same_holder.remove(&row.credential).unwrap_or_default();
         match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
             (CredentialState::Generating, ..) => line.skip(&Reason::KeyQueued),
+            _ if holders_rows.iter().any(|other| other.state != CredentialState::Destroyed) => {
+                line.skip(&Reason::HasNewCredential);
+            }
+            _ if is_by_holder && holders_rows.len() > 1 => line.refuse(&Reason::SeveralDestroyed),
+            _ if taken.contains_key(&successor(row.credential)) => line.refuse(&Reason::SuccessorTaken),
             (CredentialState::Destroyed, Some(Suite::Rsa(old)), Some(Ok(Provenance::OnceWhole))) if also_destroyed => {
+                planned += 1;
                 replace(draft, line, &row, size.unwrap_or(old))?;
                 continue;
             }
@@ -73,13 +84,17 @@ pub(super) async fn plan(
         }
         draft.add_settled(line);
     }
-    if planned > 0 { check_queue(sites, planned).await } else { Ok(()) }
+    check_queue(sites, planned).await
+}
+
+/// Derives the new credential, so that a second run finds the orders of an interrupted one.
+fn successor(old: CredentialId) -> CredentialId {
+    let hash = sha256(old.as_bytes());
+    CredentialId::new(std::array::from_fn(|place| hash[place]))
 }
 
 fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize) -> Result<(), OrderError> {
-    // Every run derives the same credential, so that a second run finds the orders of an interrupted one.
-    let hash = sha256(row.credential.as_bytes());
-    let credential = CredentialId::new(std::array::from_fn(|place| hash[place]));
+    let credential = successor(row.credential);
     let enrolments = vec![Enrolment { credential, holder: row.holder.clone(), subject: row.subject.clone() }];
     let has_key = row.state != CredentialState::Destroyed;
     line.action = format!("{}generate {}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
@@ -104,13 +119,17 @@ fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize
     Ok(())
 }
 
+/// The queue's status is a coordinator's word. If that is false, the new keys come late.
 async fn check_queue(sites: &Sites, planned: usize) -> Result<(), BatchError> {
+    if planned == 0 {
+        return Ok(());
+    }
     let status = sites.client().generation().await?;
     if let Some(note) = QueueNote::obstacles(status.as_ref()).into_iter().next() {
         return Err(BatchError::CannotGenerate(note));
     }
     let room = QUEUE_KEYS_MAX.saturating_sub(status.map_or(0, |status| status.queued)) as usize;
-    if planned > room { Err(BatchError::TooLong { max: room }) } else { Ok(()) }
+    if planned > room { Err(BatchError::CannotGenerate(QueueNote::Full { room })) } else { Ok(()) }
 }
 
 pub(super) const fn is_new_key(order: &OrderFile) -> bool {
@@ -137,8 +156,18 @@ impl Successors {
         Self(lines.iter().filter_map(pair).collect())
     }
 
+    pub(super) fn ids(&self) -> BTreeSet<OrderId> {
+        self.0.values().map(|order| order.0.body.id).collect()
+    }
+
     /// Holds back each destruction unless the sites show its successor in the inbox, with all its approvals.
     pub(super) async fn hold_back(&self, sites: &Sites, results: &mut BTreeMap<OrderId, (Status, Text)>) {
+        let in_doubt = |reason| (Status::NotSent, Reason::KeyKeptInDoubt { reason }.text());
+        // The officers may have read the plan for a long time.
+        if let Err(error) = check_queue(sites, self.0.len()).await {
+            results.extend(self.0.keys().copied().chain(self.ids()).map(|order| (order, in_doubt(error.text()))));
+            return;
+        }
         let (mut pairs, mut claims) = (Vec::new(), Vec::new());
         let kept = || (Status::NotSent, Reason::KeyKept.text());
         for (destruction, OrderFile(new_key, _)) in &self.0 {
@@ -150,8 +179,8 @@ impl Successors {
                 results.insert(*destruction, kept());
             }
         }
-        for (place, _) in sites.unconfirmed(&claims).await {
-            results.extend(pairs[place].map(|order| (order, kept())));
+        for (place, error) in sites.unconfirmed(&claims).await {
+            results.extend(pairs[place].map(|order| (order, in_doubt(error.text()))));
         }
     }
 

@@ -11,7 +11,7 @@ use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
 
 use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
-use super::replacement::is_new_key;
+use super::replacement::{Successors, is_new_key};
 use super::run::Batch;
 use crate::inbox::{Inbox, InboxState, Item, Reference, Scope};
 use crate::orders::{OrderError, OrderFile};
@@ -24,8 +24,9 @@ impl Batch {
         if self.check_approvals(inbox.desk()).is_err() {
             return;
         }
-        let orders: Vec<OrderFile> =
-            self.plan.orders().iter().filter(|order| !inbox.is_complete(order) || is_new_key(order)).cloned().collect();
+        let successors = Successors::of(&self.lines, self.plan.orders()).ids();
+        let must_wait = |order: &&OrderFile| !inbox.is_complete(order) || successors.contains(&order.0.body.id);
+        let orders: Vec<OrderFile> = self.plan.orders().iter().filter(must_wait).cloned().collect();
         if orders.is_empty() {
             return;
         }

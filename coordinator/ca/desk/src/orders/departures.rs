@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{ClusterRecord, NodeId, OrderCommand};
+use warifu_protocol::{ClusterRecord, CommandClass, NodeId, OrderCommand};
 
 use super::desk::Desk;
 
@@ -27,7 +27,7 @@ pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command:
     let mut warnings = now
         .map_or(local, |now| &now.cluster)
         .departure_warnings(command, "approve", |id| Some(now?.running.contains(&id)));
-    if let Some(NodesNow { queued_keys: count @ 1.., .. }) = now.filter(|_| changes_roster(command)) {
+    if let Some(NodesNow { queued_keys: count @ 1.., .. }) = now.filter(|now| abandons_queue(&now.cluster, command)) {
         warnings.push(format!(
             "this change abandons the {count} RSA key(s) that wait to be generated, and deletes their credentials: \
              let the queue empty first, or save the list of credentials in the state `generating`"
@@ -36,6 +36,36 @@ pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command:
     warnings
 }
 
-pub(super) fn changes_roster(command: &OrderCommand) -> bool {
-    command.versioned_object() == Some(ObjectRef::Roster)
+/// Returns true if the warnings for this order need [`NodesNow`].
+pub(super) fn concerns_nodes(command: &OrderCommand) -> bool {
+    matches!(command.versioned_object(), Some(ObjectRef::Roster | ObjectRef::Policy))
+}
+
+fn abandons_queue(cluster: &ClusterRecord, command: &OrderCommand) -> bool {
+    match command {
+        OrderCommand::UpdatePolicy { policy } => {
+            policy.rules_for(CommandClass::Import) != cluster.policy.rules_for(CommandClass::Import)
+        }
+        _ => command.versioned_object() == Some(ObjectRef::Roster),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{ApprovalRule, ClusterId, OfficerRole};
+
+    use super::*;
+
+    #[test]
+    fn only_a_policy_with_another_rule_for_new_keys_warns_of_the_queue() {
+        let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
+        let now = NodesNow { cluster: cluster.clone(), running: BTreeSet::new(), queued_keys: 1 };
+        let mut stricter = cluster.policy.clone();
+        stricter.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
+        for (policy, warnings) in [(cluster.policy.clone(), 0), (stricter, 1)] {
+            let command = OrderCommand::UpdatePolicy { policy };
+            assert!(concerns_nodes(&command));
+            assert_eq!(departures(Some(&now), &cluster, &command).len(), warnings);
+        }
+    }
 }

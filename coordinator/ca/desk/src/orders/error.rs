@@ -141,7 +141,7 @@ pub enum OrderError {
     /// Ordered keys have left the queue.
     #[error(
         "the sites show no key for {count} holder(s), the first of whom is {holder}: the roster changed, 8 attempts \
-         were void, or officers ended the credential. Enrol these holders again"
+         were void, or officers ended the credential. Enrol those again who still need a key"
     )]
     KeysAbandoned { holder: Name, count: usize },
     /// The queue does not advance.
@@ -192,7 +192,7 @@ impl Explain for OrderError {
             Self::OfficerRole { officer, needed, .. } => {
                 format!("{officer} は承認できません。{}の承認が必要です。", glossary::role(Language::Japanese, *needed))
             }
-Self::NotAtSites(_) => "拠点で生成できるのは RSA-2048 と RSA-3072 の鍵で、しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。".to_owned(),
+            Self::NotAtSites(_) => "拠点で生成できるのは RSA-2048 と RSA-3072 の鍵で、しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。".to_owned(),
             Self::NotInInbox { reference } => format!("承認箱に {reference} はありません。"),
             Self::Expired { .. } => "指示の有効期限が過ぎています。作り直してください。".to_owned(),
             Self::StopIncomplete { .. } => {

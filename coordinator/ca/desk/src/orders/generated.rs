@@ -8,7 +8,7 @@ use warifu_protocol::facts::QUESTIONS_MAX;
 use warifu_protocol::wire::CredentialState;
 
 use super::error::OrderError;
-use crate::facts::Sites;
+use crate::facts::{FactsError, Sites};
 use crate::generation::QueueNote;
 use crate::progress::{Activity, Progress};
 
@@ -27,24 +27,17 @@ pub async fn await_generated(
 ) -> Result<(), OrderError> {
     let (activity, total) = (Activity::start(progress, "the sites are generating the keys"), enrolments.len());
     let (mut done, mut abandoned, mut advanced) = (0, Vec::new(), Instant::now());
+    let mut reported = String::new();
     loop {
         // The queue keeps the order, so only the first keys can have changed.
         let next = &enrolments[done..total.min(done + QUESTIONS_MAX)];
-        match sites.by_id(&Vec::from_iter(next.iter().map(|one| one.credential))).await {
-            Ok(mut rows) => {
-                let mut generated = Vec::new();
-                for one in next {
-                    match rows.remove(&one.credential) {
-                        Some(row) if row.state == CredentialState::Generating => break,
-                        Some(row) if row.key.is_some() => generated.push(row),
-                        Some(_) | None => abandoned.push(&one.holder),
-                    }
-                    done += 1;
-                }
-                for checked in sites.check_origins(&generated).await? {
-                    checked?.require_generated()?;
-                }
+        match ended(sites, next).await {
+            Ok(have_keys) => {
+                done += have_keys.len();
+                abandoned
+                    .extend(next.iter().zip(have_keys).filter(|(_, has_key)| !has_key).map(|(one, _)| &one.holder));
             }
+            Err(error @ FactsError::OriginMissing { .. }) => return Err(error.into()),
             Err(error) if error.kind() == ErrorKind::Unknown && advanced.elapsed() < OBSTACLE_DEADLINE => {
                 tokio::time::sleep(PAUSE).await;
                 continue;
@@ -64,8 +57,26 @@ pub async fn await_generated(
         } else if advanced.elapsed() >= OBSTACLE_DEADLINE && !is_retrying {
             return Err(OrderError::KeysDelayed { left: total - done, reasons });
         }
-        activity.update(&format!("{} of {total} keys generated{why}", done - abandoned.len()));
+        let text = format!("{} of {total} keys generated{why}", done - abandoned.len());
+        if text != reported {
+            // The wait can take hours, and a log file shows no activity.
+            progress.note(&text);
+            activity.update(&text);
+            reported = text;
+        }
         progress.count(done, total);
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// Returns for each enrolment, up to the first that is still queued, whether it has a key with a verified proof.
+async fn ended(sites: &Sites, enrolments: &[Enrolment]) -> Result<Vec<bool>, FactsError> {
+    let mut rows = sites.by_id(&Vec::from_iter(enrolments.iter().map(|one| one.credential))).await?;
+    let rows = enrolments.iter().map(|one| rows.remove(&one.credential));
+    let rows = rows.take_while(|row| row.as_ref().is_none_or(|row| row.state != CredentialState::Generating));
+    let keys = Vec::from_iter(rows.map(|row| row.filter(|row| row.key.is_some())));
+    for checked in sites.check_origins(&Vec::from_iter(keys.iter().flatten().cloned())).await? {
+        checked?.require_generated()?;
+    }
+    Ok(keys.iter().map(Option::is_some).collect())
 }

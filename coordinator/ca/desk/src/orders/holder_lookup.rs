@@ -18,7 +18,7 @@ use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::SessionView;
 use warifu_protocol::{ClusterRecord, CredentialId, SessionId};
 
-use super::departures::{NodesNow, changes_roster};
+use super::departures::{NodesNow, concerns_nodes};
 use super::desk::Desk;
 use super::file::OrderFile;
 use super::holder_sources::{
@@ -58,7 +58,7 @@ impl HolderLookup {
             (Some(_), Err(error)) => lookup.reason = Some(chain(&error)),
             (Some(_), Ok(sites)) => lookup.ask_cluster(sites, orders).await,
         }
-        if orders.iter().any(|order| changes_roster(&order.0.body.command)) {
+        if orders.iter().any(|order| concerns_nodes(&order.0.body.command)) {
             lookup.nodes = timeout(LOOKUPS_DEADLINE, NodesNow::ask(desk)).await.ok().flatten();
         }
         Ok(lookup)

@@ -2,19 +2,22 @@
 
 use warifu_api::paths;
 use warifu_core::origin::OriginError;
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, OrderCommand, Origin, SubjectFields, Threshold};
+use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, Origin, SubjectFields, Threshold};
 use warifu_testkit::{MockTls, World, name, node};
 use warifu_threshold::rsa::KeySize;
 
 use super::coordinator::{Coordinator, desk};
-use super::results::run;
+use super::results::{approved, operator_key, run};
 use crate::batch::{BatchError, BatchRequest, Holders, Status, fetch_csrs, plan_csrs};
 use crate::directory::CredentialRef;
 use crate::facts::{FactsError, Provenance};
+use crate::generation::QueueNote;
+use crate::inbox::Inbox;
 use crate::orders::{OrderError, await_generated};
-use crate::{Request, Silent};
+use crate::{Request, Silent, StopWait};
 
 fn holder(number: u8) -> Enrolment {
     let subject = SubjectFields::new("JP", None, "Hanako Iryo", number.to_string()).expect("a subject");
@@ -102,9 +105,15 @@ async fn old_key_is_kept_unless_a_new_one_can_follow() {
         let lines = run(&world, &desk, request(size)).await;
         assert_eq!(Vec::from_iter(lines.iter().map(|line| line.status)), [first, Status::Invalid, Status::AlreadyDone]);
     }
-    assert_eq!(one.calls(paths::ORDERS), 0);
+    let planned_before = approved(&world, &desk, request(None)).await;
     one.script.lock().queue.queued = 10_000;
-    assert!(matches!(desk.plan_batch(request(None), &Silent).await, Err(BatchError::TooLong { max: 0 })));
+    let lines = planned_before.run(&desk, StopWait::No, &Silent).await.expect("a report").lines;
+    assert!(lines[0].detail.en.contains("room for only 0"), "{lines:?}");
+    assert_eq!(one.calls(paths::ORDERS), 0);
+    assert!(matches!(
+        desk.plan_batch(request(None), &Silent).await,
+        Err(BatchError::CannotGenerate(QueueNote::Full { room: 0 }))
+    ));
     one.script.lock().queue.away = vec![node(4)];
     assert!(matches!(desk.plan_batch(request(None), &Silent).await, Err(BatchError::CannotGenerate(_))));
 }
@@ -115,9 +124,41 @@ async fn holder_of_a_destroyed_key_gets_a_new_one_only_on_request() {
     let credential = holder(1).credential;
     world.must_order(OrderCommand::Destroy { credential });
     let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    let (inbox, key) = (Inbox::open(&desk).await.expect("an inbox"), operator_key());
     for (also_destroyed, status) in [(false, Status::Invalid), (true, Status::Done)] {
         let holders = Holders::Named(vec![CredentialRef::Credential(credential)]);
-        let lines = run(&world, &desk, BatchRequest::ReplaceKeys { holders, size: None, also_destroyed }).await;
+        let mut batch =
+            approved(&world, &desk, BatchRequest::ReplaceKeys { holders, size: None, also_destroyed }).await;
+        // The order follows no destruction, so it must not rest in the inbox.
+        batch.post_incomplete(&inbox, &key, &Silent).await;
+        let lines = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines;
         assert_eq!(lines[0].status, status, "{lines:?}");
     }
+}
+
+#[tokio::test]
+async fn replacement_considers_the_holders_other_credentials() {
+    let (tls, (mut world, _)) = (MockTls::default(), three_holders());
+    let (old, second) = (holder(1).credential, holder(9).credential);
+    let planned = async |world: &World, named: &CredentialRef| {
+        let request = BatchRequest::ReplaceKeys {
+            holders: Holders::Named(vec![named.clone()]),
+            size: None,
+            also_destroyed: true,
+        };
+        let coordinator = Coordinator::of(world, &tls);
+        let line =
+            desk(world, &tls, &[&coordinator]).plan_batch(request, &Silent).await.expect("a plan").lines.remove(0);
+        (line.status, line.detail.en)
+    };
+    let (by_id, by_holder) = (CredentialRef::Credential(old), CredentialRef::Holder(holder(1).holder));
+    let credential = CredentialId::new(*sha256(old.as_bytes()).first_chunk().expect("16 bytes"));
+    world.must(Command::Order(world.generation_order(vec![Enrolment { credential, ..holder(4) }], 2048)));
+    assert!(matches!(planned(&world, &by_id).await, (Status::Invalid, text) if text.contains("successor is taken")));
+
+    world.must_order(OrderCommand::Destroy { credential: old });
+    world.must(Command::Order(world.generation_order(vec![Enrolment { credential: second, ..holder(1) }], 2048)));
+    assert_eq!(planned(&world, &by_id).await.0, Status::AlreadyDone);
+    world.must_order(OrderCommand::Destroy { credential: second });
+    assert!(matches!(planned(&world, &by_holder).await, (Status::Invalid, text) if text.contains("several destroyed")));
 }

@@ -1,26 +1,38 @@
 //! What the desk calls done, and what that costs.
 
-use crate::inbox::Inbox;
 use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData as _, RsaKeySize, SigningKey as _};
 use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
-use warifu_client::keys::{OfficerKeyFile, Passphrase};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
 use warifu_testkit::{MockTls, NOW, World, name};
 
 use super::coordinator::{Coordinator, Facts, desk};
-use crate::batch::{BatchRequest, Holders, Input, Line, List, Status};
+use crate::batch::{Batch, BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportedFile, Standing, standings};
 use crate::directory::CredentialRef;
 use crate::facts::{Claim, key_id};
+use crate::inbox::Inbox;
 use crate::orders::{Attachment, OrderFile, Pace};
 use crate::{Desk, Plan, Silent, StopWait};
 
 pub(super) async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
+    approved(world, desk, request).await.run(desk, StopWait::No, &Silent).await.expect("a report").lines
+}
+
+pub(super) fn operator_key() -> OfficerKey {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (path, passphrase) =
+        (directory.path().join("key"), Passphrase::new("correct horse".to_owned()).expect("valid"));
+    OfficerKeyFile::create(&path, name("desk-1"), OfficerRole::Operator, &passphrase).expect("a key");
+    OfficerKeyFile::read(&path).and_then(|file| file.open(&passphrase)).expect("a key")
+}
+
+pub(super) async fn approved(world: &World, desk: &Desk, request: BatchRequest) -> Batch {
     let mut batch = desk.plan_batch(request, &Silent).await.expect("a plan");
     let approve = |order: &OrderFile| world.officers.approve(order.0.body.clone(), &[]).into();
     batch.plan = Plan::new(batch.plan.orders().iter().map(approve).collect(), Attachment::None);
-    batch.run(desk, StopWait::No, &Silent).await.expect("a report").lines
+    batch
 }
 
 #[tokio::test]
@@ -69,7 +81,7 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
     use axum::routing::{get, post};
     use axum::{Json, Router};
 
-    let (tls, world, directory) = (MockTls::default(), World::founded(), tempfile::tempdir().expect("a directory"));
+    let (tls, world) = (MockTls::default(), World::founded());
     let mut liar = Coordinator::of(&world, &tls);
     let list = List { input: Input { name: "list".to_owned(), bytes: b"1310000001".into() }, as_written: true };
     let planner = desk(&world, &tls, &[&liar]);
@@ -96,10 +108,7 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
         .route(paths::INBOX, post(async || Json(InboxChanged { index: None })))
         .route(paths::INBOX_LOOKUP, post(move || std::future::ready(page.clone())));
     liar.url = tls.serve(routes);
-    let (path, passphrase) =
-        (directory.path().join("key"), Passphrase::new("correct horse".to_owned()).expect("valid"));
-    OfficerKeyFile::create(&path, name("desk-1"), OfficerRole::Operator, &passphrase).expect("a key");
-    let key = OfficerKeyFile::read(&path).and_then(|file| file.open(&passphrase)).expect("a key");
+    let key = operator_key();
     let mut desk = desk(&world, &tls, &[&liar]);
     desk.cluster.officers.push(key.officer().clone());
     batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, &Silent).await;

@@ -85,8 +85,11 @@ pub struct KeyCensus {
 }
 
 impl KeyCensus {
-    /// Counts one credential.
+    /// Counts one credential, unless the sites have not generated its key.
     pub fn add(&mut self, view: &CredentialView, now: UnixMillis) {
+        if view.origin == Origin::Generated && view.public_key_package.is_none() {
+            return;
+        }
         let keys = &mut self.keys;
         let (origin, officers) = match &view.origin {
             Origin::Generated => (KeyOrigin::Generated, None),

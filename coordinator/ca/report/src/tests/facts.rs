@@ -35,6 +35,10 @@ fn the_census_counts_keys_and_finds_second_keys_and_undestroyed_ones() {
     assert!(keys.longest_certificate_millis > DAY);
     assert_eq!(census(&[&first], NOW.plus(36_500 * DAY)).expired, 1);
 
+    let mut queued = first.clone();
+    (queued.state, queued.public_key_package) = (CredentialState::Generating, None);
+    assert_eq!(census(&[&queued], NOW).live(), 0);
+
     let mut twin = first.clone();
     let keys = census(&[&first, &twin], NOW);
     assert_eq!((keys.repeated_holders, keys.repeated_keys), (1, 1));

@@ -91,6 +91,9 @@ struct PreviewLine<'a> {
 }
 
 pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
+    if args.at_sites && !matches!(args.suite, Some(Suite::Rsa(_))) {
+        return Err(CommandError::Usage("--at-sites is for RSA keys: pass `--suite rsa-2048`".to_owned()));
+    }
     // A dry run works without a genesis.
     let mut desk = args.order.desk();
     if let (Ok(desk), Some(Suite::Rsa(size)), true) = (&mut desk, args.suite, args.at_sites) {
@@ -140,9 +143,6 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     let dealer = match (&args.dealer, args.order.approve_with.first()) {
         (Some(_), _) if suite == Suite::Ed25519 => {
             return Err(CommandError::Usage("--dealer is for RSA keys: pass `--suite rsa-2048`".to_owned()));
-        }
-        _ if suite == Suite::Ed25519 && args.at_sites => {
-            return Err(CommandError::Usage("--at-sites is for RSA keys: pass `--suite rsa-2048`".to_owned()));
         }
         (None, Some(key)) if args.order.inbox => Some(OfficerKeyFile::read(key)?.officer.id),
         (dealer, _) => dealer.clone(),

@@ -17,7 +17,7 @@ pub(super) fn list(credentials: &[CredentialView]) -> String {
             view.holder.to_string(),
             view.subject.to_string(),
             view.state.to_string(),
-            view.origin.to_string(),
+            if view.public_key_package.is_some() { view.origin.to_string() } else { "-".to_owned() },
             view.authenticators.len().to_string(),
             view.pending.len().to_string(),
             suite(view),
@@ -117,9 +117,7 @@ fn node_ids(nodes: &[NodeId]) -> String {
 
 fn key(origin: &Open<Origin>) -> String {
     match origin {
-        Open::Known(Origin::Generated) => {
-            "generated jointly by the nodes; the complete private key never existed".to_owned()
-        }
+        Open::Known(Origin::Generated) => "generated jointly by the nodes, as the coordinator reports".to_owned(),
         Open::Known(Origin::Imported { order, officers }) => {
             format!(
                 "IMPORTED by order {order}, approved by {}: the complete private key existed before the import",

@@ -264,7 +264,7 @@ async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -
         eventually(async || case.judge(run, &workflow.truth).await).await.context(context.clone())?;
     }
     let after = other.row(run).await?;
-    let has_got_key = before.contains("generating") && after.contains("generated");
+    let has_got_key = before.contains("state: Generating") && after.contains("state: Generated");
     ensure!(after == before || has_got_key, "another holder has changed: {context}");
     Ok(match ended.code {
         _ if !told.is_told() => "no lie",
