@@ -153,11 +153,13 @@ async fn replacement_considers_the_holders_other_credentials() {
     };
     let (by_id, by_holder) = (CredentialRef::Credential(old), CredentialRef::Holder(holder(1).holder));
     let credential = CredentialId::new(*sha256(old.as_bytes()).first_chunk().expect("16 bytes"));
-    world.must(Command::Order(world.generation_order(vec![Enrolment { credential, ..holder(4) }], 2048)));
+    let order = world.generation_order(vec![Enrolment { credential, ..holder(4) }], 2048);
+    world.must(Command::Order(order));
     assert!(matches!(planned(&world, &by_id).await, (Status::Invalid, text) if text.contains("successor is taken")));
 
     world.must_order(OrderCommand::Destroy { credential: old });
-    world.must(Command::Order(world.generation_order(vec![Enrolment { credential: second, ..holder(1) }], 2048)));
+    let order = world.generation_order(vec![Enrolment { credential: second, ..holder(1) }], 2048);
+    world.must(Command::Order(order));
     assert_eq!(planned(&world, &by_id).await.0, Status::AlreadyDone);
     world.must_order(OrderCommand::Destroy { credential: second });
     assert!(matches!(planned(&world, &by_holder).await, (Status::Invalid, text) if text.contains("several destroyed")));
