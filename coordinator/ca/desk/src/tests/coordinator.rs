@@ -153,7 +153,11 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
         Facts::OfAnotherNonce => query.nonce = warifu_protocol::Challenge::new([0; 32]),
     }
     let script = script.lock();
-    let answers = answer_all(&script.store, &HolderIndex::default(), &query.questions).expect("a state");
+    let mut index = HolderIndex::default();
+    while !index.is_complete() {
+        index.build(&script.store).expect("a state");
+    }
+    let answers = answer_all(&script.store, &index, &query.questions).expect("a state");
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
     let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
