@@ -56,11 +56,12 @@ pub(super) async fn plan(
         };
         let provenance = origins.remove(&row.credential).map(|checked| checked.map(|key| key.provenance));
         let holders_rows = same_holder.remove(&row.credential).unwrap_or_default();
+        let current = holders_rows.iter().find(|row| row.state != CredentialState::Destroyed).map(|row| row.credential);
         match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
             (CredentialState::Generating, ..) => line.skip(&Reason::KeyQueued),
-            _ if holders_rows.iter().any(|other| other.state != CredentialState::Destroyed) => {
-                line.skip(&Reason::HasNewCredential);
-            }
+            _ if current == Some(successor(row.credential)) => line.skip(&Reason::HasNewCredential),
+            // That key may be dealt too, so the line is not done.
+            _ if current.is_some() => line.refuse(&Reason::HasNewCredential),
             _ if is_by_holder && holders_rows.len() > 1 => line.refuse(&Reason::SeveralDestroyed),
             _ if taken.contains_key(&successor(row.credential)) => line.refuse(&Reason::SuccessorTaken),
             (CredentialState::Destroyed, Some(Suite::Rsa(old)), Some(Ok(Provenance::OnceWhole))) if also_destroyed => {

@@ -125,7 +125,7 @@ async fn holder_of_a_destroyed_key_gets_a_new_one_only_on_request() {
     world.must_order(OrderCommand::Destroy { credential });
     let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
     let (inbox, key) = (Inbox::open(&desk).await.expect("an inbox"), operator_key());
-    for (also_destroyed, status) in [(false, Status::Invalid), (true, Status::Done)] {
+    for (also_destroyed, status) in [(false, Status::Invalid), (true, Status::Done), (false, Status::AlreadyDone)] {
         let holders = Holders::Named(vec![CredentialRef::Credential(credential)]);
         let mut batch =
             approved(&world, &desk, BatchRequest::ReplaceKeys { holders, size: None, also_destroyed }).await;
@@ -160,7 +160,7 @@ async fn replacement_considers_the_holders_other_credentials() {
     world.must_order(OrderCommand::Destroy { credential: old });
     let order = world.generation_order(vec![Enrolment { credential: second, ..holder(1) }], 2048);
     world.must(Command::Order(order));
-    assert_eq!(planned(&world, &by_id).await.0, Status::AlreadyDone);
+    assert!(matches!(planned(&world, &by_id).await, (Status::Invalid, text) if text.contains("another credential")));
     world.must_order(OrderCommand::Destroy { credential: second });
     assert!(matches!(planned(&world, &by_holder).await, (Status::Invalid, text) if text.contains("several destroyed")));
 }
