@@ -63,7 +63,11 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     ensure!(csv.lines().count() == 4 && csv.matches(",signature,").count() == 3, "{csv}");
     ensure!(csv.matches(&format!("'{NAME}")).count() == 2, "{csv}");
     let cut = search(&run, 3, &security, "--kind signature --limit 2 --json")?;
-    ensure!(signatures(&cut, &[])?.len() == 2, "{}", cut.out);
+    // The limit applies to each log too, where a site that served a second signer set has one signature twice.
+    let rows = signatures(&cut, &[])?;
+    let sources = rows.first().and_then(|row| row["sources"].as_array()).context("no sources")?;
+    let fills_a_log = sources.iter().any(|one| sources.iter().any(|other| other != one && other["log"] == one["log"]));
+    ensure!(rows.len() == 2 || (rows.len() == 1 && fills_a_log), "{}", cut.out);
     ensure!(cut.json()?["complete"] == false && cut.err.contains("limit"), "{}", cut.err);
     let refused = search(&run, 1, &operator, "--kind signature")?.err;
     ensure!(refused.contains("needs the role auditor or security officer"), "{refused}");
