@@ -18,13 +18,12 @@ use super::{READY, Running, running};
 
 const ENROL: &str = "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
 
-/// Waits until the sites have generated this many keys. The search takes a random time, so only void attempts fail it.
+/// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it.
 pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     loop {
         let status = eventually(async || client.generation().await?.context("no status")).await?;
-        // Chance or a busy machine may cause one.
-        ensure!(status.void.as_ref().is_none_or(|void| void.count == 1), "{status:?}");
+        ensure!(status.void.is_none(), "{status:?}");
         if status.generated >= count {
             return Ok(());
         }
