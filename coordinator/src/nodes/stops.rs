@@ -73,8 +73,10 @@ impl Stops {
             pursuit.progress.lock().logged(*index);
         }
         let refused = pursuit.progress.lock().refused();
-        if refused.is_some() && matches!(log, Some(Ok(Proposed { outcome: Err(_), .. }))) {
-            // Nobody will obey it, however often it is sent.
+        if let Some(Ok(Proposed { outcome: Err(refusal), .. })) = &log
+            && (refused.is_some() || refusal.ends_stop())
+        {
+            // The caller learns that it is refused, so it must not take effect when its object changes later.
             pursuit.permit.lock().take();
         }
         Some(Stopped { report: pursuit.report(), log, refused })
@@ -153,13 +155,16 @@ impl Stops {
         let (nodes, pursuit) = (Arc::clone(&self.nodes), Arc::clone(pursuit));
         let work = async move {
             let until = Instant::now() + STOP_PURSUED_FOR;
-            loop {
-                round(&nodes, &pursuit).await;
-                let goes_on = pursuit.permit.lock().is_some() && Instant::now() < until;
-                if pursuit.progress.lock().missing().is_empty() || !goes_on {
-                    break;
-                }
+            round(&nodes, &pursuit).await;
+            let goes_on = || {
+                let is_missed = !pursuit.progress.lock().missing().is_empty();
+                is_missed && pursuit.permit.lock().is_some() && Instant::now() < until
+            };
+            while goes_on() {
                 sleep(STOP_PURSUE_PAUSE).await;
+                if goes_on() {
+                    round(&nodes, &pursuit).await;
+                }
             }
             pursuit.permit.lock().take();
         };

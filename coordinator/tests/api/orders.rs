@@ -6,7 +6,7 @@ use warifu_api::{PacketState, Problem, StopReportState};
 use warifu_coordinator::limits::PROPOSE_CALL_DEADLINE;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, IMPORT_PACKET_BYTES_MAX};
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{ImportPacket, NodeId, OrderCommand, OrderId, StopId};
+use warifu_protocol::{CredentialId, ImportPacket, NodeId, OrderCommand, OrderId, StopId};
 use warifu_testkit::until;
 
 use super::support::{CREDENTIAL, Fault, code, give_order, must_signing_fixture, order};
@@ -191,4 +191,17 @@ async fn a_suspension_that_was_undone_is_refused_when_it_is_sent_again() {
     }
     client.order(&order(&fixture, 2, OrderCommand::Resume { credential: CREDENTIAL })).await.unwrap();
     assert_eq!(code(&client.order(&suspend).await.unwrap_err()), ("order-replayed", 409));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_that_the_log_refused_is_not_brought_to_a_node_that_returns() {
+    let fixture = must_signing_fixture("").await;
+    fixture.sites.fault(5, Some(Fault::Down));
+    let unknown = OrderCommand::Suspend { credential: CredentialId::new([99; 16]) };
+    assert_eq!(code(&give_order(&fixture, 1, unknown).await.unwrap_err()).0, "credential-unknown");
+    let later =
+        give_order(&fixture, 2, OrderCommand::Revoke { credential: CREDENTIAL }).await.unwrap().stop.unwrap().stop;
+    fixture.sites.fault(5, None);
+    until("the later stop arrives", async || Ok(fixture.sites.stops(5).contains(&later))).await.unwrap();
+    assert_eq!(fixture.sites.stops(5), [later]);
 }

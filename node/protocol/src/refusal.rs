@@ -528,6 +528,15 @@ impl Refusal {
         }
     }
 
+    /// Returns true if the log refuses a valid stop because there is nothing to stop. That ends the stop.
+    #[must_use]
+    pub const fn ends_stop(&self) -> bool {
+        matches!(
+            self,
+            Self::CredentialState { .. } | Self::CredentialUnknown { .. } | Self::SessionUnknown | Self::CardUnbound
+        )
+    }
+
     /// Returns the party that must act.
     #[must_use]
     pub const fn fault(&self) -> Fault {

@@ -234,6 +234,10 @@ impl Sites {
         self.site(node(number)).lock().shares
     }
 
+    pub fn stops(&self, number: u8) -> Vec<StopId> {
+        self.site(node(number)).lock().stops.keys().copied().collect()
+    }
+
     pub fn all_shares(&self) -> u64 {
         (1..=NODES).map(|number| self.shares(number)).sum()
     }

@@ -162,7 +162,7 @@ impl Holds {
     /// Returns true if this stop is held, and this refusal would end the hold once the log gives it.
     #[must_use]
     pub fn awaits_refusal(&self, stop: &StopCommand, refusal: &Refusal) -> bool {
-        is_about_the_object(refusal) && self.index.read().open.contains_key(&stop.id())
+        refusal.ends_stop() && self.index.read().open.contains_key(&stop.id())
     }
 
     /// The holds that an applied entry ends: the stop's own, and those of earlier stops of the same object that can no
@@ -183,7 +183,7 @@ impl Holds {
         }
         let how = match refusal {
             None | Some(Refusal::OrderReplayed) => HoldEnd::Logged(index),
-            Some(refusal) if is_about_the_object(refusal) => HoldEnd::Refused(index),
+            Some(refusal) if refusal.ends_stop() => HoldEnd::Refused(index),
             Some(_) => return Vec::new(),
         };
         let id = stop.id();
@@ -201,16 +201,6 @@ impl Holds {
         }
         ended
     }
-}
-
-const fn is_about_the_object(refusal: &Refusal) -> bool {
-    matches!(
-        refusal,
-        Refusal::CredentialState { .. }
-            | Refusal::CredentialUnknown { .. }
-            | Refusal::SessionUnknown
-            | Refusal::CardUnbound
-    )
 }
 
 impl Index {
