@@ -79,6 +79,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         length: ROUND * (iterations + faults + 1),
         rate: *rate,
         clients: CLIENTS,
+        write_pause: Duration::ZERO,
         quiet: HOLD,
         hold: HOLD,
         heal: ROUND,

@@ -126,6 +126,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Ran> {
         length: length + heal,
         rate: RATE,
         clients: options.clients,
+        write_pause: Duration::ZERO,
         quiet: Duration::from_secs(1),
         hold: Duration::from_millis(options.round_millis / 2),
         heal,

@@ -36,6 +36,9 @@ pub struct Options {
     /// Documents per second, sent on schedule without waiting for earlier ones.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=200))]
     pub rate: u32,
+    /// Milliseconds for which each of the two clients that write to the log rests between its orders.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=10_000))]
+    pub write_pause: u64,
     /// Seconds for which a fault lasts. Some kinds last twice or half as long.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub hold: u64,

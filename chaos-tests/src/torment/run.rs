@@ -80,6 +80,7 @@ pub(crate) struct Course<'a> {
     /// Documents a second.
     pub(crate) rate: u32,
     pub(crate) clients: u8,
+    pub(crate) write_pause: Duration,
     /// Time without faults, at the beginning.
     pub(crate) quiet: Duration,
     /// How long one fault is held.
@@ -115,6 +116,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         length: Duration::from_secs(options.quiet) + length + OVERTIME + for_keys,
         rate: options.rate,
         clients: CLIENTS,
+        write_pause: Duration::from_millis(options.write_pause),
         quiet: Duration::from_secs(options.quiet),
         hold: Duration::from_secs(options.hold),
         heal: LEVEL_DEADLINE,
@@ -189,6 +191,7 @@ impl Course<'_> {
             &cluster.fixture.cluster,
             &cluster.mesh,
             self.clients,
+            self.write_pause,
             SeedTree::new(seed),
             &cluster.oracle,
         )?;

@@ -57,6 +57,7 @@ impl Writers {
         cluster: &LocalCluster,
         mesh: &Mesh,
         count: u8,
+        pause: Duration,
         seeds: SeedTree,
         oracle: &Oracle,
     ) -> anyhow::Result<Self> {
@@ -85,7 +86,7 @@ impl Writers {
                 dice: seeds.rng("writer", number.into()),
                 oracle: oracle.clone(),
             };
-            running.spawn(writer.run(stopped.clone()));
+            running.spawn(writer.run(pause, stopped.clone()));
         }
         Ok(Self { stop, running })
     }
@@ -104,7 +105,7 @@ impl Writers {
 }
 
 impl Writer {
-    async fn run(mut self, stopped: watch::Receiver<bool>) -> anyhow::Result<()> {
+    async fn run(mut self, pause: Duration, stopped: watch::Receiver<bool>) -> anyhow::Result<()> {
         while !*stopped.borrow() {
             let facility: Name = format!("lines-{}", hex::encode(self.dice.bytes::<8>())).parse()?;
             let command = OrderCommand::EnrolFacility { facility: facility.clone() };
@@ -123,6 +124,7 @@ impl Writer {
                 Ok(()) => self.oracle.written(place),
                 Err(refusal) => self.oracle.broken(format!("order {id} was refused: {refusal}")),
             }
+            sleep(pause).await;
         }
         Ok(())
     }
