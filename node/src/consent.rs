@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{Registry as _, StateStore};
+use warifu_core::registry::{GenerationReads as _, Registry as _, StateStore};
 use warifu_core::{describe, officer_reserve, registry};
 use warifu_protocol::{
     AuditEntry, AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
@@ -90,6 +90,7 @@ impl ConsentService {
         let runs =
             |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
         warnings.extend(view.cluster()?.departure_warnings(&order.body.command, "consent", runs));
+        warnings.extend(view.cluster()?.queue_warning(&order.body.command, view.generation()?.queued));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
         lines.push(format!("SHA-256 of the order: {}", order.body.digest()));

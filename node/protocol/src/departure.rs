@@ -1,6 +1,7 @@
-//! Orders that take a node or its store away. One wrong digit there names a healthy node.
+//! Warnings for orders that take away a node, its store or queued keys. One wrong digit there names a healthy node.
 
-use crate::{ClusterRecord, NodeId, OrderCommand};
+use crate::wire::ObjectRef;
+use crate::{ClusterRecord, CommandClass, NodeId, OrderCommand};
 
 impl OrderCommand {
     /// Returns true if it replaces a node's store. The consents to that travel beside the order.
@@ -19,6 +20,22 @@ impl ClusterRecord {
         }
         let OrderCommand::UpdateRoster { nodes, .. } = command else { return None };
         self.node_ids().into_iter().find(|id| nodes.iter().all(|node| node.id != *id))
+    }
+
+    /// Returns the warning for an order that abandons the `queued` keys.
+    #[must_use]
+    pub fn queue_warning(&self, command: &OrderCommand, queued: u32) -> Option<String> {
+        let abandons = if let OrderCommand::UpdatePolicy { policy } = command {
+            policy.rules_for(CommandClass::Import) != self.policy.rules_for(CommandClass::Import)
+        } else {
+            command.versioned_object() == Some(ObjectRef::Roster)
+        };
+        (abandons && queued > 0).then(|| {
+            format!(
+                "this change abandons the {queued} RSA key(s) that wait to be generated, and deletes their credentials: \
+                 let the queue empty first, or save the list of credentials in the state `generating`"
+            )
+        })
     }
 
     /// Returns the warnings for somebody who is about to `act`: approve or consent. `runs` gives `None` for a node that

@@ -8,7 +8,7 @@ use crate::{Blob, CredentialId, Epoch, NodeId, NodeSigned, NodeStatement, Order,
 
 /// Keys in one order. Each proof of origin contains its order, so a longer list becomes several orders.
 pub const ORDER_KEYS_MAX: usize = 16;
-/// Keys in the queue: about a day of work. Further orders are refused, or wait in the inbox.
+/// Keys in the queue: days of work for idle sites. Further orders are refused, or wait in the inbox.
 pub const QUEUE_KEYS_MAX: u32 = 10_000;
 /// Counted attempts for one key, after which its credential is deleted. Each lets liars choose among more keys.
 pub const ATTEMPTS_MAX: u8 = 8;

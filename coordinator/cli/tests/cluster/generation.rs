@@ -9,7 +9,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
-use warifu_protocol::DocumentKind;
+use warifu_protocol::{DocumentKind, OrderCommand};
 use warifu_testkit::{eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
@@ -53,6 +53,10 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     ensure!(by_both(&run, 1, "credential replace-key doctor")?.err.contains("waits for node(s) 3"));
     let change = desk.ends(0, &words("roster minority-threshold allow --order-out change.json"))?;
     ensure!(change.err.contains("abandons the 1 RSA key(s)"), "{}", change.err);
+    let socket = run.cluster.admin_socket(node(1)).display().to_string();
+    let Ended { out, err, .. } =
+        desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "consent", "--order", "change.json", "--yes"])?;
+    ensure!(format!("{out}{err}").contains("abandons the 1 RSA key(s)"), "{out}{err}");
     // The nodes enforce it until the log refuses it, and the CSR at the end needs that.
     desk.by("operator-1", 1, "credential suspend dr-1 --yes --approve-with")?;
     run.cluster.start_node(node(3))?;
@@ -142,6 +146,21 @@ async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
     let credential = by_both(&run, 0, &format!("{ENROL} --wait"))?.json()?["credentials"][0]["credential"].take();
     let credential = credential.as_str().context("a credential")?;
     desk.posts("security-1", &ENROL.replace("dr-1", "dr-2"))?;
+    let mut doctor = run.holder("doctor", "Medical Doctor").await?;
+    // That frees her card and terminal for the generated key.
+    run.cluster.order(OrderCommand::Destroy { credential: doctor.credential }, None).await?;
+    doctor.credential = credential.parse()?;
+    run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
+    run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
+    let [key, card, pin] = [&doctor.terminal_file, &doctor.card_file, &doctor.pin_file].map(|path| path.display());
+    let files = &run.cluster.identity(doctor.client).files;
+    let as_clinic = format!("--cert {} --key {}", files.certificate.display(), files.key.display());
+    let login = format!(
+        "terminal login --credential ID --facility {} --terminal-key {key} --card {card} --pin-file {pin} --max 1 \
+         --out session.json {as_clinic}",
+        doctor.facility
+    );
+    let sign = format!("terminal sign in.xml --session session.json --kind prescription --out out.xml {as_clinic}");
     for commit in ["d61ce2c", "49a755f", "87c1f2b"] {
         let (directory, today) = (tempfile::tempdir()?, desk.command(&[]));
         let program = crate::released::unpack(commit, &directory);
@@ -151,12 +170,15 @@ async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
             ("credential csr ID", "CERTIFICATE REQUEST"),
         ];
         lines.extend((commit == "87c1f2b").then_some(("officer inbox", "no such orders")));
+        lines.extend([(login.as_str(), ""), (sign.as_str(), "")]);
+        fs::write(directory.path().join("in.xml"), sample::prescription(commit))?;
         for (line, text) in lines {
             let mut command = Command::new(&program);
-            command.envs(today.get_envs().filter_map(|(name, value)| Some((name, value?))));
+            command.current_dir(&directory).envs(today.get_envs().filter_map(|(name, value)| Some((name, value?))));
             let Ended { code, out, err } = Ended::of(command.args(words(&line.replace("ID", credential))))?;
             ensure!(code == Some(0) && out.contains(text), "{commit} {line}: {out}{err}");
         }
+        ensure!(fs::read_to_string(directory.path().join("out.xml"))?.contains("rsa-sha256"), "{commit}");
     }
     Ok(())
 }

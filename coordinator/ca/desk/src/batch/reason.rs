@@ -142,7 +142,7 @@ messages! {
         OldKeyDestroyed =>
             "鍵は廃棄済みです。鍵の交換が中断された場合、新しい鍵の指示は承認箱にあり、自動的に適用されます。承認箱になければ、廃棄済みの鍵も対象にしてやり直してください。",
             "its key is destroyed. After an interrupted replacement, the new key's order is in the inbox and applies \
-             itself shortly. If it is not there, repeat the batch for destroyed keys too";
+             itself shortly. If it is not there, repeat the batch, also for destroyed keys";
         HasNewCredential =>
             "鍵は廃棄済みで、加入者には別の鍵が登録されています。",
             "its key is destroyed, and its holder has another credential";
@@ -167,6 +167,9 @@ messages! {
         KeyNotQueued { reason: Text } =>
             "古い鍵は廃棄しましたが、新しい鍵の指示はまだ承認箱にある可能性があります。{reason}",
             "the old key is destroyed, but the order for the new one may still be in the inbox: {reason}";
+        NewKeyAbandoned =>
+            "古い鍵は廃棄済みですが、新しい鍵は生成されずに取り消されました。廃棄済みの鍵も対象にしてやり直してください。",
+            "the old key is destroyed, and the new one was abandoned: repeat the batch, also for destroyed keys";
         NothingToSuspend =>
             "証明書がないため署名できず、一時停止の対象になりません。",
             "the credential has no certificate, so it cannot sign and cannot be suspended";

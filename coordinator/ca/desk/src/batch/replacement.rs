@@ -98,7 +98,8 @@ fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize
     let credential = successor(row.credential);
     let enrolments = vec![Enrolment { credential, holder: row.holder.clone(), subject: row.subject.clone() }];
     let has_key = row.state != CredentialState::Destroyed;
-    line.action = format!("{}generate {}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
+    line.action =
+        format!("{}generate {} as {credential}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
     let [kanji, kana] = [&row.kanji, &row.kana].map(|name| name.as_deref().unwrap_or_default());
     let name = naming(credential, kanji, kana).unwrap_or_default();
     // Each holder has an order of her own, so that a key that is not destroyed holds nobody else up.
@@ -135,6 +136,21 @@ async fn check_queue(sites: &Sites, planned: usize) -> Result<(), BatchError> {
 
 pub(super) const fn is_new_key(order: &OrderFile) -> bool {
     matches!(order.0.body.command, OrderCommand::GenerateRsaKeys { .. })
+}
+
+/// Looks up the new credential of each line that is done. A key can be abandoned after its order was applied.
+pub(super) async fn confirm_new_keys(sites: &Sites, lines: &mut [Line]) {
+    let done = lines.iter_mut().filter(|line| line.status == Status::Done);
+    let (credentials, lines): (Vec<_>, Vec<_>) =
+        done.filter_map(|line| Some((successor(line.credential?), line))).unzip();
+    let rows = sites.by_id(&credentials).await;
+    for (credential, line) in credentials.into_iter().zip(lines) {
+        match rows.as_ref().map(|rows| rows.contains_key(&credential)) {
+            Ok(true) => {}
+            Ok(false) => (line.status, line.detail) = (Status::Failed, Reason::NewKeyAbandoned.text()),
+            Err(error) => (line.status, line.detail) = (Status::Unknown, error.text()),
+        }
+    }
 }
 
 impl Batch {

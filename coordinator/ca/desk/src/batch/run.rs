@@ -14,7 +14,7 @@ use super::draft::Repeat;
 use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
-use super::replacement::Successors;
+use super::replacement::{Successors, confirm_new_keys, is_new_key};
 use crate::facts::{Claim, Sites};
 use crate::orders::{Attachment, OrderError, Pace, Sent, SentStop, approvals_text, stop_text};
 use crate::receipts::ReceiptsFile;
@@ -74,6 +74,7 @@ impl Batch {
         let sites = desk.sites()?;
         let Self { mut lines, plan, mut results, repeats, .. } = self;
         let (successors, mut ready) = (Successors::of(&lines, plan.orders()), Vec::new());
+        let replaces_keys = plan.orders().iter().any(is_new_key);
         successors.hold_back(sites, &mut results).await;
         for order in plan.orders() {
             let id = order.0.body.id;
@@ -113,6 +114,9 @@ impl Batch {
         }
         lines.iter_mut().for_each(|line| conclude(line, &results));
         successors.explain(&mut lines, &results);
+        if replaces_keys {
+            confirm_new_keys(sites, &mut lines).await;
+        }
         conclude_repeats(sites, repeats, &mut lines).await;
         Ok(Report { lines, receipts })
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{ClusterRecord, CommandClass, NodeId, OrderCommand};
+use warifu_protocol::{ClusterRecord, NodeId, OrderCommand};
 
 use super::desk::Desk;
 
@@ -27,12 +27,7 @@ pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command:
     let mut warnings = now
         .map_or(local, |now| &now.cluster)
         .departure_warnings(command, "approve", |id| Some(now?.running.contains(&id)));
-    if let Some(NodesNow { queued_keys: count @ 1.., .. }) = now.filter(|now| abandons_queue(&now.cluster, command)) {
-        warnings.push(format!(
-            "this change abandons the {count} RSA key(s) that wait to be generated, and deletes their credentials: \
-             let the queue empty first, or save the list of credentials in the state `generating`"
-        ));
-    }
+    warnings.extend(now.and_then(|now| now.cluster.queue_warning(command, now.queued_keys)));
     warnings
 }
 
@@ -41,18 +36,9 @@ pub(super) fn concerns_nodes(command: &OrderCommand) -> bool {
     matches!(command.versioned_object(), Some(ObjectRef::Roster | ObjectRef::Policy))
 }
 
-fn abandons_queue(cluster: &ClusterRecord, command: &OrderCommand) -> bool {
-    match command {
-        OrderCommand::UpdatePolicy { policy } => {
-            policy.rules_for(CommandClass::Import) != cluster.policy.rules_for(CommandClass::Import)
-        }
-        _ => command.versioned_object() == Some(ObjectRef::Roster),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ApprovalRule, ClusterId, OfficerRole};
+    use warifu_protocol::{ApprovalRule, ClusterId, CommandClass, OfficerRole};
 
     use super::*;
 

@@ -140,8 +140,8 @@ pub enum OrderError {
     NotAtSites(#[from] Unsupported),
     /// Ordered keys have left the queue.
     #[error(
-        "the sites show no key for {count} holder(s), the first of whom is {holder}: the roster changed, 8 attempts \
-         were void, or officers ended the credential. Enrol those again who still need a key"
+        "the sites show no key for {count} holder(s), the first of whom is {holder}: the roster or the policy \
+         changed, 8 attempts were void, or officers ended the credential. Enrol those again who still need a key"
     )]
     KeysAbandoned { holder: Name, count: usize },
     /// The queue does not advance.

@@ -5,7 +5,10 @@ use warifu_core::origin::OriginError;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, Origin, SubjectFields, Threshold};
+use warifu_protocol::{
+    ApprovalRule, Command, CommandClass, CredentialId, Enrolment, OfficerRole, OrderCommand, Origin, SubjectFields,
+    Threshold,
+};
 use warifu_testkit::{MockTls, World, name, node};
 use warifu_threshold::rsa::KeySize;
 
@@ -163,4 +166,20 @@ async fn replacement_considers_the_holders_other_credentials() {
     assert!(matches!(planned(&world, &by_id).await, (Status::Invalid, text) if text.contains("another credential")));
     world.must_order(OrderCommand::Destroy { credential: second });
     assert!(matches!(planned(&world, &by_holder).await, (Status::Invalid, text) if text.contains("several destroyed")));
+}
+
+#[tokio::test]
+async fn replacement_fails_if_the_new_key_is_abandoned_before_the_report() {
+    let (tls, (mut world, _)) = (MockTls::default(), three_holders());
+    world.must_order(OrderCommand::Destroy { credential: holder(1).credential });
+    let request = BatchRequest::ReplaceKeys { holders: holders(&[1]), size: None, also_destroyed: true };
+    let batch = approved(&world, &desk(&world, &tls, &[&Coordinator::of(&world, &tls)]), request).await;
+    world.now = warifu_client::clock::now();
+    world.must(Command::Order(batch.plan.orders()[0].0.clone()));
+    let mut policy = world.genesis.body().policy.clone();
+    policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 2 });
+    world.must_order(OrderCommand::UpdatePolicy { policy });
+    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    let line = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines.remove(0);
+    assert!(line.status == Status::Failed && line.detail.en.contains("abandoned"), "{line:?}");
 }

@@ -118,13 +118,17 @@ impl Collector<'_> {
             records.extend([self.binding(credential, &session).await?, self.terminal(session.terminal).await?]);
         }
         let key = document.rsa_key().map(|key| (credential, (None, key)));
+        let origin = self.auditor.origin_proofs(key.into_iter().collect()).await.pop();
+        if key.is_some() && origin.is_none() {
+            self.progress.note("no site gave a proof of origin, so the evidence shows the key as dealt or imported");
+        }
         Ok(Evidence {
             format: FORMAT.to_owned(),
             cluster: self.auditor.cluster().cluster,
             cluster_orders: self.auditor.roster_orders().to_vec(),
             logs: self.excerpts(&shares, &records).await?,
             crls,
-            origin: self.auditor.origin_proofs(key.into_iter().collect()).await.pop(),
+            origin,
         })
     }
 
