@@ -30,3 +30,12 @@ install_cargo_tool() {
         cargo install "$name" --debug --locked --version "$version" --root "$TOOLS/$name"
     hash -r
 }
+
+install_test_tools() {
+    PATH="$PATH:/usr/sbin:/sbin"
+    install_missing softhsm2-util=softhsm2 javac=openjdk-17-jdk-headless openssl=openssl certtool=gnutls-bin \
+        promtool=prometheus curl=curl \
+        xz=xz-utils systemd-analyze=systemd ip=iproute2 setpriv=util-linux python3=python3 node=nodejs \
+        '/usr/lib/*/faketime/libfaketime.so.1=libfaketime'
+    install_cargo_tool cargo-nextest 0.9.132 0.9.143
+}

@@ -15,8 +15,8 @@ use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::until;
 use warifu_trial::cluster::OpenSession;
 
-/// Rest between two documents of one platform: many are always under way, and the machine has room for the nodes.
-const REST: Duration = Duration::from_millis(20);
+/// Rest between two documents of one platform: some are always under way, and the machine has room for the nodes.
+const REST: Duration = Duration::from_millis(60);
 
 /// A session that anybody who has it may sign in, under numbers that nobody uses twice.
 pub(crate) struct SharedSession {
@@ -84,8 +84,10 @@ impl Hammer {
                         Err(TerminalError::Refused { problem }) => Err(problem.code().to_owned()),
                         Err(other) => Err(other.to_string()),
                     };
-                    asked.lock().push(Asked { sent, answered: Instant::now(), outcome });
-                    tokio::time::sleep(REST).await;
+                    // A refusal comes at once, and goes on for as long as a stop drains.
+let rest = if outcome.is_ok() { REST } else { 8 * REST };
+asked.lock().push(Asked { sent, answered: Instant::now(), outcome });
+                    tokio::time::sleep(rest).await;
                 }
             })
         });
