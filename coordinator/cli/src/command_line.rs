@@ -230,7 +230,11 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
             Command::Status { json, connection } => {
                 let client = connection.client()?;
+                let first = client.url().to_owned();
                 let able = status::run(&client, Console::new(json)).await?;
+                if client.url() != first {
+                    Console::new(json).warn(format!("the coordinator at {first} failed, so another one was asked"));
+                }
                 status::warn_of_reserve(&client, Console::new(json)).await;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }

@@ -56,7 +56,9 @@ impl Process {
                 self.log.set_filter(filter);
                 tracing::info!("SIGHUP: reloaded {applied}");
                 if needs_restart {
-                    tracing::warn!("SIGHUP: other settings have changed; restart the {name} to apply them");
+                    tracing::warn!(
+                        "SIGHUP: other settings have changed; restart the {name} to apply them. They are not checked yet, and files were reloaded from their old paths"
+                    );
                 }
             }
             Err(error) => {

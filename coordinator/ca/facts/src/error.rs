@@ -174,7 +174,9 @@ impl Failure {
     fn remedy(&self) -> &'static str {
         match self {
             Self::Api(_) => "",
-            Self::TooOld => " (its administrator and the sites must upgrade; if they have, it lies: use another one)",
+            Self::TooOld => {
+                " (its administrator and the sites must upgrade; if they have, and all nodes have started, it lies: use another one)"
+            }
             Self::ForeignCsr => " (report it to the security officers, and use another one)",
             _ if self.is_false() => {
                 " (check this machine's genesis, roster and roster pin; if they are right, report the coordinator to \

@@ -114,7 +114,9 @@ impl OrderArgs {
         let is_stop = command(CredentialId::new([0; CredentialId::LEN])).is_stopping();
         let request = match named {
             CredentialRef::Holder(holder) if is_stop => {
-                Request::StopOfHolder { command: command(named.id(&desk.connection).await?), holder: holder.clone() }
+                // The desk's client remembers which coordinator responds.
+                let credential = named.id_from(desk.sites()?.client()).await?;
+                Request::StopOfHolder { command: command(credential), holder: holder.clone() }
             }
             _ => self.request(command(desk.credential(named).await?)),
         };

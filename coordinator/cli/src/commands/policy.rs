@@ -37,6 +37,9 @@ pub(crate) async fn run(command: PolicyCommand, console: Console) -> Result<(), 
     match command {
         PolicyCommand::Show { genesis, roster } => {
             let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
+            if roster.is_none() {
+                console.warn("this is the policy of the genesis; for later changes, pass --roster with the file of `warifu roster export`");
+            }
             console.data(&cluster.policy, || toml::to_string_pretty(&cluster.policy).unwrap_or_default());
             Ok(())
         }

@@ -170,7 +170,9 @@ async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
             ("credential csr ID", "CERTIFICATE REQUEST"),
         ];
         lines.extend((commit == "87c1f2b").then_some(("officer inbox", "no such orders")));
-        lines.extend([(login.as_str(), ""), (sign.as_str(), "")]);
+        // The first release knows no RSA signatures.
+        let signs = commit != "d61ce2c";
+        lines.extend([(login.as_str(), ""), (sign.as_str(), "")].into_iter().filter(|_| signs));
         fs::write(directory.path().join("in.xml"), sample::prescription(commit))?;
         for (line, text) in lines {
             let mut command = Command::new(&program);
@@ -178,7 +180,7 @@ async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
             let Ended { code, out, err } = Ended::of(command.args(words(&line.replace("ID", credential))))?;
             ensure!(code == Some(0) && out.contains(text), "{commit} {line}: {out}{err}");
         }
-        ensure!(fs::read_to_string(directory.path().join("out.xml"))?.contains("rsa-sha256"), "{commit}");
+        ensure!(!signs || fs::read_to_string(directory.path().join("out.xml"))?.contains("rsa-sha256"), "{commit}");
     }
     Ok(())
 }

@@ -85,8 +85,8 @@ impl Hammer {
                         Err(other) => Err(other.to_string()),
                     };
                     // A refusal comes at once, and goes on for as long as a stop drains.
-let rest = if outcome.is_ok() { REST } else { 8 * REST };
-asked.lock().push(Asked { sent, answered: Instant::now(), outcome });
+                    let rest = if outcome.is_ok() { REST } else { 8 * REST };
+                    asked.lock().push(Asked { sent, answered: Instant::now(), outcome });
                     tokio::time::sleep(rest).await;
                 }
             })

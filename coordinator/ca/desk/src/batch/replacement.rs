@@ -99,7 +99,7 @@ fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize
     let enrolments = vec![Enrolment { credential, holder: row.holder.clone(), subject: row.subject.clone() }];
     let has_key = row.state != CredentialState::Destroyed;
     line.action =
-        format!("{}generate {} as {credential}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
+        format!("{}queue {} as {credential}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
     let [kanji, kana] = [&row.kanji, &row.kana].map(|name| name.as_deref().unwrap_or_default());
     let name = naming(credential, kanji, kana).unwrap_or_default();
     // Each holder has an order of her own, so that a key that is not destroyed holds nobody else up.

@@ -28,11 +28,14 @@ impl CredentialRef {
     pub async fn id(&self, connection: &Connection) -> Result<CredentialId, DirectoryError> {
         match self {
             Self::Credential(credential) => Ok(*credential),
-            Self::Holder(_) => {
-                let found = look_up_to_stop(&connection.client()?, &[self.lookup()]).await?.pop().flatten();
-                Ok(found.ok_or_else(|| DirectoryError::Unknown { id: self.to_string() })?.credential)
-            }
+            Self::Holder(_) => self.id_from(&connection.client()?).await,
         }
+    }
+
+    /// Asks for the identifier with a client that the caller has already.
+    pub async fn id_from(&self, client: &ApiClient) -> Result<CredentialId, DirectoryError> {
+        let found = look_up_to_stop(client, &[self.lookup()]).await?.pop().flatten();
+        Ok(found.ok_or_else(|| DirectoryError::Unknown { id: self.to_string() })?.credential)
     }
 
     /// Returns the credential. For a holder it is the current one, or else a destroyed one.

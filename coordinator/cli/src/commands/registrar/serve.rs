@@ -33,5 +33,9 @@ pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), Comman
     harden_agent();
     let serving = start(config)?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %serving.address, "the registrar has started");
-    if serving.run(process, &args.config).await { Ok(()) } else { Err(CommandError::RegistrarStopped) }
+    if !serving.run(process, &args.config).await {
+        return Err(CommandError::RegistrarStopped);
+    }
+    tracing::info!("the registrar has stopped");
+    Ok(())
 }

@@ -227,6 +227,12 @@ async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::
     ensure!(status(&relay.url())?.code == Some(3));
     let Ended { out, err, .. } = status(&format!("{},{}", relay.url(), run.cluster.url()))?;
     ensure!(out.contains("as reported by coordinator") && relay.take_exchanges().len() == 2, "{out}{err}");
+    ensure!(err.contains(&relay.url()), "{err}");
+
+    run.holder("doctor", "Medical Doctor").await?;
+    let (desk, urls) = (Desk { run: &run }, format!("{},{}", relay.url(), run.cluster.url()));
+    desk.by("operator-1", 0, &format!("credential suspend doctor --api {urls} --no-wait --yes --approve-with"))?;
+    ensure!(relay.take_exchanges().len() == 1, "a stop returned to the coordinator that had failed");
     Ok(())
 }
 
