@@ -73,9 +73,15 @@ inhibit_rules:
   - source_matchers: ['alertname = "WarifuBackupMissing"']
     target_matchers: ['alertname = "WarifuBackupOld"']
     equal: [cluster, site]
+  - source_matchers: ['alertname =~ "Warifu(BackupMissing|BackupOld|JournalFailing|SharesMissing)"']
+    target_matchers: ['alertname = "WarifuRecoveryPointLacking"']
+    equal: [cluster, site]
 
   # What has happened replaces the warning of it.
   - source_matchers: ['alertname = "WarifuCrlStale"']
+    target_matchers: ['alertname =~ "Warifu(CrlOld|CrlExpiring)"']
+    equal: [cluster, issuer]
+  - source_matchers: ['alertname = "WarifuCrlExpiring"']
     target_matchers: ['alertname = "WarifuCrlOld"']
     equal: [cluster, issuer]
   - source_matchers: ['alertname = "WarifuHttpsCertificateExpired"']

@@ -176,7 +176,7 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "The node at site {{ $labels.site }} has not destroyed its retired KEK generations."
+          summary: "The node at site {{ $labels.site }} has not destroyed its retired KEK generations. It is waiting for a complete backup point (24 hours at most), or cannot write to its KEK."
           runbook: "deploy/runbooks/kek.md"
 
       - alert: WarifuKekReadOnly
@@ -295,6 +295,48 @@ groups:
         annotations:
           summary: "The last backup of the shares at site {{ $labels.site }} is more than two days old."
           runbook: "deploy/runbooks/restore.md"
+
+      # Most nodes must agree. A node repeats its request for a backup every hour, and `for` allows two such retries.
+      - alert: WarifuRecoveryImpossible
+        expr: >-
+          avg((warifu_node_recovery_point_age_seconds < bool 0) + (warifu_node_recovery_point_age_seconds > bool 2 * 86400)
+          unless on (job, instance) warifu:node_cut_off) > 0.5
+          and max(warifu_node_shares_stored) > 0
+        for: 3h
+        labels: { severity: ticket }
+        annotations:
+          summary: "The cluster has no usable backup point from the last two days. Losing too many sites would lose keys."
+          runbook: "deploy/runbooks/restore.md"
+
+      - alert: WarifuRecoveryPointLacking
+        expr: >-
+          warifu_node_recovery_point_stored == 0 and warifu_node_recovery_point_age_seconds >= 0
+          unless on (job, instance) warifu:node_cut_off
+        for: 3h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.site }} lacks the complete backup point, so its backups do not count for a recovery."
+          runbook: "deploy/runbooks/restore.md"
+
+      - alert: WarifuJournalFailing
+        expr: warifu_node_journal_failing == 1
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "The node at site {{ $labels.site }} cannot write its journal. A recovery could undo recent stops."
+          runbook: "deploy/runbooks/restore.md"
+
+      # The first drill is due a week after the first point. With `for: 7d`, each restart would begin that week again.
+      - alert: WarifuRecoveryDrillOld
+        expr: >-
+          (warifu_node_recovery_drill_age_seconds > 100 * 86400
+          or warifu_node_recovery_drill_age_seconds < 0 and on (site) max_over_time(warifu_node_recovery_point_stored[1d] offset 7d) == 1)
+          and warifu_node_recovery_point_stored == 1
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.site }} has not passed a recovery drill in the last 100 days."
+          runbook: "deploy/runbooks/recover.md"
 
       - alert: WarifuMembersChanging
         expr: min(warifu_node_members_changing) == 1
@@ -489,10 +531,21 @@ groups:
       - record: warifu:crl_fresh_seconds
         expr: quantile by (issuer) (0.5, warifu_node_crl_fresh_seconds unless on (job, instance) warifu:node_cut_off)
 
+      # A daily CRL that is fetched every six hours is renewed within 30 hours. Without a renewal, the gauge only falls.
       - alert: WarifuCrlOld
-        expr: warifu:crl_fresh_seconds < 12 * 3600
+        expr: >-
+          warifu:crl_fresh_seconds < 12 * 3600
+          or warifu:crl_fresh_seconds < 48 * 3600 and warifu:crl_fresh_seconds offset 31h - warifu:crl_fresh_seconds > 30 * 3600
         for: 5m
         labels: { severity: ticket }
+        annotations:
+          summary: "A CRL of {{ $labels.issuer }} is overdue for renewal, and goes stale in less than two days."
+          runbook: "deploy/runbooks/crl-stale.md"
+
+      - alert: WarifuCrlExpiring
+        expr: warifu:crl_fresh_seconds < 12 * 3600
+        for: 15m
+        labels: { severity: page }
         annotations:
           summary: "A CRL of {{ $labels.issuer }} goes stale in less than twelve hours. Logins and signatures that it covers will then be refused."
           runbook: "deploy/runbooks/crl-stale.md"

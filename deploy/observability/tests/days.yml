@@ -133,3 +133,36 @@ tests:
             exp_annotations:
               summary: "The audit archive at site 1 has lacked a checkpoint or records for a day."
               runbook: "deploy/runbooks/archive.md"
+
+  - name: a CRL is not renewed over a long weekend, beside a daily one that lasts two days and a weekly one
+    interval: 30m
+    input_series:
+      - { series: 'warifu_node_crl_fresh_seconds{issuer="CN=CA"}', values: "259200-1800x122 259200" }
+      - { series: 'warifu_node_crl_fresh_seconds{issuer="CN=Daily"}', values: "172800-1800x59 151200-1800x47 151200-1800x47" }
+      - { series: 'warifu_node_crl_fresh_seconds{issuer="CN=Weekly"}', values: "864000-1800x123" }
+    alert_rule_test:
+      - { eval_time: 31h, alertname: WarifuCrlOld }
+      - eval_time: 31h30m
+        alertname: WarifuCrlOld
+        exp_alerts:
+          - exp_labels: { severity: ticket, issuer: "CN=CA" }
+            exp_annotations:
+              summary: "A CRL of CN=CA is overdue for renewal, and goes stale in less than two days."
+              runbook: "deploy/runbooks/crl-stale.md"
+      - eval_time: 53h
+        alertname: WarifuCrlOld
+        exp_alerts:
+          - exp_labels: { severity: ticket, issuer: "CN=CA" }
+            exp_annotations:
+              summary: "A CRL of CN=CA is overdue for renewal, and goes stale in less than two days."
+              runbook: "deploy/runbooks/crl-stale.md"
+      - { eval_time: 60h, alertname: WarifuCrlExpiring }
+      - eval_time: 61h
+        alertname: WarifuCrlExpiring
+        exp_alerts:
+          - exp_labels: { severity: page, issuer: "CN=CA" }
+            exp_annotations:
+              summary: "A CRL of CN=CA goes stale in less than twelve hours. Logins and signatures that it covers will then be refused."
+              runbook: "deploy/runbooks/crl-stale.md"
+      - { eval_time: 61h30m, alertname: WarifuCrlOld }
+      - { eval_time: 61h30m, alertname: WarifuCrlExpiring }

@@ -253,7 +253,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, issuer: "CN=CA" }
             exp_annotations:
-              summary: "A CRL of CN=CA goes stale in less than twelve hours. Logins and signatures that it covers will then be refused."
+              summary: "A CRL of CN=CA is overdue for renewal, and goes stale in less than two days."
               runbook: "deploy/runbooks/crl-stale.md"
       - { eval_time: 6m, alertname: WarifuCrlStale }
       - eval_time: 7m

@@ -74,7 +74,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, site: "1" }
             exp_annotations:
-              summary: "The node at site 1 has not destroyed its retired KEK generations."
+              summary: "The node at site 1 has not destroyed its retired KEK generations. It is waiting for a complete backup point (24 hours at most), or cannot write to its KEK."
               runbook: "deploy/runbooks/kek.md"
 
   - name: a disk that has failed, one that fills, one that is slow, and a good one
