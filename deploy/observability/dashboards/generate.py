@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,23 @@ SOURCE = {"type": "prometheus", "uid": "${source}"}
 # Grafana's grid has 24 columns.
 COLUMNS = 24
 SIZES = {"stat": (4, 4), "timeseries": (8, 8)}
+METRICS = Path(__file__).resolve().parents[1] / "metrics.md"
+MEANINGS = dict(re.findall(r"^\| `(\w+)` \|.*\|.*\| (.+) \|$", METRICS.read_text(), re.MULTILINE)) | {
+    "ALERTS": "Alerts in Prometheus, before Alertmanager groups and inhibits them",
+    "warifu:crl_fresh_seconds": "Time until a CA's first CRL goes stale, as the median of the nodes",
+    "warifu:objective_budget:ratio": "Fraction of bad events that an objective allows",
+    "warifu:objective_burn_rate:1h": "Rate of bad events in one hour, divided by the rate that the objective allows",
+    "warifu:objective_burn_rate:6h": "Rate of bad events in six hours, divided by the rate that the objective allows",
+    "warifu:objective_events:increase5m": "Documents or logins that count towards an objective",
+    "warifu:objective_failures:increase5m": "Documents or logins that missed an objective",
+}
+
+
+def description(queries: dict[str, str]) -> str:
+    """Returns the meaning of each metric in the queries."""
+    series = re.findall(r"\b(?:ALERTS|(?:warifu|process)[_:][\w:]+)", " ".join(queries.values()))
+    names = dict.fromkeys(name.removesuffix("_bucket") for name in series)
+    return "\n\n".join(f"`{name}`: {MEANINGS[name]}." for name in names)
 
 
 def panel(kind: str, title: str, unit: str, queries: dict[str, str]) -> Json:
@@ -20,7 +38,8 @@ def panel(kind: str, title: str, unit: str, queries: dict[str, str]) -> Json:
         for place, (legend, query) in enumerate(queries.items())
     ]
     defaults = {"unit": unit}
-    return {"type": kind, "title": title, "datasource": SOURCE, "fieldConfig": {"defaults": defaults}, "targets": targets}
+    head = {"type": kind, "title": title, "description": description(queries)}
+    return head | {"datasource": SOURCE, "fieldConfig": {"defaults": defaults}, "targets": targets}
 
 
 def graph(title: str, unit: str, queries: dict[str, str]) -> Json:
@@ -35,6 +54,36 @@ def stat(title: str, unit: str, queries: dict[str, str], good_from: float | None
     made = panel("stat", title, unit, queries)
     made["fieldConfig"]["defaults"]["thresholds"] = {"mode": "absolute", "steps": steps}
     return made | {"options": {"textMode": text, "graphMode": "none"}}
+
+
+def faults(title: str, unit: str, queries: dict[str, str]) -> Json:
+    """Returns a panel of current counts, which are red unless they are 0."""
+    made = stat(title, unit, queries)
+    made["fieldConfig"]["defaults"]["thresholds"]["steps"] = [{"color": "green", "value": None}, {"color": "red", "value": 1}]
+    return made
+
+
+def age(title: str, queries: dict[str, str], days_max: int) -> Json:
+    """Returns a panel of current ages, which are red from `days_max`. It shows -1 as a red "none"."""
+    made = stat(title, "s", queries, 0)
+    defaults = made["fieldConfig"]["defaults"]
+    defaults["thresholds"]["steps"].append({"color": "red", "value": days_max * 86400})
+    defaults["mappings"] = [{"type": "value", "options": {"-1": {"text": "none", "color": "red"}}}]
+    return made
+
+
+def recovery(legend: str, selector: str = "") -> list[Json]:
+    """Returns one row of panels, whose limits are those of the alerts."""
+    # A site that never had a backup has no age, and gets -1.
+    backup = f"warifu_node_backup_age_seconds{selector} or 0 * warifu_node_backup_missing{selector} - 1"
+    return [
+        age("Age of the last backup", {legend: backup}, 2),
+        age("Age of the complete backup point", {legend: f"warifu_node_recovery_point_age_seconds{selector}"}, 2),
+        stat("Has the complete backup point", "bool_yes_no", {legend: f"warifu_node_recovery_point_stored{selector}"}, 1),
+        faults("Journal failing", "bool_yes_no", {legend: f"warifu_node_journal_failing{selector}"}),
+        age("Age of the last recovery drill", {legend: f"warifu_node_recovery_drill_age_seconds{selector}"}, 100),
+        stat("Retired KEK generations", "none", {legend: f"warifu_node_kek_retired_generations{selector}"}),
+    ]
 
 
 def rate(counter: str, by: str) -> str:
@@ -65,6 +114,7 @@ CLUSTER = [
     stat("Leader", "none", {"site {{site}}": "warifu_node_raft_leader == 1"}, text="name"),
     stat("Node versions", "none", {"{{site}}: {{version}} {{commit}}": "warifu_node_build_info"}, text="name"),
     stat("Coordinator versions", "none", {"{{coordinator}}: {{version}} {{commit}}": "warifu_coordinator_build_info"}, text="name"),
+    *recovery("site {{site}}"),
     graph("Firing alerts, inhibited ones included", "none", {
         "{{alertname}}": 'count by (alertname) (ALERTS{alertstate="firing",alertname=~"Warifu.+"})',
     }),
@@ -80,7 +130,11 @@ CLUSTER = [
         "{{kind}} {{subject}}": "min by (kind, subject) (warifu_coordinator_certificate_expiry_timestamp_seconds) - time()",
     }),
     graph("Raft term", "none", {"site {{site}}": "warifu_node_raft_term"}),
-    graph("Age of the last backup", "s", {"site {{site}}": "warifu_node_backup_age_seconds"}),
+    graph("Refreshes", "short", {
+        "keys due": "max(warifu_node_refreshes_due)",
+        "RSA keys due": "max(warifu_node_rsa_refreshes_due)",
+        "failed RSA attempts": "max(warifu_node_rsa_refresh_failures)",
+    }),
     graph("Age of the last cosigned checkpoint", "s", {"site {{site}}": "warifu_node_checkpoint_age_seconds"}),
     graph("Free space on the fullest disk", "percentunit", {
         "site {{site}}": "min by (site) (warifu_node_disk_available_bytes / warifu_node_disk_size_bytes)",
@@ -97,7 +151,7 @@ SIGNING = [
     stat("Documents signed in 24 hours", "short", {"": 'sum(increase(warifu_coordinator_platform_documents_total{outcome="signed"}[1d]))'}),
     stat("Logins in 24 hours", "short", {"": 'sum(increase(warifu_coordinator_logins_total{outcome="opened"}[1d]))'}),
     stat("Keys", "short", {"{{suite}}": "max by (suite) (warifu_coordinator_suite_keys)"}),
-    stat("Keys that cannot sign", "short", {"{{suite}}": "min by (suite) (warifu_coordinator_suite_keys_unable)"}),
+    faults("Keys that cannot sign", "short", {"{{suite}}": "min by (suite) (warifu_coordinator_suite_keys_unable)"}),
     graph("Customers' documents", "ops", {"{{coordinator}} {{outcome}}": rate("warifu_coordinator_platform_documents_total", "coordinator, outcome")}),
     graph("Signing time", "s", percentiles("warifu_coordinator_platform_document_seconds_bucket", "suite")),
     graph("Burn rate, without outages that paged", "none", {
@@ -134,9 +188,9 @@ SITE = [
     }),
     stat("Time since", "s", {
         "start": f"time() - process_start_time_seconds{HERE}",
-        "backup": f"warifu_node_backup_age_seconds{HERE}",
         "checkpoint": f"warifu_node_checkpoint_age_seconds{HERE}",
     }),
+    *recovery("", HERE),
     graph("Signature shares", "ops", {"shares": rate(f"warifu_node_signature_shares_total{HERE}", "site")}),
     graph("Time to answer a batch", "s", percentiles(f"warifu_node_sign_batch_seconds_bucket{HERE}")),
     graph("Audit commit time", "s", percentiles(f"warifu_node_audit_commit_seconds_bucket{HERE}")),
