@@ -41,6 +41,17 @@ node:
   kekVolume:
     accessModes: [ReadWriteOnce]
     resources: { requests: { storage: 1Gi } }
+  # The journal, and a sidecar that backs up daily and at the node's request.
+  backup:
+    enabled: false
+    # Three volume sources that outlive the machine, such as `persistentVolumeClaim: { claimName: journal }`. Several
+    # nodes in one release share them, each with its own files.
+    journalVolume: {}
+    # The backups of the shares, the registry and the audit archive.
+    dataVolume: {}
+    # The keys that open the backups. Whoever reads this volume can act as the site.
+    keysVolume: {}
+    resources: { requests: { cpu: 10m, memory: 128Mi } }
   # Further fields of the container: `resources`, `env` and `volumeMounts`.
   container:
     resources: { requests: { cpu: 100m, memory: 1Gi } }

@@ -21,7 +21,7 @@ Service's ports, and `target`, the labels by which the alert rules know it.
     {{- $member := dict "name" $name "field" $field "keys" (print "/keys/" $name) "ports" list -}}
     {{- $_ := merge $member (dict "secret" ($given.secret | default $name) "service" ($given.service | default dict)) -}}
     {{- include "warifu.moveFiles" (list $config $member dict) -}}
-    {{- include (print "warifu.adapt." $role) (dict "config" $config "member" $member) -}}
+    {{- include (print "warifu.adapt." $role) (dict "config" $config "member" $member "values" $.Values) -}}
     {{- $files := eq $role "node" | ternary $config.node $config -}}
     {{- $_ := set $files "genesis" "/etc/warifu/genesis.toml" -}}
     {{- if $.Values.roster -}}
@@ -45,6 +45,16 @@ Service's ports, and `target`, the labels by which the alert rules know it.
 {{- if lt $id 1 }}{{ fail (printf "`%s` has no `id` in [node]; add the node's id" .member.field) }}{{ end -}}
 {{- $_ := merge .member (dict "id" $id "file" (printf "node-%d.toml" $id) "target" (dict "site" (toString $id))) -}}
 {{- $_ := mergeOverwrite .config.node (dict "keys" .member.keys "data" "/data/store") -}}
+{{- if (.values.node.backup).enabled -}}
+  {{- $_ := set .config.node "journal" "/journal" -}}
+{{- else if .config.node.journal -}}
+  {{- /* A journal that is on none of the administrator's own volumes could only fail. */ -}}
+  {{- $isMounted := false -}}
+  {{- range .values.node.container.volumeMounts -}}
+    {{- $isMounted = or $isMounted (hasPrefix (print (clean .mountPath) "/") (print $.config.node.journal "/")) -}}
+  {{- end -}}
+  {{- if not $isMounted }}{{ $_ := unset .config.node "journal" }}{{ end -}}
+{{- end -}}
 {{- $_ := mergeOverwrite .config.listen (dict "admin" "/tmp/admin.sock") -}}
 {{- include "warifu.listen" (list .member .config.listen "quic" "quic" 7400 "UDP") -}}
 {{- $_ := set .config.listen "http" (print .member.host ":7500") -}}

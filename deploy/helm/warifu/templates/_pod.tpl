@@ -14,6 +14,21 @@ app.kubernetes.io/component: {{ .name | quote }}
 {{ get (dict "node" 7500 "coordinator" 9400 "gateway" 9401) . }}
 {{- end -}}
 
+{{/* The mounts that all containers of a pod have. The arguments are those of `warifu.pod`. */}}
+{{- define "warifu.mounts" -}}
+- { name: config, mountPath: /etc/warifu, readOnly: true }
+- { name: tmp, mountPath: /tmp }
+{{- range .members }}
+- { name: keys-{{ .name }}, mountPath: {{ .keys }}, readOnly: true }
+{{- end }}
+{{- range .claims }}
+- { name: {{ . }}, mountPath: /{{ . }} }
+{{- end }}
+{{- range (get .root.Values .role).container.volumeMounts }}
+- {{ toJson . }}
+{{- end }}
+{{- end -}}
+
 {{/*
 A pod template. The arguments are `root`, `role`, `members`, `labels`, `command`, `claims` (the names of its volume
 claims, each mounted at /NAME), and optionally `env` and `maintenance`.
@@ -24,6 +39,19 @@ claims, each mounted at /NAME), and optionally `env` and `maintenance`.
 {{- $files := list $values.genesis $values.roster -}}
 {{- with $values.rosterConsents }}{{ $files = append $files . }}{{ end -}}
 {{- range .members }}{{ $files = append $files .config }}{{ end -}}
+{{- $backupVolumes := dict -}}
+{{- if ($settings.backup).enabled -}}
+  {{- range $name, $field := dict "journal" "journalVolume" "backup" "dataVolume" "backup-keys" "keysVolume" -}}
+    {{- $source := get $settings.backup $field | default dict -}}
+    {{- if or (not $source) (hasKey $source "emptyDir") (hasKey $source "ephemeral") -}}
+      {{- fail (printf "`node.backup.%s` needs a volume that outlives the pod; set its persistentVolumeClaim.claimName" $field) -}}
+    {{- end -}}
+    {{- if has $source (values $backupVolumes) -}}
+      {{- fail (printf "`node.backup.%s` repeats another volume; give each its own" $field) -}}
+    {{- end -}}
+    {{- $_ := set $backupVolumes $name $source -}}
+  {{- end -}}
+{{- end -}}
 metadata:
   labels:
     {{- .labels | nindent 4 }}
@@ -81,22 +109,37 @@ spec:
         failureThreshold: 2
       {{- end }}
       volumeMounts:
-        - { name: config, mountPath: /etc/warifu, readOnly: true }
-        - { name: tmp, mountPath: /tmp }
-        {{- range .members }}
-        - { name: keys-{{ .name }}, mountPath: {{ .keys }}, readOnly: true }
+        {{- include "warifu.mounts" . | nindent 8 }}
+        {{- range $name, $_ := $backupVolumes }}
+        {{- if or $.maintenance (eq $name "journal") }}
+        - { name: {{ $name }}, mountPath: /{{ $name }} }
         {{- end }}
-        {{- range .claims }}
-        - { name: {{ . }}, mountPath: /{{ . }} }
         {{- end }}
-        {{- range $settings.container.volumeMounts }}
-        - {{ toJson . }}
+    {{- if and $backupVolumes (not .maintenance) }}
+    - name: backup
+      image: {{ quote $values.image }}
+      imagePullPolicy: {{ $values.imagePullPolicy }}
+      command: {{ list "sh" "-c" (.root.Files.Get "backup.sh") | toJson }}
+      env: {{ concat .env ($settings.container.env | default list) | toJson }}
+      resources: {{ $settings.backup.resources | default dict | toJson }}
+      securityContext:
+        readOnlyRootFilesystem: true
+        allowPrivilegeEscalation: false
+        capabilities: { drop: [ALL] }
+      volumeMounts:
+        {{- include "warifu.mounts" . | nindent 8 }}
+        {{- range $name, $_ := $backupVolumes }}
+        - { name: {{ $name }}, mountPath: /{{ $name }}, readOnly: {{ eq $name "journal" }} }
         {{- end }}
+    {{- end }}
   volumes:
     - { name: config, configMap: { name: {{ .root.Release.Name }}-config } }
     - { name: tmp, emptyDir: { medium: Memory } }
     {{- range .members }}
     - { name: keys-{{ .name }}, secret: { secretName: {{ quote .secret }}, defaultMode: {{ 0440 }} } }
+    {{- end }}
+    {{- range $name, $source := $backupVolumes }}
+    - {{ merge (dict "name" $name) $source | toJson }}
     {{- end }}
     {{- range $settings.pod.volumes }}
     - {{ toJson . }}

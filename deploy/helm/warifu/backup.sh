@@ -1,0 +1,26 @@
+#!/bin/sh
+# The sidecar: backs up daily and at the node's request. It survives failures, because its exit makes the pod unready.
+config="/etc/warifu/node-${NODE_ID:?}.toml"
+to="/backup/node-$NODE_ID" keys_to="/backup-keys/node-$NODE_ID"
+request=/data/store/backup-due
+# This file records the last success. It is on the backup volume, so that a restart neither delays nor causes a backup.
+stamp="$to.done"
+poll_seconds=5 retry_seconds=300
+umask 077
+trap exit TERM
+
+# A shell handles a signal at once only during `wait`.
+run() { "$@" & wait "$!"; }
+is_due() { [ -e "$request" ] || ! find "$stamp" -mtime 0 2>/dev/null | grep -q .; }
+back_up() {
+    # The request is removed first, so that one made during this backup causes another.
+    rm -f "$stamp" && rm -f "$request" && mkdir -p "$to" "$keys_to" &&
+        run nice timeout 12h warifu-node backup --config "$config" --to "$to" --keys-to "$keys_to" && touch "$stamp"
+}
+
+while true; do
+    if is_due && warifu-node probe --live --config "$config" >/dev/null; then
+        back_up || run sleep "$retry_seconds"
+    fi
+    run sleep "$poll_seconds"
+done
