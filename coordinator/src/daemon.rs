@@ -239,6 +239,7 @@ pub(crate) fn check(config: &Config) -> Result<ClusterId, RunError> {
     let cluster = read_cluster(config)?;
     identity(config, &cluster)?;
     tls_config(&config.https.certificate, &config.https.key, Some(Arc::new(Clients::new(&config.clients))))?;
+    warifu_https::require_alt_name(&config.https.certificate)?;
     Ok(cluster.cluster)
 }
 

@@ -11,10 +11,13 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
+use warifu_core::registry::Registry as _;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::NodeStatus;
-use warifu_protocol::{ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, Order, Sha256, WitnessedLog};
+use warifu_protocol::{
+    ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, Order, RosterFile, Sha256, WitnessedLog,
+};
 
 use crate::archive::Archiver;
 use crate::background::work::Work;
@@ -22,6 +25,7 @@ use crate::consent::{ConsentService, Given};
 use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
+use crate::recovery::{BackupRequest, BackupService, BackupStatus};
 use crate::replicated::NodeRaft;
 use crate::service::{OrderService, SignService, SnapshotOffer, SnapshotOffers, WitnessService};
 use crate::site_inbox::{self, InboxRequest, SiteItem};
@@ -90,6 +94,10 @@ pub enum AdminRequest {
     AcceptSnapshot { index: u64, hash: Sha256 },
     /// The roster pin, once replacements need consent.
     RosterPin,
+    /// Reports on backup points, or records a step of a backup.
+    Backups(BackupRequest),
+    /// The orders that changed the cluster.
+    Roster,
 }
 
 /// A request about the audit archive.
@@ -151,6 +159,10 @@ pub enum AdminReply {
     ConsentLogged,
     /// The hash of the roster chain that this node has applied.
     RosterPin(Sha256),
+    /// The backups of the cluster and of this site.
+    Backups(Box<BackupStatus>),
+    /// The roster file.
+    Roster(RosterFile),
 }
 
 /// Entries of the audit log in one reply.
@@ -192,6 +204,8 @@ pub struct AdminService {
     pub snapshots: Arc<SnapshotOffers>,
     /// Consent of this site.
     pub consent: ConsentService,
+    /// Backup points.
+    pub backups: Arc<BackupService>,
 }
 
 /// Why the socket does not work.
@@ -376,9 +390,17 @@ impl AdminService {
                 Ok(Given::Logged) => AdminReply::ConsentLogged,
                 Err(error) => refused(error),
             },
+            AdminRequest::Roster => {
+                let state = self.state.clone();
+                let read = move || anyhow::Ok(RosterFile { orders: state.view()?.roster_orders(0, usize::MAX)? });
+                look(move || read().map_or_else(refused, AdminReply::Roster)).await
+            }
             AdminRequest::RosterPin => {
                 let consent = self.consent.clone();
                 look(move || consent.roster_pin().map_or_else(refused, AdminReply::RosterPin)).await
+            }
+            AdminRequest::Backups(request) => {
+                self.backups.answer(request).await.map(Box::new).map_or_else(refused, AdminReply::Backups)
             }
             AdminRequest::Inbox(request) => site_inbox::answer(&self.consent, request)
                 .await
@@ -461,10 +483,11 @@ pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, Admi
         BufReader::new(stream).read_line(&mut line).await?;
         serde_json::from_str(&line).map_err(std::io::Error::other)
     };
-    let deadline = if matches!(request, AdminRequest::Backup { .. } | AdminRequest::Archive(_)) {
-        CLIENT_DEADLINE_BACKUP
-    } else {
-        CLIENT_DEADLINE
-    };
+    let deadline =
+        if matches!(request, AdminRequest::Backup { .. } | AdminRequest::Archive(_) | AdminRequest::Backups(_)) {
+            CLIENT_DEADLINE_BACKUP
+        } else {
+            CLIENT_DEADLINE
+        };
     tokio::time::timeout(deadline, exchange).await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)
 }

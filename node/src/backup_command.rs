@@ -11,6 +11,7 @@ use tokio::net::UnixStream;
 
 use crate::admin::{AdminReply, AdminRequest, CLIENT_DEADLINE_BACKUP, UNREADABLE};
 use crate::local::BackupSummary;
+use crate::recovery::{BackupRequest, BackupStatus};
 
 /// Has the node's backup written into a new file that only its owner can read. Nothing is left of one that is not
 /// whole.
@@ -30,6 +31,29 @@ pub(crate) async fn run(socket: &Path, out: &Path) -> anyhow::Result<BackupSumma
     }
     received
 }
+
+pub(crate) async fn ask(socket: &Path, request: BackupRequest) -> anyhow::Result<BackupStatus> {
+    match crate::admin::ask(socket, &AdminRequest::Backups(request)).await? {
+        AdminReply::Backups(status) => Ok(*status),
+        AdminReply::Error(error) if error.starts_with(UNREADABLE) => Err(OlderNode.into()),
+        AdminReply::Error(error) => bail!(error),
+        other => bail!("the node sent an unexpected response: {other:?}"),
+    }
+}
+
+/// Has the node count a backup whose file is in place. An older node has done so already.
+pub(crate) async fn note_kept(socket: &Path, backup: &BackupSummary) -> anyhow::Result<()> {
+    match ask(socket, BackupRequest::SharesKept(backup.clone())).await {
+        Err(error) if !error.is::<OlderNode>() => {
+            Err(error.context("the backup is written, but the node has not counted it"))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the node still runs an older version: restart it with this binary")]
+pub(crate) struct OlderNode;
 
 async fn receive(socket: &Path, file: File) -> anyhow::Result<BackupSummary> {
     let stream = UnixStream::connect(socket).await.with_context(|| format!("the admin socket {}", socket.display()))?;

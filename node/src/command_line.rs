@@ -14,6 +14,7 @@ use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveReques
 use crate::cluster::replacement;
 use crate::config::NodeConfig;
 use crate::keys::NodeKeys;
+use crate::recovery::{BackupRequest, RecoverCommand};
 use crate::{
     backup_command, consent_command, founding, inbox_command, offline_store, process, site_backup, start_files,
 };
@@ -65,6 +66,18 @@ enum NodeCommand {
         #[arg(long, value_name = "FILE", requires = "replace")]
         genesis: Option<PathBuf>,
     },
+    /// Print the entry for the genesis again, from keys that `init` has generated.
+    Entry {
+        /// Directory of the keys.
+        #[arg(long)]
+        dir: PathBuf,
+        /// Node id, 1 to 15.
+        #[arg(long)]
+        id: u8,
+        /// Advertised `host:port` of the node's QUIC endpoint.
+        #[arg(long)]
+        address: String,
+    },
     /// Check the configuration and the files that it names, without starting.
     ///
     /// The result is printed as JSON. The exit code is 1 if the node could not work with them. This command changes
@@ -92,10 +105,10 @@ enum NodeCommand {
         #[arg(long)]
         live: bool,
     },
-    /// Back up a running node's sealed shares and its audit archive.
+    /// Back up a running node's sealed shares, the cluster's backup point, the audit archive and the keys.
     ///
     /// Run it as the node's user. It keeps the last 7 backups of the shares, adds new files to the copy of the archive,
-    /// and deletes from that copy what officers have erased. It does not copy the KEK. The result is printed as JSON.
+    /// and deletes from that copy what officers have erased. The result is printed as JSON.
     Backup {
         /// The node's configuration file.
         #[arg(long)]
@@ -103,7 +116,8 @@ enum NodeCommand {
         /// An existing directory for this node's shares and archive.
         #[arg(long, value_name = "DIR")]
         to: PathBuf,
-        /// An existing directory, elsewhere, for this node's archive keys.
+        /// An existing directory, elsewhere, for the archive keys. With a `journal`, it also gets the identity key and a
+        /// file KEK, so whoever reads it can act as this site.
         #[arg(long, value_name = "DIR")]
         keys_to: PathBuf,
     },
@@ -119,6 +133,15 @@ enum NodeCommand {
         #[arg(long)]
         from: PathBuf,
     },
+    /// Recover the cluster from the sites' backups, after too many disks were lost for a repair.
+    #[command(
+        subcommand,
+        after_help = "Run these as the node's user; see runbooks/recover.md.\n\nExamples:\n  \
+        warifu-node recover offer --config node.toml > offer-3.json\n  \
+        warifu-node recover consent --config node.toml --plan plan.json > consent-3.json\n  \
+        warifu-node recover apply --config node.toml --plan final.json"
+    )]
+    Recover(RecoverCommand),
     /// Check the stores of a stopped node for damage.
     ///
     /// This command changes nothing. It exits with code 1 if it finds damage. It does not read the audit archive,
@@ -206,6 +229,8 @@ enum AdminCommand {
         #[arg(long)]
         out: PathBuf,
     },
+    /// Show from which backup point the cluster could be recovered, and which sites lack the latest.
+    Backups,
     /// List the orders in the cluster's inbox that need the consent of sites, and consent to them.
     #[command(after_help = "Examples:\n  warifu-node admin --socket data/admin.sock inbox\n  \
                             warifu-node admin --socket data/admin.sock inbox consent")]
@@ -213,6 +238,8 @@ enum AdminCommand {
         #[command(subcommand)]
         action: Option<inbox_command::InboxAction>,
     },
+    /// Print the roster file, for a coordinator that cannot start without it.
+    Roster,
     /// Print the roster pin, for desks and new stores. They take one that t sites print alike.
     RosterPin,
     /// Show an order and add this site's consent to the order file.
@@ -268,7 +295,10 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
                 (Some(data), Some(genesis)) => {
                     toml::to_string(&replacement::prepare(&dir, &data, &genesis, id, &address)?)?
                 }
-                _ => toml::to_string(&NodeKeys::init(&dir, id, &address).context("cannot generate the keys")?)?,
+                _ => toml::to_string(
+                    &NodeKeys::init(&dir, id, &address)
+                        .context("cannot generate the keys (`entry` prints the entry of existing ones)")?,
+                )?,
             };
             put(&text)
         }
@@ -276,6 +306,10 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             runtime()?.block_on(consent_command::run(&socket, &order, yes))
         }
         Some(NodeCommand::Admin { socket, request }) => runtime()?.block_on(ask(socket, request)),
+        Some(NodeCommand::Entry { dir, id, address }) => {
+            let id = NodeId::new(id).context("a node id must be 1 to 15")?;
+            put(&toml::to_string(&NodeKeys::load(&dir)?.entry(id, &address))?)
+        }
         Some(NodeCommand::Check { config }) => print(&start_files::check(&NodeConfig::load(&config)?)?),
         Some(NodeCommand::Found { config }) => print(&founding::found(&NodeConfig::load(&config)?)?),
         Some(NodeCommand::Probe { config, live }) => {
@@ -283,11 +317,14 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             put(&printable::lines(&runtime()?.block_on(probe::ask(listen, path))?))
         }
         Some(NodeCommand::Backup { config, to, keys_to }) => {
+            // It opens every share.
+            process::harden();
             print(&runtime()?.block_on(site_backup::run(&NodeConfig::load(&config)?, &to, &keys_to))?)
         }
         Some(NodeCommand::Restore { config, from }) => {
             print(&offline_store::restore(&NodeConfig::load(&config)?, &from)?)
         }
+        Some(NodeCommand::Recover(command)) => command.run(),
         Some(NodeCommand::CheckStore { config }) => {
             let report = offline_store::check(&NodeConfig::load(&config)?)?;
             print(&report)?;
@@ -322,16 +359,23 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::WaitingSnapshots => AdminRequest::WaitingSnapshots,
         AdminCommand::StateHash { index } => AdminRequest::StateHash { index },
         AdminCommand::AcceptSnapshot { index, hash } => AdminRequest::AcceptSnapshot { index, hash },
+        AdminCommand::Roster => AdminRequest::Roster,
         AdminCommand::RosterPin => AdminRequest::RosterPin,
         AdminCommand::DropNonces => AdminRequest::DropNonces,
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,
-        AdminCommand::Backup { out } => return print(&AdminReply::BackedUp(backup_command::run(&socket, &out).await?)),
+        AdminCommand::Backups => AdminRequest::Backups(BackupRequest::Status),
+        AdminCommand::Backup { out } => {
+            let backup = backup_command::run(&socket, &out).await?;
+            backup_command::note_kept(&socket, &backup).await?;
+            return print(&AdminReply::BackedUp(backup));
+        }
         AdminCommand::Inbox { action } => return print(&AdminReply::Inbox(inbox_command::run(&socket, action).await?)),
         AdminCommand::Consent { .. } => unreachable!("handled before"),
     };
     match admin::ask(&socket, &request).await? {
         AdminReply::Error(error) => anyhow::bail!(error),
+        AdminReply::Roster(file) => print(&file),
         reply => {
             print(&reply)?;
             cut_short(&request, &reply).map_or(Ok(()), |note| Ok(writeln!(std::io::stderr(), "{note}")?))
@@ -346,7 +390,7 @@ fn cut_short(request: &AdminRequest, reply: &AdminReply) -> Option<String> {
     Some(format!("note: one request returns at most {AUDIT_PAGE_MAX} entries; continue with --from {}", last + 1))
 }
 
-fn print(value: &impl serde::Serialize) -> anyhow::Result<()> {
+pub(crate) fn print(value: &impl serde::Serialize) -> anyhow::Result<()> {
     put(&printable::json(&serde_json::to_string_pretty(value)?))
 }
 
@@ -373,6 +417,10 @@ async fn rotate_kek(socket: &Path) -> anyhow::Result<()> {
         if !status.rotation_pending {
             print(&status)?;
             return match status.last {
+                Some(RotationOutcome::Done { .. }) if !status.kek.retired.is_empty() => Ok(writeln!(
+                    std::io::stderr(),
+                    "the retired generations are NOT DESTROYED YET: they wait for a new backup point, for a day at most"
+                )?),
                 Some(RotationOutcome::Done { .. }) => Ok(()),
                 Some(RotationOutcome::Failed(reason)) => anyhow::bail!("the rotation did not finish: {reason}"),
                 None => anyhow::bail!("the node restarted during the rotation; check its state with `admin kek`"),
@@ -387,7 +435,7 @@ async fn rotate_kek(socket: &Path) -> anyhow::Result<()> {
     }
 }
 
-fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the async runtime")
 }
 

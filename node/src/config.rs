@@ -74,6 +74,10 @@ pub struct NodeSection {
     /// Directory of the stores. Must be on a local disk that keeps what it has acknowledged; never copied while the
     /// node runs.
     pub data: PathBuf,
+    /// Directory of the journal, on storage that outlives this machine. Default: none, and the site's backups then do not
+    /// count for a recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub journal: Option<PathBuf>,
 }
 
 /// The addresses that the node listens on.
@@ -140,7 +144,7 @@ impl ArchiveSection {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KekSection {
-    /// `file` or `pkcs11`. Default `file`. It cannot be changed for a store that has shares.
+    /// `file` or `pkcs11`. Default `file`. A store that has shares changes to `pkcs11` only with `move_from`.
     pub provider: KekProviderName,
     /// `file`: the directory of the key files. Default: `kek` in the keys directory.
     pub directory: Option<PathBuf>,
@@ -150,6 +154,9 @@ pub struct KekSection {
     pub token: Option<String>,
     /// `pkcs11`: file with the user's PIN, mode 600.
     pub pin_file: Option<PathBuf>,
+    /// `pkcs11`: the directory of the file KEK that the store had before. The next rotation moves it into the token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub move_from: Option<PathBuf>,
     /// Days after which a new generation is made, everything is sealed again and the old generations are destroyed,
     /// backups sealed under them with them. Default 0: only when the administrator asks and when credentials are
     /// destroyed.
@@ -174,6 +181,18 @@ pub enum KekSource {
     File(PathBuf),
     /// In this token.
     Pkcs11(Pkcs11Settings),
+    /// Old generations in this directory, and new ones in this token.
+    Moving(PathBuf, Pkcs11Settings),
+}
+
+impl KekSource {
+    /// Returns the directory of the generations that are files.
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        match self {
+            Self::File(directory) | Self::Moving(directory, _) => Some(directory),
+            Self::Pkcs11(_) => None,
+        }
+    }
 }
 
 /// Timing of consensus. Must be equal on all nodes of a cluster to be of use.
@@ -316,7 +335,7 @@ impl NodeConfig {
     /// Returns the directory of the KEK, if it is a file KEK.
     #[must_use]
     pub fn kek_directory(&self) -> PathBuf {
-        self.kek.directory.clone().unwrap_or_else(|| self.node.keys.join("kek"))
+        self.kek.directory.clone().or_else(|| self.kek.move_from.clone()).unwrap_or_else(|| self.node.keys.join("kek"))
     }
 
     /// Returns the source of the KEK.
@@ -340,6 +359,7 @@ impl NodeConfig {
                 foreign("kek.module", kek.module.is_some())?;
                 foreign("kek.token", kek.token.is_some())?;
                 foreign("kek.pin_file", kek.pin_file.is_some())?;
+                foreign("kek.move_from", kek.move_from.is_some())?;
                 Ok(KekSource::File(self.kek_directory()))
             }
             KekProviderName::Pkcs11 => {
@@ -347,11 +367,15 @@ impl NodeConfig {
                 needed("kek.module", kek.module.is_some())?;
                 needed("kek.token", kek.token.as_ref().is_some_and(|token| !token.is_empty()))?;
                 needed("kek.pin_file", kek.pin_file.is_some())?;
-                Ok(KekSource::Pkcs11(Pkcs11Settings {
+                let token = Pkcs11Settings {
                     module: kek.module.clone().unwrap_or_default(),
                     token: kek.token.clone().unwrap_or_default(),
                     pin_file: kek.pin_file.clone().unwrap_or_default(),
-                }))
+                };
+                Ok(match kek.move_from.clone() {
+                    Some(directory) => KekSource::Moving(directory, token),
+                    None => KekSource::Pkcs11(token),
+                })
             }
         }
     }
@@ -395,6 +419,9 @@ impl NodeConfig {
                 "must be outside archive.directory, or every copy of the archive has its keys",
             );
         }
+        if self.node.journal.as_ref().is_some_and(|journal| journal.starts_with(&self.node.data)) {
+            return wrong("node.journal", "must be outside node.data, or it is lost with the stores");
+        }
         self.kek_source()?;
         if raft.snapshot_entries > MARKS_KEPT / 2 {
             return wrong("raft.snapshot_entries", "must be at most 32768, or other nodes cannot vouch for a snapshot");
@@ -406,13 +433,14 @@ impl NodeConfig {
         let resolve = |path: &mut PathBuf| *path = base.join(&*path);
         resolve(&mut self.node.genesis);
         self.node.roster.as_mut().map(resolve);
+        self.node.journal.as_mut().map(resolve);
         self.node.vm_generation_id_file.as_mut().map(resolve);
         resolve(&mut self.node.keys);
         resolve(&mut self.node.data);
         self.listen.admin.as_mut().map(resolve);
         self.archive.directory.as_mut().map(resolve);
         self.archive.keys.as_mut().map(resolve);
-        for path in [&mut self.kek.directory, &mut self.kek.module, &mut self.kek.pin_file] {
+        for path in [&mut self.kek.directory, &mut self.kek.module, &mut self.kek.pin_file, &mut self.kek.move_from] {
             path.as_mut().map(resolve);
         }
     }

@@ -25,7 +25,7 @@ use crate::cluster::leader_changes::LeaderChanges;
 use crate::cluster::membership;
 use crate::cluster::roster_trust::FILE_REFUSED;
 use crate::cluster::stale_leader::{self, StaleEntries};
-use crate::config::{KekSource, NodeConfig};
+use crate::config::NodeConfig;
 use crate::consent::ConsentService;
 use crate::gate::Gate;
 use crate::holds::Holds;
@@ -34,6 +34,7 @@ use crate::kek::manager::KekManager;
 use crate::local::{AuditWrite, LocalStore, open_compacted};
 use crate::metrics::NodeMetrics;
 use crate::raft::{RaftConfig, RaftHandle};
+use crate::recovery::{BackupService, Journal, PointSlot};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
     AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, Refusals,
@@ -84,6 +85,7 @@ struct Node {
     key_generation: Arc<GenerationService>,
     searched: Arc<SearchedLogs>,
     snapshots: Arc<SnapshotOffers>,
+    backups: Arc<BackupService>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
     generation: parking_lot::Mutex<Option<VmCloneWatch>>,
     replicated: Arc<NodeState>,
@@ -97,6 +99,7 @@ impl Node {
         let StartFiles { genesis, roster: trust, keys } = StartFiles::read(&config)?;
         let file = trust.file.as_ref().map(|file| file.cluster().clone());
         let identity = keys.identity(id, genesis.cluster());
+        crate::recovery::refuse_retired(&config, &identity.public_key())?;
         let founders_entry = genesis.node(id).filter(|entry| entry.identity == identity.public_key());
         let founder = file.is_none() && founders_entry.is_some();
         let data = config.node.data.clone();
@@ -149,7 +152,7 @@ impl Node {
         // Before the first nonce is made.
         let generation = VmCloneWatch::start(config.node.vm_generation_id_file.clone())?;
         let source = config.kek_source().context("the key-encryption key")?;
-        let kek = if matches!(source, KekSource::File(_)) { "file" } else { "pkcs11" };
+        let kek = if source.directory().is_some() { "file" } else { "pkcs11" };
         let custodian = Arc::new(KekManager::new(
             id,
             genesis.cluster(),
@@ -182,7 +185,11 @@ impl Node {
             Arc::clone(&current),
             data.clone(),
         );
-        let replicated = Arc::new(replicated.judged_by(judge));
+        let (owner, directory) = (context.clone(), config.node.journal.clone());
+        let journal = crate::blocking::run(move || Journal::open(owner, directory)).await?.context("the journal")?;
+        let slot = Arc::new(PointSlot::default());
+        let replicated =
+            Arc::new(replicated.judged_by(judge).freezing_into(journal.is_some().then(|| Arc::clone(&slot))));
         replicated.record_missing().await.context("the audit log")?;
         let (keeper, raft_log) = (Arc::clone(&local), data.join("raft/raft.redb"));
         crate::blocking::run(move || adopt_raft_log(&keeper, &raft_log))
@@ -213,8 +220,20 @@ impl Node {
         let batch = config.background.batch;
         let ceremonies =
             Arc::new(CeremonyService::new(context.clone(), Arc::clone(&orders), ceremonies, batch, keys.sealing));
-        let stops =
-            Arc::new(StopService::new(context.clone(), Arc::clone(&orders), raft.clone(), Arc::clone(&refusals)));
+        let stops = Arc::new(StopService::new(
+            context.clone(),
+            Arc::clone(&orders),
+            raft.clone(),
+            Arc::clone(&refusals),
+            journal.clone(),
+        ));
+        let backups = Arc::new(BackupService {
+            context: context.clone(),
+            orders: Arc::clone(&orders),
+            journal,
+            slot,
+            data: data.clone(),
+        });
         let confirm =
             ConfirmService::new(context.clone(), Arc::clone(&orders), Arc::clone(&signing), Arc::clone(&replicated));
         let witness = Arc::new(WitnessService::new(context.clone()));
@@ -266,6 +285,7 @@ impl Node {
             key_generation,
             searched,
             snapshots,
+            backups,
             confirm: parking_lot::Mutex::new(Some(confirm)),
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
@@ -297,6 +317,7 @@ impl Node {
             archiver: Arc::clone(&self.archiver),
             state: self.context.state.clone(),
             snapshots: Arc::clone(&self.snapshots),
+            backups: Arc::clone(&self.backups),
             consent: ConsentService::new(
                 self.context.identity.clone(),
                 self.context.state.clone(),
@@ -342,8 +363,10 @@ impl Node {
             tokio::spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
         }
         tokio::spawn(Arc::clone(&self.custodian).run(self.stopping.subscribe()));
-        let (local, data) = (Arc::clone(&self.context.local), self.config.node.data.clone());
-        tokio::spawn(crate::site_backup::request_when_due(local, data, self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.backups).run(self.stopping.subscribe()));
+        if let Some(journal) = &self.backups.journal {
+            tokio::spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
+        }
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => Ok(()),
             served = http => served.context("serving HTTP"),

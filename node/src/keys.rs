@@ -1,4 +1,4 @@
-//! The node's own keys. `init` generates them on the node, and they never leave its disk.
+//! The node's own keys. `init` generates them on the node. Only a backup copies the identity key and a file KEK.
 
 use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -80,17 +80,17 @@ impl NodeKeys {
     /// Reads the keys.
     pub fn load(directory: &Path) -> Result<Self, KeysError> {
         let tls = TlsIdentity::load(&directory.join("tls.crt"), &directory.join("tls.key")).map_err(KeysError::Tls)?;
-        let path = directory.join("identity.key");
-        let malformed = || KeysError::Malformed { path: path.clone() };
-        let text = read_secret(&path)?;
-        let (header, digits) = text.trim_end().split_once('\n').ok_or_else(malformed)?;
-        if header != IDENTITY_HEADER {
-            return Err(malformed());
-        }
-        let mut seed = Zeroizing::new([0; 32]);
-        hex::decode_to_slice(digits, seed.as_mut_slice()).map_err(|_| malformed())?;
+        let identity = load_identity_key(directory)?;
         let sealing = load_sealing_key(&directory.join("sealing.key"))?;
-        Ok(Self { tls, sealing, identity: SigningKey::from_bytes(&seed) })
+        Ok(Self { tls, sealing, identity })
+    }
+
+    /// Returns the roster's entry for these keys.
+    #[must_use]
+    pub fn entry(&self, id: NodeId, address: &str) -> NodeEntry {
+        let identity = PublicKey::Ed25519(self.identity.verifying_key().to_bytes());
+        let (tls_spki, sealing_key) = (self.tls.spki_hash(), self.sealing.public().clone());
+        NodeEntry { id, address: address.to_owned(), tls_spki, identity, sealing_key }
     }
 
     /// The key that signs what the node says, for one cluster.
@@ -98,6 +98,19 @@ impl NodeKeys {
     pub fn identity(&self, node: NodeId, cluster: ClusterId) -> NodeIdentity {
         NodeIdentity::new(node, cluster, self.identity.clone())
     }
+}
+
+pub(crate) fn load_identity_key(directory: &Path) -> Result<SigningKey, KeysError> {
+    let path = directory.join("identity.key");
+    let malformed = || KeysError::Malformed { path: path.clone() };
+    let text = read_secret(&path)?;
+    let (header, digits) = text.trim_end().split_once('\n').ok_or_else(malformed)?;
+    if header != IDENTITY_HEADER {
+        return Err(malformed());
+    }
+    let mut seed = Zeroizing::new([0; 32]);
+    hex::decode_to_slice(digits, seed.as_mut_slice()).map_err(|_| malformed())?;
+    Ok(SigningKey::from_bytes(&seed))
 }
 
 fn make_sealing_key(path: &Path) -> Result<Blob, KeysError> {

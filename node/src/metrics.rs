@@ -82,6 +82,14 @@ pub struct NodeMetrics {
     pub kek_retired: IntGauge,
     /// 1 when there are shares and no backup under the current KEK generation.
     pub backup_missing: IntGauge,
+    /// Age of the backup point from which the cluster could be recovered; -1 without one.
+    pub recovery_point_age: IntGauge,
+    /// 1 when this site has stored the complete backup point.
+    pub recovery_point_stored: IntGauge,
+    /// Age of this site's last successful recovery drill; -1 without one.
+    pub recovery_drill_age: IntGauge,
+    /// 1 while the journal cannot be written.
+    pub journal_failing: IntGauge,
     /// Stops that this node was sent and obeyed, by outcome.
     pub stops: IntCounterVec,
     /// Stops that this node obeys and the log does not have.
@@ -331,6 +339,19 @@ impl NodeMetrics {
             kek_generation: gauge("kek_generation", "Current generation of the key-encryption key"),
             kek_records_left: gauge("kek_records_left", "Shares that a KEK rotation has not resealed yet"),
             kek_retired: gauge("kek_retired_generations", "KEK generations that are retired and not destroyed yet"),
+            recovery_point_age: gauge(
+                "recovery_point_age_seconds",
+                "Age of the backup point from which the cluster could be recovered; -1 without one",
+            ),
+            recovery_point_stored: gauge(
+                "recovery_point_stored",
+                "1 when this site has stored the complete backup point",
+            ),
+            recovery_drill_age: gauge(
+                "recovery_drill_age_seconds",
+                "Age of this site's last successful recovery drill; -1 without one",
+            ),
+            journal_failing: gauge("journal_failing", "1 while the journal cannot be written"),
             backup_missing: gauge(
                 "backup_missing",
                 "1 when this node has shares but no backup under the current key-encryption key",

@@ -23,12 +23,18 @@ pub struct Restored {
     pub destroyed: u64,
 }
 
-/// Puts a backup onto the store of a stopped node, which must be empty; a missing one is founded.
+/// Puts a backup onto the store of a stopped node, which must be empty; a missing one is founded, unless the node
+/// has run before.
 ///
 /// # Errors
 /// See [`crate::local::BackupError`]; when the node runs, or its KEK is away.
 pub fn restore(config: &NodeConfig, from: &Path) -> anyhow::Result<Restored> {
     let cluster = read_genesis(&config.node.genesis)?.cluster();
+    if !config.local_store().exists() {
+        // Enough of such stores would form an empty cluster under the old keys, which deletes the restored shares.
+        crate::founding::refuse_if_it_has_run(config, cluster)
+            .context("run `init --replace` first, or `recover` if most disks are lost")?;
+    }
     // Both before anything is founded: with a store there, `init --replace` would refuse the directory.
     let kek = connect(&config.kek_source()?, cluster, config.node.id).context("the key-encryption key")?;
     std::fs::File::open(from).with_context(|| format!("the backup {}", from.display()))?;

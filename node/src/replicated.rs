@@ -43,6 +43,7 @@ use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
     LogPosition, MembershipView, ReplicatedState, RosterNode, StateError, StateSnapshot,
 };
+use crate::recovery::PointSlot;
 use crate::service::{Announced, NodeContext, SnapshotVerifier};
 use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
 
@@ -76,6 +77,7 @@ pub struct NodeState {
     current: Arc<CurrentCluster>,
     spool: PathBuf,
     judge: Option<SnapshotVerifier>,
+    points: Option<Arc<PointSlot>>,
 }
 
 impl NodeState {
@@ -93,7 +95,21 @@ impl NodeState {
     ) -> Self {
         let (progress, own_start) = (watch::Sender::new(Progress::default()), Mutex::new(None));
         let position = Mutex::new(None);
-        Self { node, database, local, gate, holds, metrics, progress, own_start, position, current, spool, judge: None }
+        Self {
+            node,
+            database,
+            local,
+            gate,
+            holds,
+            metrics,
+            progress,
+            own_start,
+            position,
+            current,
+            spool,
+            judge: None,
+            points: None,
+        }
     }
 
     /// Lets the whole process see who belongs to the cluster now.
@@ -111,6 +127,11 @@ impl NodeState {
     #[must_use]
     pub fn judged_by(self, judge: SnapshotVerifier) -> Self {
         Self { judge: Some(judge), ..self }
+    }
+
+    /// Has the stores frozen at each backup point.
+    pub(crate) fn freezing_into(self, points: Option<Arc<PointSlot>>) -> Self {
+        Self { points, ..self }
     }
 
     /// Hears of applied entries and installed snapshots.
@@ -160,54 +181,7 @@ impl NodeState {
         Ok(count)
     }
 
-    /// The starts of this store, if one of these entries was a start.
-    async fn starts_if_needed(&self, outcomes: &[Option<EntryOutcome>]) -> Result<Option<StartRecord>, StateError> {
-        if !outcomes.iter().flatten().any(|outcome| outcome.kind == NODE_STARTED) {
-            return Ok(None);
-        }
-        let local = Arc::clone(&self.local);
-        Ok(crate::blocking::run(move || local.starts())
-            .await
-            .map_err(|error| StateError::new("reading its starts", error))?
-            .ok())
-    }
-}
-
-fn read_position(database: &StateDatabase) -> Result<AppliedState, StateError> {
-    decode_position(&database.position().map_err(|error| StateError::new("reading its position", error))?)
-}
-
-fn decode_position(bytes: &[u8]) -> Result<AppliedState, StateError> {
-    if bytes.is_empty() {
-        return Ok(AppliedState::default());
-    }
-    postcard::from_bytes(bytes).map_err(|error| StateError::new("reading its position", error))
-}
-
-/// A view for a snapshot.
-pub struct StateFile {
-    frozen: FrozenState,
-    applied: AppliedState,
-}
-
-impl StateSnapshot for StateFile {
-    fn applied(&self) -> AppliedState {
-        self.applied.clone()
-    }
-
-    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateError> {
-        self.frozen.write_to(out).map_err(|error| StateError::new("writing a snapshot", error))
-    }
-}
-
-impl ReplicatedState for NodeState {
-    type Snapshot = StateFile;
-
-    fn applied(&self) -> Result<AppliedState, StateError> {
-        read_position(&self.database)
-    }
-
-    async fn apply(&self, entries: Vec<AppliedEntry>) -> Result<Vec<Vec<u8>>, StateError> {
+    async fn apply_together(&self, entries: Vec<AppliedEntry>) -> Result<Vec<Vec<u8>>, StateError> {
         let known = self.position.lock().take();
         let mut position = match known {
             Some(known) => known,
@@ -294,6 +268,74 @@ impl ReplicatedState for NodeState {
         Ok(responses)
     }
 
+    /// The starts of this store, if one of these entries was a start.
+    async fn starts_if_needed(&self, outcomes: &[Option<EntryOutcome>]) -> Result<Option<StartRecord>, StateError> {
+        if !outcomes.iter().flatten().any(|outcome| outcome.kind == NODE_STARTED) {
+            return Ok(None);
+        }
+        let local = Arc::clone(&self.local);
+        Ok(crate::blocking::run(move || local.starts())
+            .await
+            .map_err(|error| StateError::new("reading its starts", error))?
+            .ok())
+    }
+}
+
+fn read_position(database: &StateDatabase) -> Result<AppliedState, StateError> {
+    decode_position(&database.position().map_err(|error| StateError::new("reading its position", error))?)
+}
+
+fn decode_position(bytes: &[u8]) -> Result<AppliedState, StateError> {
+    if bytes.is_empty() {
+        return Ok(AppliedState::default());
+    }
+    postcard::from_bytes(bytes).map_err(|error| StateError::new("reading its position", error))
+}
+
+/// A view for a snapshot.
+pub struct StateFile {
+    frozen: FrozenState,
+    applied: AppliedState,
+}
+
+impl StateSnapshot for StateFile {
+    fn applied(&self) -> AppliedState {
+        self.applied.clone()
+    }
+
+    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateError> {
+        self.frozen.write_to(out).map_err(|error| StateError::new("writing a snapshot", error))
+    }
+}
+
+impl ReplicatedState for NodeState {
+    type Snapshot = StateFile;
+
+    fn applied(&self) -> Result<AppliedState, StateError> {
+        read_position(&self.database)
+    }
+
+    async fn apply(&self, mut entries: Vec<AppliedEntry>) -> Result<Vec<Vec<u8>>, StateError> {
+        let mut responses = Vec::new();
+        // A backup needs the state right after its point, so a transaction ends there.
+        while let Some(slot) = &self.points
+            && let Some(place) = entries.iter().position(PointSlot::is_opened_by)
+        {
+            let index = entries[place].position.index;
+            responses.append(&mut self.apply_together(entries.drain(..=place).collect()).await?);
+            let (slot, state, local) = (Arc::clone(slot), self.database.clone(), Arc::clone(&self.local));
+            let frozen = crate::blocking::run(move || slot.freeze(index, &state, &local)).await;
+            frozen
+                .map_err(anyhow::Error::from)
+                .flatten()
+                .map_err(|error| StateError::new("freezing a backup point", error))?;
+        }
+        if !entries.is_empty() {
+            responses.append(&mut self.apply_together(entries).await?);
+        }
+        Ok(responses)
+    }
+
     fn snapshot(&self) -> Result<Self::Snapshot, StateError> {
         let frozen = self.database.freeze().map_err(|error| StateError::new("freezing a view", error))?;
         let applied = decode_position(frozen.position())?;
@@ -323,6 +365,7 @@ impl ReplicatedState for NodeState {
         let index = applied.position.map_or(0, |position| position.index);
         // Before anything of it can be seen: what a snapshot says is one peer's word.
         self.gate.unconfirm(draw_boot());
+        let has_journal = self.points.is_some();
         crate::blocking::run(move || {
             let position = postcard::to_stdvec(&applied).map_err(|error| installing(&error))?;
             let mut content = content;
@@ -332,6 +375,9 @@ impl ReplicatedState for NodeState {
             let source = path.to_path_buf();
             let next = read_position(&database)?.position.map_or(0, |position| position.index) + 1;
             local.note_skipped(next..=index).map_err(|error| installing(&error))?;
+            if has_journal {
+                local.begin_journal(index).map_err(|error| installing(&error))?;
+            }
             database
                 .install_snapshot(move || std::fs::File::open(&source), index, position)
                 .map_err(|error| installing(&error))

@@ -1,28 +1,34 @@
-//! `warifu-node backup`, which backs up everything of a site that may be restored, and the node's request for it.
+//! `warifu-node backup`, which backs up everything of a site that may be restored.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use rustix::fs::stat;
 use serde::Serialize;
-use tokio::sync::watch;
 use warifu_archive::Archive;
+use warifu_protocol::{ClusterId, StoreId, UnixMillis};
 
 use crate::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
-use crate::config::NodeConfig;
-use crate::kek::KekGeneration;
-use crate::local::{BackupSummary, LocalStore, LocalStoreError};
-use crate::{backup_command, start_files};
+use crate::backup_command::{OlderNode, ask};
+use crate::config::{KekSource, NodeConfig};
+use crate::kek::FileKek;
+use crate::local::{BackupSummary, check_backup};
+use crate::recovery::{BackupRequest, BackupStatus, PointFiles, SavedKeys};
+use crate::{backup_command, durable, start_files};
 
 /// The number of backups of one store's shares that are kept.
 pub const SHARES_KEPT: usize = 7;
 /// The file in the data directory that `warifu-backup.path` waits for.
 pub const REQUEST_FILE: &str = "backup-due";
-/// The interval at which the node looks whether its shares need a new backup.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+/// The directory in the data directory in which a backup point waits.
+pub(crate) const POINT_DIRECTORY: &str = "backup-point";
+const UNCOUNTED: &str = "THIS BACKUP DOES NOT COUNT for a recovery of the cluster";
+/// The interval at which the command asks whether the node has prepared the point.
+const POLL: Duration = Duration::from_millis(200);
+/// The time for that: far more than a national registry takes.
+const PREPARE_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// The result of a backup.
 #[derive(Debug, Serialize)]
@@ -33,11 +39,15 @@ pub struct SiteBackup {
     pub shares: BackupSummary,
     /// The number of audit segments that were added.
     pub new_segments: u64,
-    /// Weaknesses of the destinations.
+    /// The latest backup point, if this site has it.
+    pub point: Option<u64>,
+    /// The time of the point from which the cluster could be recovered now.
+    pub recoverable_from: Option<UnixMillis>,
+    /// Weaknesses of the destinations, and what a recovery still lacks.
     pub notes: Vec<String>,
 }
 
-/// Backs up a running node's shares and audit archive into `to`, and its archive keys into `keys_to`.
+/// Backs up a running node's shares, backup point and audit archive into `to`, and its keys into `keys_to`.
 ///
 /// # Errors
 /// Fails if a destination is unsuitable, the node does not respond, or a file cannot be copied.
@@ -54,6 +64,17 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
 
     let socket = config.admin_socket();
     let (file, shares) = back_up_shares(&socket, &to).await?;
+    let site = Destinations { config, cluster, store: shares.store, to: &to, keys_to: &keys_to };
+    let has_journal = match ask(&socket, BackupRequest::Status).await {
+        Err(error) if error.is::<OlderNode>() => false,
+        status => status?.has_journal,
+    };
+    if has_journal {
+        site.save_keys_of(&file, &site.prune().await?)?;
+    }
+    backup_command::note_kept(&socket, &shares).await?;
+    // The point comes before the archive, whose copy must have the proofs and bindings of all its keys.
+    let prepared = prepare_point(&socket).await;
     let only_shares = || format!("the shares are in {}, but the audit archive is not backed up", file.display());
     let retention = match admin::ask(&socket, &AdminRequest::Archive(ArchiveRequest::Close)).await? {
         AdminReply::Archive(status) => status.retention,
@@ -65,11 +86,110 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
     let copied = crate::blocking::run(move || archive.back_up(&backup, cluster, &retention));
     let new_segments = copied.await?.with_context(only_shares)?;
 
+    let mut backup = SiteBackup { file, shares, new_segments, point: None, recoverable_from: None, notes: Vec::new() };
+    let stored = match prepared {
+        Ok(ref status @ BackupStatus { prepared: Some(ref point), .. }) => {
+            let copy = PointFiles::new(&to, site.store, point.index);
+            PointFiles::new(&config.node.data.join(POINT_DIRECTORY), site.store, point.index)
+                .copy_to(&copy, point.digests)?;
+            site.save_keys_of(&copy.shares, status)?;
+            ask(&socket, BackupRequest::Stored { point: point.index }).await
+        }
+        other => other,
+    };
+    match stored {
+        Err(error) if !has_journal => backup.notes.push(format!("{UNCOUNTED}: {error}")),
+        stored => backup.describe(config, &site.prune().await?, stored.err()),
+    }
     let data_device = stat(&config.node.data)?.st_dev;
     let is_with_data = |path: &PathBuf| stat(path).is_ok_and(|found| found.st_dev == data_device);
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
-    let notes = [to, keys_to].into_iter().filter(is_with_data).map(note).collect();
-    Ok(SiteBackup { file, shares, new_segments, notes })
+    let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
+    backup.notes.splice(..0, places.filter(is_with_data).map(note));
+    Ok(backup)
+}
+
+impl SiteBackup {
+    fn describe(&mut self, config: &NodeConfig, status: &BackupStatus, failure: Option<anyhow::Error>) {
+        let own = status.latest.as_ref().filter(|point| point.stored.contains(&config.node.id));
+        (self.point, self.recoverable_from) = (own.map(|point| point.index), status.recoverable_from);
+        let trouble = failure.map(|error| format!("{error:#}")).or_else(|| status.trouble.clone());
+        self.notes.extend(match (trouble, own) {
+            (Some(reason), _) => Some(format!("{UNCOUNTED}: {reason}")),
+            (None, None) => Some(format!("{UNCOUNTED}: back up again after another site has, or in an hour")),
+            (None, Some(point)) => (point.stored.len() < status.sites_needed).then(|| {
+                let lacking = Vec::from_iter(status.sites_lacking.iter().map(ToString::to_string)).join(", ");
+                format!(
+                    "the point of {} is complete once {} sites have it; site(s) {lacking} have not backed up yet",
+                    point.at, status.sites_needed
+                )
+            }),
+        });
+        if !matches!(config.kek_source(), Ok(KekSource::File(_))) {
+            self.notes
+                .push("a token's KEK cannot be saved: this site recovers only with the token or its backup".to_owned());
+        }
+    }
+}
+
+struct Destinations<'a> {
+    config: &'a NodeConfig,
+    cluster: ClusterId,
+    store: StoreId,
+    to: &'a Path,
+    keys_to: &'a Path,
+}
+
+impl Destinations<'_> {
+    fn keys(&self) -> SavedKeys {
+        SavedKeys::new(self.keys_to, self.config.node.id, self.store)
+    }
+
+    /// Saves the node's keys, and opens every share of a backup with the copies. Only the node logs in to a token.
+    fn save_keys_of(&self, shares: &Path, status: &BackupStatus) -> anyhow::Result<()> {
+        self.keys().save(self.config, status.generation_kept)?;
+        let KekSource::File(saved) = self.keys().kek(self.config)? else { return Ok(()) };
+        check_backup(&durable::open(shares)?, self.cluster, self.config.node.id, &FileKek::open(&saved)?, |_| {})
+            .with_context(|| format!("{} does not open with the keys in {}", shares.display(), saved.display()))
+            .map(drop)
+    }
+
+    /// Deletes the points and keys that no recovery needs. An earlier store's stay until this one has a complete point.
+    async fn prune(&self) -> anyhow::Result<BackupStatus> {
+        let (socket, node) = (self.config.admin_socket(), self.config.node.id);
+        let BackupStatus { points_kept, generation_kept, .. } = ask(&socket, BackupRequest::Status).await?;
+        let mut earlier = SavedKeys::list(self.keys_to, node)?;
+        earlier.retain(|keys| *keys != self.keys());
+        for point in points_kept.into_iter().filter(|point| *point > 0) {
+            let files = PointFiles::new(self.to, self.store, point);
+            if !files.registry.exists() || !files.shares.exists() {
+                ask(&socket, BackupRequest::Missing { point }).await?;
+            }
+        }
+        let stays = points_kept[0] == 0 && !earlier.is_empty();
+        earlier.retain(|_| !stays);
+        for point in PointFiles::list(self.to)? {
+            let is_own_old = point.store == self.store && !points_kept.contains(&point.index);
+            if is_own_old || earlier.contains(&SavedKeys::new(self.keys_to, node, point.store)) {
+                point.remove()?;
+            }
+        }
+        earlier.iter().try_for_each(|keys| durable::remove(&keys.0))?;
+        self.keys().forget_before(generation_kept)?;
+        ask(&socket, BackupRequest::Pruned { generation: if stays { 1 } else { generation_kept } }).await
+    }
+}
+
+async fn prepare_point(socket: &Path) -> anyhow::Result<BackupStatus> {
+    let wait = async {
+        let mut status = ask(socket, BackupRequest::Prepare).await?;
+        while status.is_preparing {
+            tokio::time::sleep(POLL).await;
+            status = ask(socket, BackupRequest::Status).await?;
+        }
+        Ok(status)
+    };
+    tokio::time::timeout(PREPARE_DEADLINE, wait).await.context("the node has not prepared the point in time")?
 }
 
 /// The directory must exist, so that a mistyped or unmounted one is noticed.
@@ -106,24 +226,4 @@ async fn back_up_shares(socket: &Path, directory: &Path) -> anyhow::Result<(Path
     };
     keep().with_context(|| format!("cannot update the backups in {}", directory.display()))?;
     Ok((file, summary))
-}
-
-/// Creates [`REQUEST_FILE`] once for each KEK generation under which the shares have no backup.
-pub(crate) async fn request_when_due(local: Arc<LocalStore>, data: PathBuf, mut stop: watch::Receiver<bool>) {
-    let mut requested = None;
-    while tokio::time::timeout(LOOK_INTERVAL, stop.wait_for(|stop| *stop)).await.is_err() {
-        let local = Arc::clone(&local);
-        // A failing store is reported elsewhere.
-        let Ok(Ok(Some(generation))) = crate::blocking::run(move || unsaved_generation(&local)).await else { continue };
-        if requested.replace(generation) != Some(generation)
-            && let Err(error) = tokio::fs::write(data.join(REQUEST_FILE), "").await
-        {
-            tracing::warn!(%error, "cannot request a backup under the new key-encryption key");
-        }
-    }
-}
-
-fn unsaved_generation(local: &LocalStore) -> Result<Option<KekGeneration>, LocalStoreError> {
-    let kek = local.kek_status()?;
-    Ok(if !kek.rotating && local.lacks_backup()? { kek.current } else { None })
 }

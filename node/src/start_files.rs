@@ -101,8 +101,9 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
                 writable => writable.context("the key-encryption key")?,
             },
         },
-        KekSource::Pkcs11(settings) => {
+        KekSource::Pkcs11(settings) | KekSource::Moving(_, settings) => {
             settings.check_files().context("the key-encryption key")?;
+            crate::kek::Pkcs11Kek::new(settings.clone(), cluster, node).check_mechanisms()?;
             notes.push(format!("the token `{}` and its PIN were not tried", settings.token));
         }
     }
@@ -114,7 +115,11 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
 
 /// Fails if root would create files for a node that runs as another user.
 pub(crate) fn refuse_root(config: &NodeConfig) -> anyhow::Result<()> {
-    let keys = &config.node.keys;
+    refuse_root_for(&config.node.keys)
+}
+
+/// As [`refuse_root`], where the owner of this directory is the node's user.
+pub(crate) fn refuse_root_for(keys: &Path) -> anyhow::Result<()> {
     let owner = std::fs::metadata(keys).with_context(|| format!("cannot read {}", keys.display()))?.uid();
     ensure!(
         owner == 0 || !rustix::process::geteuid().is_root(),

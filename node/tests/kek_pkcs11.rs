@@ -14,11 +14,14 @@ use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use warifu_core::signer::ShareRecord;
-use warifu_node::kek::{KekError, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
+use warifu_node::config::KekSource;
+use warifu_node::kek::manager::connect;
+use warifu_node::kek::{FileKek, KekError, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
 use warifu_node::local::LocalStore;
 use warifu_node::store::DatabaseOptions;
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::{SoftHsm, USER_PIN, node, with_softhsm};
+use warifu_threshold::rsa::{Members, Shares, SiteSet};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 const CONTEXT: &[u8] = b"cluster, node 1";
@@ -208,5 +211,33 @@ fn a_store_is_sealed_under_a_token_and_its_copies_die_with_the_generation() {
         fs::rename(&away, &hsm.tokens).unwrap();
         runtime.block_on(store.resume_rotation()).unwrap();
         assert_eq!(runtime.block_on(store.shred()).unwrap().destroyed.last(), Some(&TWO));
+    });
+}
+
+#[test]
+#[ignore = "needs SoftHSM2"]
+fn a_rotation_moves_a_file_kek_into_the_token() {
+    with_softhsm(|hsm| {
+        let (directory, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
+        hsm.must_make_token("warifu");
+        let (files, token) = (directory.path().join("kek"), settings(hsm, directory.path()));
+        let open = |source| {
+            let kek = connect(&source, CLUSTER, node(1)).unwrap();
+            LocalStore::open(&directory.path().join("local.redb"), DatabaseOptions::default(), kek, node(1), CLUSTER)
+        };
+        FileKek::init(&files).unwrap();
+        let members = Members::new(2, SiteSet::new(&[1, 2, 3]).unwrap()).unwrap();
+        let dealt = warifu_testkit::trial_key(0).deal(members, &mut rand_core::OsRng);
+        let shares = Shares::from_packet(&dealt.order.check(1).unwrap(), 1, &dealt.packets[&1]).unwrap();
+        let share = ShareRecord::of_rsa(CredentialId::new([1; 16]), &shares);
+        let (credential, epoch) = (share.credential, share.epoch);
+        runtime.block_on(open(KekSource::File(files.clone())).unwrap().store_shares(&[share])).unwrap();
+        assert!(open(KekSource::Pkcs11(token.clone())).is_err());
+        let moved = runtime.block_on(open(KekSource::Moving(files.clone(), token.clone())).unwrap().shred()).unwrap();
+        assert_eq!(
+            (moved.destroyed, moved.proves_destruction, fs::read_dir(files).unwrap().count()),
+            (vec![ONE], false, 0)
+        );
+        assert!(open(KekSource::Pkcs11(token)).unwrap().share_record(credential, epoch).unwrap().is_some());
     });
 }

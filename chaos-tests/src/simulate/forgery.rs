@@ -78,6 +78,7 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
         Command::DealingOverdue(signed) => forge_signed(signed, dice),
         Command::RsaGeneration(signed) => forge_signed(signed, dice),
         Command::RsaRefresh(signed) => forge_signed(signed, dice),
+        Command::Backup(signed) => forge_signed(signed, dice),
         Command::ConsentDemanded(signed) => forge_signed(signed, dice),
         Command::ReplacementConsented(signed) => forge_signed(signed, dice),
         // The simulated officers submit their orders directly.

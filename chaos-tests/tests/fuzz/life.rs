@@ -124,6 +124,7 @@ fn start(trial: &mut Trial) -> anyhow::Result<()> {
     // One site is too few for the rule to hold.
     let site = *trial.site_ids().first().context("a site")?;
     trial.testify(site, warifu_protocol::ConsentDemand {}, Command::ConsentDemanded)?;
+    trial.testify(site, warifu_protocol::backup::BackupStep::Open { after: 0 }, Command::Backup)?;
     trial.testify(site, warifu_protocol::Consent { order: Sha256::new([4; 32]) }, Command::ReplacementConsented)?;
     Ok(())
 }

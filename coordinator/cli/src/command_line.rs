@@ -23,6 +23,7 @@ use crate::commands::manual::{self, ManualArgs};
 use crate::commands::officer::{self, OfficerCommand};
 use crate::commands::policy::{self, PolicyCommand};
 use crate::commands::receipts::{self, ReceiptsCommand};
+use crate::commands::recover::{self, RecoverCommand};
 use crate::commands::registrar::{self, RegistrarCommand};
 use crate::commands::roster::{self, RosterCommand};
 use crate::commands::session::{self, SessionCommand};
@@ -103,6 +104,8 @@ enum Command {
     Verify(VerifyArgs),
     /// Verify and update the nodes' receipts for an order that stops signing
     Receipts(Group<ReceiptsCommand>),
+    /// Recover the cluster from the sites' backups, or drill that
+    Recover(Group<RecoverCommand>),
     /// Search the audit logs, prove signatures and report to an assessor
     Audit(Group<AuditCommand>),
     /// Show the health of the cluster
@@ -238,6 +241,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
                 status::warn_of_reserve(&client, Console::new(json)).await;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
+            Command::Recover(group) => recover::run(group.command, Console::new(group.json))?,
             Command::Receipts(group) => {
                 let proved = receipts::run(group.command, Console::new(group.json)).await?;
                 return Ok(if proved { Exit::Done } else { Exit::Refused });

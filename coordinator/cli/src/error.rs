@@ -91,6 +91,8 @@ pub(crate) enum CommandError {
     Cluster(#[from] ClusterFileError),
     #[error(transparent)]
     RosterPin(#[from] warifu_protocol::PinError),
+    #[error(transparent)]
+    Recovery(#[from] warifu_core::recovery::RecoveryError),
     #[error("the report's roster is refused")]
     ReportRoster(#[source] warifu_client::cluster::RosterError),
     #[error(transparent)]
@@ -129,6 +131,8 @@ pub(crate) enum CommandError {
     NotApplied { count: usize },
     #[error("order {reference} cannot be submitted ({status})")]
     NotSubmittable { reference: warifu_protocol::Reference, status: String },
+    #[error("{count} active CRLs are stale and no source has newer ones (`warifu crl list --stale`): {named}")]
+    CrlsStale { count: usize, named: String },
     #[error("nothing was declined: the orders are done already")]
     DoneAlready,
     /// Keys or their certificates are not in the cluster after their import.

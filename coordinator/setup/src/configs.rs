@@ -11,12 +11,17 @@ use crate::file::{Machine, Setup};
 
 /// Returns a node's configuration.
 pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
-    let (etc, keys, data) = if setup.is_trial {
-        ("", "keys", "data")
+    let (etc, keys, data, journal) = if setup.is_trial {
+        ("", "keys", "data", "#journal = \"journal\"")
     } else {
-        ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node")
+        ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node", "journal = \"/var/backups/warifu-journal\"")
     };
     let consent = if setup.replacements_need_consent { "replacements_need_consent = true\n" } else { "" };
+    // Old shares stay readable in backups until a rotation.
+    let kek = match setup.policy.refresh_after_millis.div_ceil(86_400_000) {
+        0 => String::new(),
+        days => format!("\n[kek]\nrotate_every_days = {days}\n"),
+    };
     let (quic, http) = (machine.address.listen(), machine.metrics.listen());
     format!(
         r#"# The sample deploy/config/node.toml describes every setting.
@@ -27,11 +32,12 @@ genesis = "{etc}genesis.toml"
 #roster = "{etc}roster.json"
 keys = "{keys}"
 data = "{data}"
+{journal}
 {consent}
 [listen]
 quic = "{quic}"
 http = "{http}"
-"#
+{kek}"#
     )
 }
 

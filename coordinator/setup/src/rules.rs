@@ -53,6 +53,13 @@ impl Setup {
                     .to_owned(),
             );
         }
+        if self.policy.refresh_after_millis == 0 && !self.is_trial {
+            warnings.push(
+                "shares are never refreshed by age, so break-ins at different sites add up over the years; put \
+                `refresh_after_millis = 7_776_000_000` (90 days) under `[policy]` in the set-up file"
+                    .to_owned(),
+            );
+        }
         if self.is_trial {
             return warnings;
         }

@@ -27,7 +27,7 @@ impl Nodes {
         let clocks = self.clocks();
         let probes = self.probes.lock().clone();
         let rsa_keys = self.rsa_keys.lock().clone();
-        Readiness::of(&Inputs {
+        let mut readiness = Readiness::of(&Inputs {
             cluster: &cluster,
             probes: &probes,
             views: &views,
@@ -37,7 +37,16 @@ impl Nodes {
             faulty_keys: &faulty_keys,
             local,
             now: wall_now(),
-        })
+        });
+        // It learns the roster from f + 1 nodes, and must be able to while n − t are down.
+        let known = cluster.nodes.iter().filter(|node| self.nodes_at_start.contains(node)).count();
+        if known < cluster.stop_quorum() {
+            readiness.warnings.push(format!(
+                "this coordinator's roster file is outdated, and a restart would find only {known} node(s): set `roster` \
+                 to the file of `warifu roster export`, and restart it"
+            ));
+        }
+        readiness
     }
 
     /// The nodes' clocks at their last answers.

@@ -65,6 +65,8 @@ pub(crate) struct Nodes {
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
     /// Whether replacements need consent, once enough nodes have agreed on it.
     pub(crate) consent_rule: Mutex<Option<ConsentRule>>,
+    /// The nodes according to the files that a restart would read.
+    pub(super) nodes_at_start: Vec<warifu_protocol::NodeEntry>,
     /// Notified when a CRL is uploaded through this coordinator.
     pub(crate) crls_brought: Notify,
     /// Keys whose shares made up no signature, with when that was last seen.
@@ -107,6 +109,7 @@ impl Nodes {
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
             consent_rule: Mutex::default(),
+            nodes_at_start: cluster.nodes.clone(),
             crls_brought: Notify::new(),
             faulty_keys: Mutex::default(),
             terminal_offset_millis: AtomicI64::new(0),

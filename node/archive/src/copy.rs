@@ -17,15 +17,16 @@ use crate::store::StoreArchive;
 impl Archive {
     /// Adds to `backup` the files that it lacks, and returns the number of new segments. The node may be running.
     ///
-    /// A segment or key is deleted from the backup only if `retention` says that officers have erased it, and is never
-    /// overwritten. Loss or damage in this archive therefore does not spread.
+    /// A segment or key is deleted from the backup only if `retention` says that officers have erased it, and is
+    /// overwritten only by a segment that verifies. Loss or damage in this archive therefore does not spread.
     ///
     /// # Errors
-    /// When a file cannot be read or written. The backup stays usable, and the next call continues.
+    /// When a file cannot be read or written, or a new segment is damaged.
+    /// The backup stays usable, and the next call continues.
     pub fn back_up(&self, backup: &Self, cluster: ClusterId, retention: &Retention) -> Result<u64, ArchiveError> {
-        let mut segments = 0;
+        let (mut segments, mut damage) = (0, None);
         for store in self.stores()? {
-            segments += copy_store(&store, backup.store(*store.info()).directory())?;
+            segments += copy_store(&store, &backup.store(*store.info()), &mut damage)?;
         }
         // The keys come after the segments, so that every copied record has its key.
         if let (Some(keys), Some(copies)) = (self.keys(), backup.keys()) {
@@ -45,12 +46,16 @@ impl Archive {
             }
         }
         self.back_up_origin_proofs(backup)?;
-        Ok(segments)
+        damage.map_or(Ok(segments), Err)
     }
 }
 
-fn copy_store(store: &StoreArchive, to: &Path) -> Result<u64, ArchiveError> {
-    let from = store.directory();
+fn copy_store(
+    store: &StoreArchive,
+    backup: &StoreArchive,
+    damage: &mut Option<ArchiveError>,
+) -> Result<u64, ArchiveError> {
+    let (from, to) = (store.directory(), backup.directory());
     // They are listed first and copied last, so that the copied segments reach every copied checkpoint.
     let checkpoints = store.checkpoint_sizes()?;
     files::create_directory(to, SHARED)?;
@@ -59,17 +64,31 @@ fn copy_store(store: &StoreArchive, to: &Path) -> Result<u64, ArchiveError> {
             copy(&from.join(name), &to.join(name), SHARED)?;
         }
     }
+    let size =
+        |directory, number, extension| numbered(directory, number, extension).metadata().ok().map(|file| file.len());
     let add = |number, extension| {
-        let (original, target) = (numbered(from, number, extension), numbered(to, number, extension));
-        let is_new = !target.exists() && original.exists();
-        if is_new { stream(&original, &target).map(|()| true) } else { Ok(false) }
+        size(from, number, extension)
+            .map_or(Ok(()), |_| stream(&numbered(from, number, extension), &numbered(to, number, extension)))
     };
+    let verify = |store: &StoreArchive, first| store.segment(first)?.verify(|_, _| Ok(())).map(drop);
     let mut segments = 0;
     for &first in store.list_segments()?.iter() {
-        add(first, RECORDS)?;
-        segments += u64::from(add(first, SEGMENT)?);
+        let is_copied = [RECORDS, SEGMENT].into_iter().all(|part| size(from, first, part) == size(to, first, part));
+        if is_copied || verify(backup, first).is_ok() {
+            continue;
+        }
+        match verify(store, first) {
+            Ok(()) => {
+                add(first, RECORDS)?;
+                add(first, SEGMENT)?;
+                verify(backup, first).inspect_err(|_| drop(files::remove(&numbered(to, first, SEGMENT))))?;
+                segments += 1;
+            }
+            Err(error) => *damage = Some(error),
+        }
     }
-    checkpoints.into_iter().try_for_each(|size| add(size, CHECKPOINT).map(drop))?;
+    let is_short = |number: &u64| size(to, *number, CHECKPOINT) < size(from, *number, CHECKPOINT);
+    checkpoints.into_iter().filter(is_short).try_for_each(|number| add(number, CHECKPOINT))?;
     Ok(segments)
 }
 

@@ -27,11 +27,12 @@ impl Archive {
         files::write(&path, SHARED, &proof.encode())
     }
 
-    /// Copies the readable proofs that the backup lacks.
+    /// Copies the readable proofs that the backup lacks, or has only in part.
     pub(crate) fn back_up_origin_proofs(&self, backup: &Self) -> Result<(), ArchiveError> {
+        let size = |archive: &Self, credential| archive.proof_path(credential).metadata().ok().map(|file| file.len());
         for first in 0..=u8::MAX {
             let listed = files::list(&self.proof_directory(first), |name| name.strip_suffix(".proof")?.parse().ok())?;
-            let lacking = listed.into_iter().filter(|credential| !backup.proof_path(*credential).exists());
+            let lacking = listed.into_iter().filter(|credential| size(backup, *credential) < size(self, *credential));
             lacking
                 .filter_map(|credential| self.origin_proof(credential))
                 .try_for_each(|proof| backup.keep_origin_proof(&proof))?;

@@ -9,6 +9,7 @@ pub mod identity;
 pub mod import;
 pub mod officer_reserve;
 pub mod origin;
+pub mod recovery;
 pub mod registry;
 pub mod signer;
 pub mod site;

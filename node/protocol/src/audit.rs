@@ -442,6 +442,7 @@ impl Command {
             Self::RsaGeneration(signed) => AuditSubject::of_statement(signed, None),
             Self::Inbox(crate::InboxCommand::Object(signed)) => AuditSubject::of_statement(signed, None),
             Self::Inbox(_) => AuditSubject::default(),
+            Self::Backup(signed) => AuditSubject::of_statement(signed, None),
             Self::ConsentDemanded(signed) => AuditSubject::of_statement(signed, None),
             Self::ReplacementConsented(signed) => AuditSubject::of_statement(signed, None),
             Self::OneTimeKey(signed) => AuditSubject::of_statement(signed, None),
@@ -510,6 +511,7 @@ impl Command {
             Self::RsaRefresh(signed) => signed.body.message.kind(),
             Self::RsaGeneration(signed) => signed.body.step.kind(),
             Self::Inbox(command) => command.kind(),
+            Self::Backup(signed) => signed.body.kind(),
             Self::ConsentDemanded(_) => "consent-demanded",
             Self::ReplacementConsented(_) => "replacement-consented",
         }

@@ -128,6 +128,12 @@ pub const TAG_INBOX_OBJECTION: &str = "warifu-inbox-objection-v1";
 pub const TAG_ROSTER_CHAIN: &str = "warifu-roster-chain-v1";
 /// A site's demand that replacements need consent.
 pub const TAG_CONSENT_DEMAND: &str = "warifu-consent-demand-v1";
+/// A node's statement about its backups.
+pub const TAG_BACKUP: &str = "warifu-backup-step-v1";
+/// A site's offer for a recovery.
+pub const TAG_RECOVERY_OFFER: &str = "warifu-recovery-offer-v1";
+/// A recovery plan, and the values that are derived from it.
+pub const TAG_RECOVERY_PLAN: &str = "warifu-recovery-plan-v1";
 /// The holder that an order's identifier commits to.
 pub const TAG_NAMED_HOLDER: &str = "warifu-named-holder-v1";
 /// An asker's nonce and questions.

@@ -194,6 +194,8 @@ pub enum Command {
     ReplacementConsented(NodeSigned<crate::Consent>),
     /// A node's step in the generation of an RSA key.
     RsaGeneration(NodeSigned<crate::generation::RsaGeneration>),
+    /// A node's statement about its backups.
+    Backup(NodeSigned<crate::backup::BackupStep>),
 }
 
 /// Something that only nodes say; it has one tag.

@@ -56,6 +56,8 @@ pub enum Question {
     Crls(Sha256),
     /// Where does this credential's key come from?
     Origin(CredentialId),
+    /// Does the complete backup point have this credential's key?
+    BackedUp(CredentialId),
 }
 
 /// A node's answer to a question.
@@ -81,6 +83,8 @@ pub enum Answer {
     Crls(Vec<CrlIssue>),
     /// Absent if there is no such credential.
     Origin(Option<crate::Origin>),
+    /// Absent if the cluster has no backup point that was ever complete.
+    BackedUp(Option<bool>),
 }
 
 /// The progress of an order.

@@ -7,6 +7,7 @@
 pub mod addresses;
 pub mod audit;
 pub mod audit_query;
+pub mod backup;
 pub mod blob;
 pub mod canonical;
 pub mod chain;

@@ -48,6 +48,9 @@ pub const TERMS_SINCE: u16 = 4;
 /// Version of log entries from whose use on sites consent to the replacement of a store, or object to it.
 pub const REPLACEMENT_CONSENTS_SINCE: u16 = 4;
 
+/// Version of log entries from whose use on sites can open [backup points](crate::backup).
+pub const BACKUP_POINTS_SINCE: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {
@@ -115,6 +118,7 @@ impl Command {
             }
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
             Self::RsaGeneration(_) => 4,
+            Self::Backup(_) => BACKUP_POINTS_SINCE,
             Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => REPLACEMENT_CONSENTS_SINCE,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }
@@ -179,6 +183,7 @@ impl Read {
             Self::Facts(_)
             | Self::RosterConsents { .. }
             | Self::ConsentRule
+            | Self::Backups
             | Self::Generation
             | Self::OriginProofs(_) => 4,
             Self::Revocations(_) | Self::Inbox(_) | Self::Directory(_) => 3,

@@ -87,7 +87,7 @@ fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
         NodeStarted CheckpointWitnessed CeremonyRound1 CeremonyRound2Hash CeremonyConfirm CeremonyAbort CeremonyAccused
         CeremonyOverdue RepairStarted RepairCommitted RepairAccused RepairConfirmed RepairAborted EpochReceived
         EpochRetired RefreshStarted SharesLost SharesFound ImportConfirmed ImportAborted OneTimeKey KeysReady
-        DealingOverdue RsaRefresh ConsentDemanded ReplacementConsented RsaGeneration
+        DealingOverdue RsaRefresh ConsentDemanded ReplacementConsented RsaGeneration Backup
     }
 }
 

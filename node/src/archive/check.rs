@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use warifu_archive::{ArchiveError, CheckProgress};
+use warifu_archive::{ArchiveError, AuditLog as _, CheckProgress};
 use warifu_protocol::Genesis;
 use warifu_protocol::printable::error_chain;
 
@@ -62,7 +62,11 @@ impl ArchiveCheck {
     }
 
     pub(super) async fn run(self: Arc<Self>, stop: watch::Receiver<bool>) {
-        let mut pause = FIRST_DELAY;
+        // An archive that ends too early may be a bare mount point, which must not wait for the first check.
+        let local = Arc::clone(&self.context.local);
+        let is_whole = move || anyhow::Ok(local.attached()?.positions()?.end >= local.mark(Mark::Archived)?);
+        let mut pause =
+            if matches!(blocking::run(is_whole).await, Ok(Ok(false))) { Duration::ZERO } else { FIRST_DELAY };
         loop {
             let is_requested = tokio::time::timeout(pause, self.requested.notified()).await.is_ok();
             let (check, stop) = (Arc::clone(&self), stop.clone());

@@ -41,6 +41,11 @@ impl FileKek {
         Self::open(directory)
     }
 
+    /// Lists the key files of a directory.
+    pub(crate) fn files(directory: &Path) -> Result<Vec<(KekGeneration, PathBuf)>, KekError> {
+        Ok(list(directory)?.into_iter().map(|generation| (generation, path(directory, generation))).collect())
+    }
+
     /// Reads every generation of a directory.
     ///
     /// # Errors
@@ -120,16 +125,7 @@ impl KekProvider for FileKek {
         if !generations.contains_key(&generation) {
             return Err(KekError::UnknownGeneration { generation });
         }
-        let path = path(&self.directory, generation);
-        // Overwritten first: it helps on file systems that write in place and harms nowhere.
-        let shred = || {
-            let mut key = OpenOptions::new().write(true).open(&path)?;
-            key.write_all(&[0; RECORD_KEY_LEN])?;
-            key.sync_all()?;
-            fs::remove_file(&path)?;
-            File::open(&self.directory)?.sync_all()
-        };
-        shred().map_err(|source| file(&path, source))?;
+        shred(&path(&self.directory, generation))?;
         generations.remove(&generation);
         Ok(())
     }
@@ -147,6 +143,18 @@ impl fmt::Debug for FileKek {
 const PREFIX: &str = "kek-";
 /// Name of a key file that is being written.
 const UNFINISHED: &str = "unfinished";
+
+/// Overwrites a key file before it deletes it, which helps on file systems that write in place.
+pub(super) fn shred(path: &Path) -> Result<(), KekError> {
+    let shred = || {
+        let mut key = OpenOptions::new().write(true).open(path)?;
+        key.write_all(&[0; RECORD_KEY_LEN])?;
+        key.sync_all()?;
+        fs::remove_file(path)?;
+        crate::durable::sync_parent(path)
+    };
+    shred().map_err(|source| file(path, source))
+}
 
 fn newest(generations: &BTreeMap<KekGeneration, Cipher>) -> KekGeneration {
     *generations.last_key_value().expect("opened with at least one, and the newest is never removed").0

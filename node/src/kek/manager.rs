@@ -211,7 +211,7 @@ impl KekManager {
         };
         let provider = match self.source {
             KekSource::File(_) => "file",
-            KekSource::Pkcs11(_) => "pkcs11",
+            KekSource::Pkcs11(_) | KekSource::Moving(..) => "pkcs11",
         };
         Ok(CustodyStatus {
             provider: provider.to_owned(),
@@ -225,7 +225,7 @@ impl KekManager {
     fn provider(&self) -> Result<Arc<dyn KekProvider>, KekError> {
         match &self.source {
             KekSource::File(_) => connect(&self.source, self.cluster, self.node),
-            KekSource::Pkcs11(_) => {
+            KekSource::Pkcs11(_) | KekSource::Moving(..) => {
                 let mut token = self.token.lock();
                 if token.is_none() {
                     *token = Some(connect(&self.source, self.cluster, self.node)?);
@@ -276,6 +276,10 @@ impl KekManager {
 pub fn connect(source: &KekSource, cluster: ClusterId, node: NodeId) -> Result<Arc<dyn KekProvider>, KekError> {
     match source {
         KekSource::File(directory) => Ok(Arc::new(FileKek::open(directory)?)),
+        KekSource::Moving(directory, settings) => {
+            let token = Pkcs11Kek::new(settings.clone(), cluster, node);
+            Ok(Arc::new(super::moving::MovingKek { directory: directory.clone(), token }))
+        }
         KekSource::Pkcs11(settings) => Ok(Arc::new(Pkcs11Kek::new(settings.clone(), cluster, node))),
     }
 }

@@ -6,6 +6,7 @@
 
 mod file_kek;
 pub mod manager;
+mod moving;
 mod pkcs11_kek;
 mod provider;
 mod sealer;

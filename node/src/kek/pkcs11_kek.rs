@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use cryptoki::context::{CInitializeArgs, CInitializeFlags, Pkcs11};
 use cryptoki::error::{Error, RvError};
 use cryptoki::mechanism::Mechanism;
+use cryptoki::mechanism::MechanismType;
 use cryptoki::mechanism::aead::GcmParams;
 use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass, ObjectHandle};
 use cryptoki::session::{Session, UserType};
@@ -90,6 +91,20 @@ impl Pkcs11Kek {
             module: Mutex::new(None),
             refused_pin: Mutex::new(None),
             is_write_protected: AtomicBool::new(false),
+        }
+    }
+
+    /// Fails if the token is there and says that it lacks a mechanism. It needs no PIN.
+    pub(crate) fn check_mechanisms(&self) -> Result<(), KekError> {
+        let listed = || {
+            let module = self.module().ok()?;
+            module.get_mechanism_list(self.find_token(&module).ok()?).ok()
+        };
+        match listed() {
+            Some(all) if !all.contains(&MechanismType::AES_GCM) || !all.contains(&MechanismType::AES_KEY_GEN) => {
+                Err(KekError::Mechanisms { token: self.settings.token.clone() })
+            }
+            _ => Ok(()),
         }
     }
 

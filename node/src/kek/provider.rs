@@ -130,6 +130,9 @@ pub enum KekError {
         /// What the loader said.
         source: Box<cryptoki::error::Error>,
     },
+    /// The token cannot generate or use a KEK.
+    #[error("the token `{token}` lacks CKM_AES_KEY_GEN or CKM_AES_GCM: enable both, or use another token")]
+    Mechanisms { token: String },
     /// No token of that label.
     #[error("token `{token}` was not found: attach it, or correct kek.token")]
     TokenAbsent {

@@ -33,6 +33,9 @@ const MAGIC: &[u8] = b"warifu-backup-v1\n";
 const HEADER_BYTES_MAX: u32 = 64 * 1024;
 const KEY_BYTES: usize = CredentialId::LEN + 4;
 
+/// The shares of one instant.
+pub(crate) struct FrozenShares(redb::ReadTransaction);
+
 /// The header of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHeader {
@@ -66,6 +69,10 @@ pub struct BackupSummary {
 }
 
 impl BackupSummary {
+    pub(crate) fn oldest_generation(&self) -> u64 {
+        self.generations.first().map_or(0, |generation| generation.0.into())
+    }
+
     /// Of a backup that stands in this file from its beginning to its end. Reads all of it, and opens nothing.
     ///
     /// # Errors
@@ -133,8 +140,11 @@ impl LocalStore {
     pub fn backup(&self, path: &Path) -> Result<BackupSummary, BackupError> {
         let failed = |source| BackupError::File { path: path.to_owned(), source };
         let file = File::options().write(true).create_new(true).mode(0o600).open(path).map_err(failed)?;
-        let written =
-            self.write_backup(&file, path).and_then(|summary| file.sync_all().map(|()| summary).map_err(failed));
+        let written = self.write_backup(&file, path).and_then(|summary| {
+            file.sync_all().map_err(failed)?;
+            self.note_backup(&summary)?;
+            Ok(summary)
+        });
         if written.is_err() {
             // What is left of it is no backup, and says so when it is read.
             let _ = std::fs::remove_file(path);
@@ -148,8 +158,21 @@ impl LocalStore {
     /// # Errors
     /// [`BackupError::File`], [`BackupError::Store`].
     pub fn write_backup(&self, out: impl Write, path: &Path) -> Result<BackupSummary, BackupError> {
+        self.write_frozen(&self.freeze_shares()?, out, path)
+    }
+
+    pub(crate) fn freeze_shares(&self) -> Result<FrozenShares, StoreError> {
+        self.database.begin_read().map(FrozenShares)
+    }
+
+    /// As [`Self::write_backup`], of an earlier instant.
+    pub(crate) fn write_frozen(
+        &self,
+        FrozenShares(view): &FrozenShares,
+        out: impl Write,
+        path: &Path,
+    ) -> Result<BackupSummary, BackupError> {
         let failed = |source| BackupError::File { path: path.to_owned(), source };
-        let view = self.database.begin_read()?;
         let engine = |error: redb::Error| BackupError::from(StoreError::from(error));
         let wrapped = view.open_table(WRAPPED).map_err(|error| engine(error.into()))?;
         let shares = view.open_table(SHARES).map_err(|error| engine(error.into()))?;
@@ -185,10 +208,12 @@ impl LocalStore {
         self.database.write_blocking(move |transaction| audit::append_plain(transaction, &entry))?;
         out.inner.write_all(digest.as_bytes()).map_err(failed)?;
         out.inner.flush().map_err(failed)?;
-        let oldest = header.record_keys.first().map_or(0, |(generation, _)| generation.0);
-        self.set_mark(Mark::BackupGeneration, oldest.into())?;
-        self.set_mark(Mark::BackupTime, header.made_at.0)?;
         Ok(summary(&header, digest))
+    }
+
+    /// Counts a backup, once its file is in place.
+    pub(crate) fn note_backup(&self, backup: &BackupSummary) -> Result<(), LocalStoreError> {
+        self.set_marks([(Mark::BackupGeneration, backup.oldest_generation()), (Mark::BackupTime, backup.made_at.0)])
     }
 
     /// Returns the time of the latest backup. Earlier releases did not record it.
@@ -222,7 +247,7 @@ impl LocalStore {
         if held > 0 {
             return Err(BackupError::NotEmpty { shares: held });
         }
-        let (header, digest) = self.check_backup(&file, kek)?;
+        let (header, digest) = check_backup(&file, self.cluster, self.node, &**kek, |_| {})?;
         let found = summary(&header, digest);
         let now = clock::now();
         let destroyed = self
@@ -263,33 +288,40 @@ impl LocalStore {
             .map_err(|error| BackupError::Store(error.into()))?;
         Ok(RestoredShares { backup: found, destroyed })
     }
+}
 
-    /// Reads all of it: whose it is, that no byte was changed, and that every share opens under the KEK that is here.
-    fn check_backup(&self, file: &File, kek: &Arc<dyn KekProvider>) -> Result<(BackupHeader, Sha256), BackupError> {
-        // All of it once for the digest alone: what is damaged is not judged by what it says.
-        let (header, digest) = read_backup(file, |_, _| Ok(()))?;
-        if header.node != self.node || header.cluster != self.cluster {
-            return Err(BackupError::Foreign { node: header.node, cluster: header.cluster });
-        }
-        let stored = header.record_keys.iter().cloned().collect();
-        let sealer = match RecordSealer::open(&**kek, &stored, &context(self.cluster, self.node)) {
-            Ok(sealer) => sealer,
-            Err(SealError::Kek(KekError::UnknownGeneration { generation })) => {
-                return Err(BackupError::Shredded { generation });
-            }
-            Err(error) => return Err(LocalStoreError::from(error).into()),
-        };
-        let mut again = file;
-        again.rewind().map_err(|source| BackupError::File { path: PathBuf::new(), source })?;
-        read_backup(file, |key, sealed| {
-            let unfit = || BackupError::Damaged { reason: "a share in it cannot be decrypted".to_owned() };
-            let (credential, epoch) = parse_share_key(key).ok_or_else(unfit)?;
-            let aad = ShareRecord::aad(self.cluster, self.node, credential, epoch);
-            sealer.unseal(&aad, sealed).map_err(|_| unfit())?;
-            Ok(())
-        })?;
-        Ok((header, digest))
+/// Reads all of it: whose it is, that no byte was changed, and that every share opens under the KEK that is here.
+/// `each` gets every opened record.
+pub(crate) fn check_backup(
+    file: &File,
+    cluster: ClusterId,
+    node: NodeId,
+    kek: &dyn KekProvider,
+    mut each: impl FnMut(&[u8]),
+) -> Result<(BackupHeader, Sha256), BackupError> {
+    // All of it once for the digest alone: what is damaged is not judged by what it says.
+    let (header, digest) = read_backup(file, |_, _| Ok(()))?;
+    if header.node != node || header.cluster != cluster {
+        return Err(BackupError::Foreign { node: header.node, cluster: header.cluster });
     }
+    let stored = header.record_keys.iter().cloned().collect();
+    let sealer = match RecordSealer::open(kek, &stored, &context(cluster, node)) {
+        Ok(sealer) => sealer,
+        Err(SealError::Kek(KekError::UnknownGeneration { generation })) => {
+            return Err(BackupError::Shredded { generation });
+        }
+        Err(error) => return Err(LocalStoreError::from(error).into()),
+    };
+    let mut again = file;
+    again.rewind().map_err(|source| BackupError::File { path: PathBuf::new(), source })?;
+    read_backup(file, |key, sealed| {
+        let unfit = || BackupError::Damaged { reason: "a share in it cannot be decrypted".to_owned() };
+        let (credential, epoch) = parse_share_key(key).ok_or_else(unfit)?;
+        let aad = ShareRecord::aad(cluster, node, credential, epoch);
+        each(&sealer.unseal(&aad, sealed).map_err(|_| unfit())?);
+        Ok(())
+    })?;
+    Ok((header, digest))
 }
 
 /// Says whether the share is back; one of a destroyed credential is not.

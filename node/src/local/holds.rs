@@ -1,10 +1,10 @@
 //! Stops that this node enforces, with its receipts. They are written to disk before they are acknowledged.
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
-use warifu_protocol::{AuditEntry, AuditEvent, StopId, StopObject, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, StopCommand, StopId, StopObject, UnixMillis};
 
 use super::audit::append_plain;
-use super::{HoldEnd, HoldRecord, LocalStore, LocalStoreError};
+use super::{HoldEnd, HoldRecord, LocalStore, LocalStoreError, outbox};
 use crate::store::StoreError;
 
 /// Records by stop.
@@ -76,6 +76,16 @@ impl LocalStore {
     }
 }
 
+pub(super) fn open_stops(transaction: &WriteTransaction) -> Result<Vec<StopCommand>, StoreError> {
+    let (holds, mut stops) = (transaction.open_table(HOLDS)?, Vec::new());
+    for pair in transaction.open_table(OPEN)?.iter()? {
+        stops.extend(
+            holds.get(pair?.0.value())?.map(|bytes| decode(bytes.value())).transpose()?.map(|record| record.stop),
+        );
+    }
+    Ok(stops)
+}
+
 fn record(transaction: &WriteTransaction, fresh: &HoldRecord) -> Result<HoldRecord, StoreError> {
     let id = fresh.stop.id();
     let mut holds = transaction.open_table(HOLDS)?;
@@ -84,6 +94,10 @@ fn record(transaction: &WriteTransaction, fresh: &HoldRecord) -> Result<HoldReco
     let (kept, events) = HoldRecord::keep(found, fresh);
     if kept.ended.is_none() {
         open.insert(id.as_ref(), ())?;
+    }
+    if !events.is_empty() {
+        outbox::held(transaction, &kept.stop)?;
+        kept.ended.map_or(Ok(()), |how| outbox::hold_ended(transaction, &kept.stop, how))?;
     }
     holds.insert(id.as_ref(), encode(&kept).as_slice())?;
     if let Some((StopObject::Session(_), _)) = fresh.stop.target() {
@@ -117,6 +131,7 @@ fn end(transaction: &WriteTransaction, ended: &[(StopId, HoldEnd)], now: UnixMil
         let found: Option<HoldRecord> = holds.get(stop.as_ref())?.map(|bytes| decode(bytes.value())).transpose()?;
         if let Some(mut record) = found.filter(|record| record.ended.is_none()) {
             record.ended = Some(*how);
+            outbox::hold_ended(transaction, &record.stop, *how)?;
             holds.insert(stop.as_ref(), encode(&record).as_slice())?;
             entries.push(AuditEntry::new(now, AuditEvent::HoldEnded { stop: *stop, index: how.index() }));
         }

@@ -1,6 +1,6 @@
 //! Persistent numbers that track this node's maintenance.
 
-use redb::{ReadTransaction, TableDefinition, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable as _, TableDefinition, WriteTransaction};
 
 use super::{LocalStore, LocalStoreError};
 use crate::store::StoreError;
@@ -28,6 +28,24 @@ pub enum Mark {
     Oversized,
     /// The epoch of the last attempt to generate an RSA key that this store joined.
     GenerationEpoch,
+    /// The number of the last line for the journal; 0 while the node keeps none.
+    JournalLines,
+    /// The length of the journal's file.
+    JournalBytes,
+    /// The log index up to which this store's backup points do not count, as after a gap in the journal.
+    JournalSince,
+    /// The revision of the cluster record that the journal has.
+    JournalRevision,
+    /// The latest backup point that this store has stored.
+    StoredPoint,
+    /// The oldest KEK generation that this point needs.
+    StoredGeneration,
+    /// The latest complete backup point that this store has stored.
+    CompletePoint,
+    /// The oldest KEK generation that this point needs.
+    CompleteGeneration,
+    /// The KEK generation below which the saved keys have none; 0 if no keys are saved.
+    SavedGeneration,
 }
 
 impl Mark {
@@ -42,6 +60,15 @@ impl Mark {
             Self::RecordsSince => "records-since",
             Self::Oversized => "oversized",
             Self::GenerationEpoch => "generation-epoch",
+            Self::JournalLines => "journal-lines",
+            Self::JournalBytes => "journal-bytes",
+            Self::JournalSince => "journal-since",
+            Self::JournalRevision => "journal-revision",
+            Self::StoredPoint => "stored-point",
+            Self::StoredGeneration => "stored-generation",
+            Self::CompletePoint => "complete-point",
+            Self::CompleteGeneration => "complete-generation",
+            Self::SavedGeneration => "saved-generation",
         }
     }
 }
@@ -60,7 +87,14 @@ impl LocalStore {
     /// # Errors
     /// When the store fails.
     pub fn set_mark(&self, mark: Mark, value: u64) -> Result<(), LocalStoreError> {
-        Ok(self.database.write_blocking(move |transaction| write_mark(transaction, mark, value))?)
+        self.set_marks([(mark, value)])
+    }
+
+    /// Sets several marks in one transaction.
+    pub(crate) fn set_marks<const N: usize>(&self, marks: [(Mark, u64); N]) -> Result<(), LocalStoreError> {
+        Ok(self.database.write_blocking(move |transaction| {
+            marks.iter().try_for_each(|(mark, value)| write_mark(transaction, *mark, *value))
+        })?)
     }
 }
 
@@ -75,4 +109,8 @@ pub(super) fn read_mark(transaction: &ReadTransaction, mark: Mark) -> Result<u64
 pub(super) fn write_mark(transaction: &WriteTransaction, mark: Mark, value: u64) -> Result<(), StoreError> {
     transaction.open_table(MARKS)?.insert(mark.key(), value)?;
     Ok(())
+}
+
+pub(super) fn mark_in(transaction: &WriteTransaction, mark: Mark) -> Result<u64, StoreError> {
+    Ok(transaction.open_table(MARKS)?.get(mark.key())?.map_or(0, |value| value.value()))
 }

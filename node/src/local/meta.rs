@@ -88,6 +88,19 @@ pub fn draw_boot() -> BootId {
     BootId::new(boot)
 }
 
+/// Gives an empty database the identifier that an order names.
+pub(crate) fn found_as(
+    database: &Database,
+    node: NodeId,
+    cluster: ClusterId,
+    store: StoreId,
+) -> Result<(), StoreError> {
+    let bytes = postcard::to_stdvec(&StartRecord::founded(node, cluster, store)).expect("a start record serializes");
+    database.write_blocking(move |transaction| {
+        Ok(transaction.open_table(META)?.insert(START, bytes.as_slice()).map(drop)?)
+    })
+}
+
 pub(super) fn start(database: &Database, node: NodeId, cluster: ClusterId) -> Result<StoreMeta, LocalStoreError> {
     let mut fresh = [0; StoreId::LEN];
     OsRng.fill_bytes(&mut fresh);
@@ -149,7 +162,7 @@ pub(super) fn recorded_through(database: &Database) -> Result<u64, StoreError> {
     })
 }
 
-fn recorded(transaction: &WriteTransaction) -> Result<u64, StoreError> {
+pub(super) fn recorded(transaction: &WriteTransaction) -> Result<u64, StoreError> {
     through(&transaction.open_table(RECORDED)?)
 }
 

@@ -196,6 +196,7 @@ fn append(transaction: &WriteTransaction, writes: &[AppliedWrite]) -> Result<(),
         append_entry(&mut entries, &mut hashes, position, &write.entry)?;
         if let (Some(record), Some((index, _))) = (&write.record, write.entry.event.record()) {
             records.insert(position, (index, &**record))?;
+            super::outbox::applied(transaction, index, record)?;
         }
     }
     Ok(())

@@ -7,7 +7,8 @@
 //!    both; [`LocalStore::resume_rotation`] goes on.*
 //! 4. In one transaction the old wrapped keys are deleted and their generations noted as retired. *A crash after it:
 //!    the generations are still noted.*
-//! 5. The KEK destroys them; that is noted with the audit entry.
+//! 5. The KEK destroys them; that is noted with the audit entry. A generation that the complete backup point needs waits
+//!    for the next point, for a day at most.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -16,8 +17,9 @@ use std::sync::atomic::Ordering;
 
 use redb::ReadableTable as _;
 use warifu_core::signer::ShareRecord;
-use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, NodeId};
+use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, NodeId, UnixMillis};
 
+use super::marks::{Mark, read_mark};
 use super::shares::{DAMAGED, SHARES, parse_share_key};
 use super::vault::{self, RETIRED, Unlocked, WRAPPED, context};
 use super::{LocalStore, LocalStoreError, audit};
@@ -31,6 +33,9 @@ const RESEAL_BATCH: usize = 256;
 
 /// Records looked at in one read, so that none holds old pages for long.
 const SCAN_BATCH: usize = 8192;
+
+/// The longest time for which a backup point delays the destruction of a generation.
+const BACKUP_WAIT_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// The result of a rotation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +53,7 @@ pub struct Shredded {
 impl LocalStore {
     /// Makes a new KEK generation, seals every live share again under it, and destroys all older generations, so that
     /// what was deleted before this call is gone from this disk and from every backup. Shares that were damaged stay
-    /// damaged.
+    /// damaged. Generations that wait for a backup point stay retired, for [`Self::resume_rotation`].
     ///
     /// Calls wait for each other; each makes a generation of its own. May be given up at any point: what was begun is
     /// ended by the next call or by [`Self::resume_rotation`].
@@ -71,9 +76,9 @@ impl LocalStore {
         let _only = self.vault.rotating.lock().await;
         let unlocked = self.vault.unlocked()?;
         let database = self.database.clone();
-        let (retired, wrapped) =
-            run_blocking(move || Ok((vault::retired(&database)?, vault::wrapped_keys(&database)?))).await?;
-        if wrapped.len() <= 1 && retired.values().all(|destroyed| *destroyed) {
+        let (due, wrapped) =
+            run_blocking(move || Ok((due(&database, clock::now())?, vault::wrapped_keys(&database)?))).await?;
+        if wrapped.len() <= 1 && due.is_empty() {
             return Ok(None);
         }
         self.finish(&unlocked).await.map(Some)
@@ -180,13 +185,8 @@ impl LocalStore {
         current: KekGeneration,
         resealed: u64,
     ) -> Result<Vec<KekGeneration>, LocalStoreError> {
-        let waiting: Vec<KekGeneration> = self
-            .retired()
-            .await?
-            .into_iter()
-            .filter(|(_, destroyed)| !destroyed)
-            .map(|(generation, _)| generation)
-            .collect();
+        let database = self.database.clone();
+        let waiting = run_blocking(move || due(&database, clock::now())).await?;
         for generation in waiting.clone() {
             vault::ask(&unlocked.kek, move |kek| match kek.destroy(generation) {
                 // Destroyed just before a crash.
@@ -217,6 +217,24 @@ impl LocalStore {
             .await?;
         Ok(waiting)
     }
+}
+
+/// Returns the retired generations that are to be destroyed now.
+fn due(database: &Database, now: UnixMillis) -> Result<Vec<KekGeneration>, LocalStoreError> {
+    let retired = vault::retired(database)?;
+    Ok(database.read(|transaction| {
+        let has_point = read_mark(transaction, Mark::CompleteGeneration)? > 0;
+        let (saved, made_at) =
+            (read_mark(transaction, Mark::SavedGeneration)?, transaction.open_table(vault::MADE_AT)?);
+        let mut due = Vec::new();
+        for (generation, _) in retired.into_iter().filter(|(_, is_destroyed)| !is_destroyed) {
+            let retired_at = made_at.range(generation.0 + 1..)?.next().transpose()?.map_or(0, |(_, at)| at.value());
+            let waits =
+                has_point && u64::from(generation.0) >= saved && now.0.abs_diff(retired_at) < BACKUP_WAIT_MILLIS;
+            due.extend((!waits).then_some(generation));
+        }
+        Ok(due)
+    })?)
 }
 
 /// Some records that were sealed under an old generation.
@@ -363,5 +381,16 @@ mod tests {
         drop(storing);
         let rotated = rotation.await.expect("it does not panic").expect("it ends");
         assert!(rotated.current > before && rotated.destroyed == [before], "{rotated:?}");
+    }
+
+    #[test]
+    fn a_generation_waits_for_a_backup_point_for_a_day_at_most() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let (kek, path) = (Arc::new(FileKek::init(directory.path())?), directory.path().join("local.redb"));
+        let store = LocalStore::open(&path, Default::default(), kek, warifu_testkit::node(1), ClusterId::new([1; 32]))?;
+        store.set_mark(Mark::CompleteGeneration, 1)?;
+        assert_eq!(tokio::runtime::Runtime::new()?.block_on(store.shred())?.destroyed, []);
+        assert_eq!(due(&store.database, clock::now().plus(BACKUP_WAIT_MILLIS))?, [KekGeneration(1)]);
+        Ok(())
     }
 }

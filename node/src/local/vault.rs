@@ -22,7 +22,7 @@ pub(super) const WRAPPED: TableDefinition<'static, u32, &[u8]> = TableDefinition
 pub(super) const RETIRED: TableDefinition<'static, u32, bool> = TableDefinition::new("retired_generations");
 
 /// When the record key of a generation was made, in milliseconds since 1970.
-const MADE_AT: TableDefinition<'static, u32, u64> = TableDefinition::new("generations_made_at");
+pub(super) const MADE_AT: TableDefinition<'static, u32, u64> = TableDefinition::new("generations_made_at");
 
 /// Time for one call of the KEK. A token on the network that takes longer is as good as away; what it does later is
 /// found at the next look.
@@ -131,6 +131,10 @@ impl LocalStore {
         let sealer = Arc::new(RecordSealer::open(&*kek, &stored, &context)?);
         *self.vault.unlocked.write() = Some(Unlocked { kek, sealer });
         Ok(())
+    }
+
+    pub(crate) fn kek(&self) -> Result<Arc<dyn KekProvider>, LocalStoreError> {
+        Ok(self.vault.unlocked()?.kek)
     }
 
     /// Whether shares can be sealed and opened.

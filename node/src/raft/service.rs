@@ -51,7 +51,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
         match request {
             RaftRequest::Append(request) => {
                 let (request, cut) = self.check_append(from, request)?;
-                let last = request.entries.last().map(RaftEntry::log_id);
+                let last = request.entries.last().map(RaftEntry::log_id).or(request.prev_log_id);
                 // Before it is followed, which waits for the disk.
                 self.liveness.heard(
                     request.vote.leader_id,
@@ -193,7 +193,9 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
             .map(|(place, _)| place)
             .collect();
         let passes = |end: &&usize| inspect(**end).is_ok();
-        let Some(end) = ends.iter().rev().find(passes).copied() else {
+        // A probe beyond this log's end must get Raft's conflict, or the leader never sends the orders that explain it.
+        let is_beyond = request.prev_log_id.map(|id| id.index) > self.raft.metrics().borrow_watched().last_log_index;
+        let Some(end) = ends.iter().rev().find(passes).copied().or_else(|| is_beyond.then_some(0)) else {
             tracing::warn!(%from, %refusal, "refused a leader's entries");
             return Err(denied(refusal));
         };

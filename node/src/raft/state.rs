@@ -38,6 +38,25 @@ pub struct AppliedState {
     pub membership: Vec<u8>,
 }
 
+impl AppliedState {
+    /// Returns the position of a state that no log has led to. Raft begins its log after it.
+    pub(crate) fn beginning(
+        index: u64,
+        voters: &BTreeSet<NodeId>,
+        nodes: BTreeMap<NodeId, RosterNode>,
+    ) -> Result<Self, StateError> {
+        let voters = voters.iter().map(|id| u64::from(id.get())).collect();
+        let nodes = BTreeMap::from_iter(nodes.into_iter().map(|(id, node)| (u64::from(id.get()), node)));
+        let membership =
+            Membership::new(vec![voters], nodes).map_err(|error| StateError::new("naming its members", error))?;
+        let position = LogPosition { term: 0, leader: 0, index };
+        Ok(Self {
+            position: Some(position),
+            membership: encode_membership(&StoredMembership::new(Some(position.log_id()), membership)),
+        })
+    }
+}
+
 /// One entry to apply.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AppliedEntry {

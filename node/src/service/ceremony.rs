@@ -11,6 +11,7 @@ use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys, bind};
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
 use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, StepBudget};
+use warifu_protocol::health::KeyGroup;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, OrderReply, PacketAnswer};
 use warifu_protocol::{
@@ -233,6 +234,11 @@ impl CeremonyService {
             self.again.notify_one();
         }
         let (missing, due) = self.ceremonies.missing_and_due();
+        // The census also has the RSA keys. A state that is not confirmed may lack any number of keys.
+        let groups = gate.is_open().then(|| self.context.state.key_groups()).flatten();
+        let lacked =
+            |group: &KeyGroup| if group.holders.contains(&self.context.identity.node()) { 0 } else { group.keys };
+        let missing = missing.max(groups.map_or(1, |groups| groups.iter().map(lacked).sum()));
         metrics.shares_missing.set(i64::try_from(missing).unwrap_or(i64::MAX));
         if let Ok(rsa) = self.ceremonies.rsa_refresh(now, &view) {
             metrics.refreshes_due.set(i64::try_from(due + rsa.due).unwrap_or(i64::MAX));

@@ -207,7 +207,7 @@ impl OrderService {
             members.map_or_else(Default::default, |members| (members.voters, members.nodes.into_keys().collect()));
         let count = |gauge: &warifu_metrics::IntGauge| u64::try_from(gauge.get()).unwrap_or(0);
         Work {
-            shares_missing: count(&self.context.metrics.shares_missing),
+            shares_missing: count(&self.context.metrics.shares_missing).max((!self.context.gate.is_open()).into()),
             refreshes_due: count(&self.context.metrics.refreshes_due),
             plan: plans.current.number,
             plan_reached: plans.reached,
@@ -332,6 +332,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
         Read::RosterConsents { after } => {
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }
+        Read::Backups => Some(View::Backups(registry::backups(state)?)),
         Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),

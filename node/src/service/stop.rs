@@ -13,6 +13,7 @@ use super::order::OrderService;
 use super::refusals::Refusals;
 use crate::clock;
 use crate::local::{HoldEnd, HoldRecord};
+use crate::recovery::Journal;
 use crate::replicated::NodeRaft;
 use crate::state::StateView;
 
@@ -25,20 +26,31 @@ pub struct StopService {
     orders: Arc<OrderService>,
     raft: NodeRaft,
     refusals: Arc<Refusals>,
+    journal: Option<Arc<Journal>>,
 }
 
 impl StopService {
     /// Puts the parts together.
     #[must_use]
-    pub const fn new(context: NodeContext, orders: Arc<OrderService>, raft: NodeRaft, refusals: Arc<Refusals>) -> Self {
-        Self { context, orders, raft, refusals }
+    pub const fn new(
+        context: NodeContext,
+        orders: Arc<OrderService>,
+        raft: NodeRaft,
+        refusals: Arc<Refusals>,
+        journal: Option<Arc<Journal>>,
+    ) -> Self {
+        Self { context, orders, raft, refusals, journal }
     }
 
     /// Obeys a stop if it is valid, durably, and says so. The same stop again gets the same receipt; the audit log says
     /// what was refused.
     pub async fn obey(self: &Arc<Self>, coordinator: Name, stop: StopCommand) -> StopAnswer {
         let command = stop.clone().into_command();
+        let journal = crate::local::journalled(&stop).and(self.journal.as_ref());
         let answer = self.answer(stop).await;
+        if let (StopAnswer::Obeyed(_), Some(journal)) = (&answer, journal) {
+            journal.sync_for_receipt().await;
+        }
         if let StopAnswer::Refused(refusal) = &answer {
             self.refusals.command(PeerId::Coordinator(coordinator), &command, refusal).await;
         }

@@ -3,6 +3,7 @@
 mod census;
 mod directory;
 mod evidence;
+mod recovery;
 mod snapshot;
 mod store;
 

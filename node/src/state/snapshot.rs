@@ -88,6 +88,10 @@ pub struct FrozenState {
 }
 
 impl FrozenState {
+    pub(crate) const fn view(&self) -> &StateView {
+        &self.view
+    }
+
     /// Consensus's position in this view.
     #[must_use]
     pub fn position(&self) -> &[u8] {

@@ -128,7 +128,13 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     site_backup::run(&config, &to, &keys_to).await?;
     let copy = fs::read(backup.stores()?[0].directory().join("000000000000.segment"))?;
     assert!(copy == intact, "the damage reached the backup");
+    // A cut copy is replaced, but only by a segment that verifies.
+    let cut = backup.stores()?[0].directory().join("000000000000.segment");
+    fs::write(&cut, "")?;
+    assert!(site_backup::run(&config, &to, &keys_to).await.is_err());
     fs::write(&segment, copy)?;
+    site_backup::run(&config, &to, &keys_to).await?;
+    assert!(fs::read(cut)? == intact);
     ask(cluster, second, ArchiveRequest::Check).await?;
     until(cluster, second, |status| status.damage.is_empty()).await?;
 

@@ -179,6 +179,7 @@ fn a_backup_is_missing_until_one_is_made_and_again_after_each_rotation() {
     for name in ["first", "second"] {
         assert!(site.store.lacks_backup().unwrap());
         assert!(site.store.write_backup(&mut [0; 100][..], Path::new("full")).is_err());
+        site.store.write_backup(std::io::sink(), Path::new("never stored")).unwrap();
         assert!(site.store.lacks_backup().unwrap(), "one that broke off does not count");
         assert_eq!(site.store.backup_time().unwrap().is_some(), name == "second");
         site.backup(name);

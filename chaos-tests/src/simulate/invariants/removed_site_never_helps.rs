@@ -102,6 +102,7 @@ const fn author(command: &Command) -> Option<NodeId> {
         Command::DealingOverdue(signed) => signed.node,
         Command::RsaGeneration(signed) => signed.node,
         Command::RsaRefresh(signed) => signed.node,
+        Command::Backup(signed) => signed.node,
         Command::ConsentDemanded(signed) => signed.node,
         Command::ReplacementConsented(signed) => signed.node,
         Command::Inbox(warifu_protocol::InboxCommand::Object(signed)) => signed.node,

@@ -341,6 +341,7 @@ impl World {
             | Read::Facts(_)
             | Read::RosterConsents { .. }
             | Read::ConsentRule
+            | Read::Backups
             | Read::Generation
             | Read::OriginProofs(_)
             | Read::ObjectVersion(_)

@@ -18,6 +18,10 @@ pub enum Change {
     AddNode(NodeEntry),
     /// Removes a node.
     RemoveNode(NodeId),
+    MoveNode {
+        id: NodeId,
+        address: String,
+    },
     /// Adds a coordinator, or replaces its keys.
     PutCoordinator(CoordinatorEntry),
     /// Removes a coordinator.
@@ -27,7 +31,10 @@ pub enum Change {
     /// Removes an officer.
     RemoveOfficer(Name),
     /// Removes an officer and adds a successor in one order.
-    ReplaceOfficer { old: Name, new: OfficerEntry },
+    ReplaceOfficer {
+        old: Name,
+        new: OfficerEntry,
+    },
 }
 
 /// Returns the command that applies a change to the roster.
@@ -41,8 +48,15 @@ pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, 
             }
             nodes.push(entry);
         }
+        Change::MoveNode { id, address } => {
+            nodes.iter_mut().find(|node| node.id == id).ok_or(RequestFault::NoEntry(RosterEntry::Node(id)))?.address =
+                address;
+        }
         Change::RemoveNode(id) => remove(&mut nodes, |node| node.id == id, RosterEntry::Node(id))?,
         Change::PutCoordinator(entry) => {
+            if matches!(&coordinators[..], [only] if only.id == entry.id && only.tls_spki != entry.tls_spki) {
+                return Err(RequestFault::OnlyCoordinator { coordinator: entry.id }.into());
+            }
             coordinators.retain(|other| other.id != entry.id);
             coordinators.push(entry);
         }

@@ -87,6 +87,13 @@ impl Sites {
         self.typed(ids, Question::Shares, nodes).await
     }
 
+    /// Returns for each credential whether the complete backup point has its key. That is absent if the cluster never had
+    /// such a point, and the whole is `None` after a fallback.
+    pub async fn backed_up(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Option<bool>>>>, FactsError> {
+        let is_in = |answer| if let Answer::BackedUp(is_in) = answer { Some(Fact(is_in)) } else { None };
+        self.typed(ids, Question::BackedUp, is_in).await
+    }
+
     /// Returns the sites that have consented to each of these replacements of a store, or `None` after a fallback.
     pub async fn consents(&self, orders: &[Sha256]) -> Result<Option<Vec<Fact<Vec<NodeId>>>>, FactsError> {
         let sites = |answer| if let Answer::Order(order) = answer { Some(Fact(order.consented_by)) } else { None };

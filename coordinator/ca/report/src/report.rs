@@ -79,7 +79,7 @@ impl SignedReport {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let criteria = judge(&facts);
         // The result equals what is read back from its file.
-        let facts = Facts { replacements_need_consent: None, ..facts };
+        let facts = Facts { replacements_need_consent: None, backups: None, ..facts };
         let report = Report { program, criteria, facts, roster_orders };
         Self { format: FORMAT.to_owned(), report, attestations: Vec::new() }
     }

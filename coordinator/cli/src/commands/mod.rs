@@ -19,6 +19,7 @@ pub(crate) mod manual;
 pub(crate) mod officer;
 pub(crate) mod policy;
 pub(crate) mod receipts;
+pub(crate) mod recover;
 pub(crate) mod registrar;
 pub(crate) mod roster;
 pub(crate) mod session;

@@ -67,6 +67,9 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>) -> String {
         table(header, status.nodes.iter().map(row)),
     ];
     lines.extend(remarks(&status.nodes));
+    if status.nodes.iter().any(|node| node.unreachable.is_some()) {
+        lines.push("no RSA key can be enrolled, imported or refreshed until every node responds".to_owned());
+    }
     lines.push(consent_rule(rule, status.threshold));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(

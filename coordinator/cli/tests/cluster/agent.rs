@@ -30,7 +30,7 @@ use warifu_trial::cluster::{Holder, LocalCluster};
 use crate::cluster::{READY, Running, patient};
 
 /// A running `warifu terminal serve`, killed when it is dropped.
-struct Agent {
+pub(super) struct Agent {
     child: Child,
     address: SocketAddr,
     config: PathBuf,
@@ -52,7 +52,16 @@ impl Agent {
 
     /// As [`Self::start`], with another state directory.
     fn start_with(config: &Path, state: &str, clock: Option<i32>) -> anyhow::Result<Self> {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        Self::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), config, state, clock)
+    }
+
+    pub(super) fn start_program(
+        program: &Path,
+        config: &Path,
+        state: &str,
+        clock: Option<i32>,
+    ) -> anyhow::Result<Self> {
+        let mut command = Command::new(program);
         let log = config.with_extension("log");
         command.args(["terminal", "serve", "--config"]).arg(config).stdout(Stdio::piped()).stderr(File::create(&log)?);
         if let Some(seconds) = clock {
@@ -102,11 +111,11 @@ impl Agent {
         Ok((status, if answer.is_empty() { Value::Null } else { serde_json::from_str(&answer)? }))
     }
 
-    fn log_in(&self, holder: &str) -> anyhow::Result<(u16, Value)> {
+    pub(super) fn log_in(&self, holder: &str) -> anyhow::Result<(u16, Value)> {
         self.call("POST", "/v1/sessions", &json!({ "holder": holder, "wait_seconds": 0 }))
     }
 
-    fn sign(&self, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
+    pub(super) fn sign(&self, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
         self.call("POST", "/v1/sign", &document(holder, id))
     }
 
@@ -153,7 +162,7 @@ fn document(holder: &str, id: &str) -> Value {
 }
 
 /// Extracts the signed document from a response of `/v1/sign`.
-fn signed(answer: &(u16, Value)) -> anyhow::Result<Vec<u8>> {
+pub(super) fn signed(answer: &(u16, Value)) -> anyhow::Result<Vec<u8>> {
     ensure!(answer.0 == 200, "{answer:?}");
     Ok(BASE64.decode(answer.1["xml"].as_str().context("a document")?)?)
 }
@@ -166,7 +175,12 @@ fn must_fail_with(answer: &(u16, Value), code: &str, retry: &str) -> anyhow::Res
 
 /// Writes the configuration of a machine with these holders; the flag gives the agent the holder's PIN file, for
 /// unattended logins.
-fn configure(run: &Running, name: &str, terminal: &Path, holders: &[(&Holder, bool)]) -> anyhow::Result<PathBuf> {
+pub(super) fn configure(
+    run: &Running,
+    name: &str,
+    terminal: &Path,
+    holders: &[(&Holder, bool)],
+) -> anyhow::Result<PathBuf> {
     let directory = run.directory.path().join(name);
     std::fs::create_dir_all(&directory)?;
     // Each coordinator has a CA of its own here.

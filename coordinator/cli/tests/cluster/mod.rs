@@ -20,6 +20,7 @@ mod inbox;
 mod lies;
 mod partition;
 mod readiness;
+mod recovery;
 mod refresh;
 mod rogue_coordinator;
 mod rsa_keys;

@@ -21,7 +21,7 @@ use crate::cluster::{Running, running};
 
 /// A key of a holder in a file of its own, with the certificate that it has beside it; in the place of the one that was
 /// there.
-fn deposit(run: &Running, directory: &Path, holder: &str) -> anyhow::Result<()> {
+pub(super) fn deposit(run: &Running, directory: &Path, holder: &str) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
     for file in
         ["pem", "crt"].map(|ending| directory.join(format!("{holder}.{ending}"))).iter().filter(|file| file.exists())

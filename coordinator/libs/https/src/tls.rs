@@ -61,6 +61,17 @@ pub fn tls_config(
     tls_config_for(certificates(certificate)?, key_file, clients)
 }
 
+/// Fails for a server certificate that names no host, which every current client refuses.
+pub fn require_alt_name(certificate: &Path) -> Result<(), TlsError> {
+    use x509_cert::der::Decode as _;
+    let leaf = certificates(certificate)?.first().and_then(|der| x509_cert::Certificate::from_der(der).ok());
+    if leaf.is_some_and(|leaf| matches!(leaf.tbs_certificate.get::<x509_cert::ext::pkix::SubjectAltName>(), Ok(None))) {
+        let reason = "it has no subjectAltName; have it issued again with the server's host name there".to_owned();
+        return Err(TlsError::File { path: certificate.to_owned(), what: "certificate", reason });
+    }
+    Ok(())
+}
+
 /// Logs the result of reading a server's certificate again.
 pub fn log_renewal(result: Result<(), impl std::error::Error + 'static>) {
     match result {

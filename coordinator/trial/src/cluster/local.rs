@@ -481,6 +481,7 @@ fn write_node_config(
             keys: "keys".into(),
             vm_generation_id_file: None,
             data: "data".into(),
+            journal: None,
         },
         listen: ListenSection { quic, http, admin: None },
         peers: BTreeMap::new(),

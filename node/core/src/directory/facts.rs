@@ -45,6 +45,12 @@ pub fn answer_all(
                 }
                 Answer::Order(progress)
             }
+            Question::BackedUp(id) => {
+                let (backups, record) = (crate::registry::backups(state)?, state.credential(*id)?);
+                let made = record.filter(|record| record.key.is_some()).map(|record| record.epoch_made.index);
+                let is_in = backups.recoverable(&cluster).zip(made).is_some_and(|(point, made)| made < point.index);
+                Answer::BackedUp(backups.complete.map(|_| is_in))
+            }
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

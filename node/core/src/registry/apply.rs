@@ -168,11 +168,13 @@ fn apply_command<S: StateStore>(
         Command::RsaRefresh(message) => rsa_refresh::apply(&mut trial, &context, message),
         Command::RsaGeneration(message) => generation::apply(&mut trial, &context, message),
         Command::Inbox(command) => inbox::apply(&mut trial, &context, command),
+        Command::Backup(message) => super::backups::apply(&mut trial, &context, message),
         Command::ConsentDemanded(message) => replacements::demand(&mut trial, &context, message),
         Command::ReplacementConsented(message) => replacements::consent(&mut trial, &context, message),
     };
     match outcome {
         Ok(applied) => {
+            super::backups::note_changes(&mut trial)?;
             history::note(&*pending, &mut trial, (index, now, entry.version), Some(command))?;
             let changes = trial.into_changes();
             pending.absorb(changes);

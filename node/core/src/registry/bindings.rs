@@ -205,7 +205,7 @@ fn check<S: StateStore>(
         serial_digest: checked.serial_digest,
         spki: checked.certificate.spki_hash(),
         issuer: checked.issuer,
-        suspended: false,
+        suspended: super::recovery::is_buried(state, table::SERIAL, card.as_ref())?,
     };
     Ok((credential, authenticator))
 }

@@ -71,7 +71,9 @@ pub(super) fn admit<S: StateStore>(
     origin: Origin,
 ) -> Result<(), ApplyAbort> {
     let Enrolment { credential, holder, subject } = enrolment;
-    if state.credential(*credential)?.is_some() {
+    if state.credential(*credential)?.is_some()
+        || super::recovery::is_buried(state, table::CREDENTIAL, credential.as_ref())?
+    {
         return Err(Refusal::CredentialExists { credential: *credential }.into());
     }
     if state.credential_of(holder)?.is_some() {

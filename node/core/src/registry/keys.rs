@@ -164,6 +164,12 @@ pub mod table {
     pub const CONSENT_GIVEN: u8 = 0x79;
     /// The consents to applied replacements, by revision.
     pub const ROSTER_CONSENTS: u8 = 0x7a;
+    /// The backup points.
+    pub const BACKUPS: u8 = 0x7b;
+    /// The time of the latest recovery.
+    pub const RECOVERED: u8 = 0x7c;
+    /// Credentials, terminals and cards that were stopped, and whose record a recovery has lost.
+    pub const TOMBSTONE: u8 = 0x7d;
     /// Credential by public key, of every key that the cluster has ever had.
     pub const GROUP_KEY: u8 = 0x3f;
 }

@@ -1,6 +1,7 @@
 //! The replicated registry: the state that all nodes share, determined by the log alone.
 
 mod apply;
+mod backups;
 mod bindings;
 mod cards;
 mod ceremony;
@@ -19,6 +20,7 @@ mod orders;
 mod plan;
 mod reader;
 mod records;
+mod recovery;
 mod replacements;
 mod roster;
 mod sessions;
@@ -30,6 +32,7 @@ mod versions;
 mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
+pub use backups::backups;
 pub use ceremony::generation::GenerationReads;
 pub(crate) use ceremony::orders::is_ordered;
 pub(crate) use ceremony::refreshes::keeps_old_epoch;
@@ -51,6 +54,7 @@ pub use reader::{
     repair_message_key, table,
 };
 pub use records::*;
+pub use recovery::recover;
 pub use replacements::{LoggedConsents, consent_rule, logged_consents, replacement_consents, roster_consents};
 pub use roster::{check_rsa_fits, rsa_misfit};
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};

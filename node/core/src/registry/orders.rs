@@ -3,7 +3,8 @@
 use warifu_protocol::since::NAMED_HOLDERS_SINCE;
 use warifu_protocol::wire::{Applied, ObjectRef};
 use warifu_protocol::{
-    Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, TerminalId,
+    Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, Sha256, TerminalId,
+    UnixMillis,
 };
 
 use super::bindings::{self, BindingEvidence};
@@ -48,9 +49,14 @@ pub(super) fn apply<S: StateStore>(
     inbox::note_applied(state, context.now, order, digest)?;
     clear_ended(state, context)?;
     names::clear_unused(state, context.now)?;
-    state.put(key(table::ORDER, &[digest.as_ref()]), encode(&body.not_after));
-    state.put(key(table::ORDER_EXPIRY, &[&body.not_after.0.to_be_bytes(), digest.as_ref()]), Vec::new());
+    remember(state, digest, body.not_after);
     Ok(applied)
+}
+
+/// Records an order as applied until it expires.
+pub(super) fn remember<S: StateStore>(state: &mut Overlay<'_, S>, digest: Sha256, not_after: UnixMillis) {
+    state.put(key(table::ORDER, &[digest.as_ref()]), encode(&not_after));
+    state.put(key(table::ORDER_EXPIRY, &[&not_after.0.to_be_bytes(), digest.as_ref()]), Vec::new());
 }
 
 /// Checks the approvals and consents.
@@ -95,7 +101,7 @@ pub(super) fn check_time(context: &Context<'_>, order: &Order) -> Result<(), Ref
     Ok(())
 }
 
-fn carry_out<S: StateStore>(
+pub(super) fn carry_out<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: &Order,
@@ -206,7 +212,7 @@ fn enrol_terminal<S: StateStore>(
     if state.facility(facility)?.is_none() {
         return Err(Refusal::FacilityUnknown { facility: facility.clone() }.into());
     }
-    if state.terminal(terminal)?.is_some() {
+    if state.terminal(terminal)?.is_some() || super::recovery::is_buried(state, table::TERMINAL, terminal.as_ref())? {
         return Err(Refusal::TerminalExists { terminal }.into());
     }
     let record =

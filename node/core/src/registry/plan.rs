@@ -98,7 +98,7 @@ fn commit<S: StateStore>(state: &mut Overlay<'_, S>, changes: Changes) -> Result
     Ok(())
 }
 
-fn members(
+pub(super) fn members(
     cluster: &ClusterRecord,
     before: &BTreeMap<NodeId, PlanMember>,
     roster: Sha256,

@@ -80,13 +80,14 @@ pub(super) fn revise<S: StateStore>(
 /// A node leaves the roster, or its store is lost, in the middle of whatever is under way. `context` has the cluster
 /// without it.
 fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone: NodeId) -> Result<(), ApplyAbort> {
+    super::backups::leave(state, gone)?;
     rounds::leave(state, context, gone)?;
     rsa_refresh::leave(state, gone)?;
     repairs::leave(state, context, gone)
 }
 
 /// Returns the record of a node before its first start on a new store.
-const fn admitted(store: StoreId, store_number: u32, index: u64) -> NodeRecord {
+pub(super) const fn admitted(store: StoreId, store_number: u32, index: u64) -> NodeRecord {
     NodeRecord {
         store,
         store_number,

@@ -37,6 +37,11 @@ pub(super) fn open<S: StateStore>(
         return Err(Refusal::OcspUnsupported.into());
     }
     check_terms(context, statement)?;
+    // The lost log may have used this statement, and its request numbers.
+    if super::read(state, &[table::RECOVERED])? > Some(statement.not_before) {
+        let reason = "the statement is from before the cluster was recovered; log in again".to_owned();
+        return Err(Refusal::StatementTimes { reason }.into());
+    }
     if state.session(session)?.is_some() {
         return Err(Refusal::StatementUsed.into());
     }

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on should stop where it is")]
 
 mod audit_queries;
+mod backups;
 mod bindings;
 mod ceremonies;
 mod certificates;
@@ -25,6 +26,7 @@ mod notes;
 mod order_descriptions;
 mod orders;
 mod rebinding;
+mod recovery;
 mod refresh;
 mod refreshes_due;
 mod renaming;

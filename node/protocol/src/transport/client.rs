@@ -509,6 +509,9 @@ impl Slot {
     }
 }
 
+/// The QUIC error codes that carry a TLS alert (RFC 9000, section 20.1).
+const TLS_ALERTS: std::ops::RangeInclusive<u64> = 0x100..=0x1ff;
+
 fn lost(node: NodeId, role: Role, error: &ConnectionError) -> CallError {
     match error {
         ConnectionError::ApplicationClosed(close)
@@ -519,7 +522,9 @@ fn lost(node: NodeId, role: Role, error: &ConnectionError) -> CallError {
             CallError::NotAdmitted { node, role, reason: String::from_utf8_lossy(&close.reason).into_owned() }
         }
         // TLS 1.3: the server judges our certificate after our side of the handshake is over.
-        ConnectionError::ConnectionClosed(_) => CallError::NotAdmitted { node, role, reason: error.to_string() },
+        ConnectionError::ConnectionClosed(close) if TLS_ALERTS.contains(&close.error_code.into()) => {
+            CallError::NotAdmitted { node, role, reason: error.to_string() }
+        }
         _ => CallError::Lost { node, reason: error.to_string() },
     }
 }

@@ -114,6 +114,8 @@ impl Server {
             tls::server_config(identity, Arc::clone(&directory), roles).map_err(|source| BindError::Tls { source })?;
         let bind = || {
             let socket = std::net::UdpSocket::bind(address)?;
+            // The system caps it, and a smaller buffer only costs retransmissions.
+            let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
             let mut endpoint_config = quinn::EndpointConfig::new(Arc::new(identity.reset_key()));
             endpoint_config.cid_generator(|| Box::new(RandomConnectionIds));
             let endpoint = Endpoint::new(endpoint_config, Some(config), socket, Arc::new(quinn::TokioRuntime))?;
@@ -148,16 +150,37 @@ impl Drop for Server {
     }
 }
 
+/// The receive buffer of the socket, with room for a burst from every peer.
+const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
+
 struct Shared<H> {
     directory: Arc<dyn PeerDirectory>,
     handler: Arc<H>,
     connections: Mutex<BTreeMap<PeerId, VecDeque<Connection>>>,
 }
 
+/// The hosts of the handshakes in progress.
+#[derive(Default)]
+struct Hosts(Vec<(std::net::IpAddr, std::sync::Weak<OwnedSemaphorePermit>)>);
+
+impl Hosts {
+    /// One host gets at most half of the handshakes, so that it cannot lock the peers out.
+    fn admit(&mut self, host: std::net::IpAddr, all: &Arc<Semaphore>) -> Option<Arc<OwnedSemaphorePermit>> {
+        self.0.retain(|(_, permit)| permit.strong_count() > 0);
+        if self.0.iter().filter(|(other, _)| *other == host).count() >= HANDSHAKES_MAX / 2 {
+            return None;
+        }
+        let permit = Arc::new(Arc::clone(all).try_acquire_owned().ok()?);
+        self.0.push((host, Arc::downgrade(&permit)));
+        Some(permit)
+    }
+}
+
 async fn accept_all<H: RpcHandler>(endpoint: Endpoint, shared: Arc<Shared<H>>) {
     let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
+    let mut hosts = Hosts::default();
     while let Some(incoming) = endpoint.accept().await {
-        let Ok(permit) = Arc::clone(&handshakes).try_acquire_owned() else {
+        let Some(permit) = hosts.admit(incoming.remote_address().ip(), &handshakes) else {
             incoming.refuse();
             continue;
         };
@@ -174,7 +197,7 @@ async fn accept_all<H: RpcHandler>(endpoint: Endpoint, shared: Arc<Shared<H>>) {
 
 async fn serve_connection<H: RpcHandler>(
     connecting: quinn::Connecting,
-    permit: OwnedSemaphorePermit,
+    permit: Arc<OwnedSemaphorePermit>,
     shared: Arc<Shared<H>>,
 ) {
     let remote = connecting.remote_address();
@@ -299,5 +322,20 @@ impl<H> Shared<H> {
         if let Some(of_peer) = all.get_mut(peer) {
             of_peer.retain(|other| other.stable_id() != connection.stable_id());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_host_leaves_room_for_the_handshakes_of_others() {
+        let (mut hosts, all) = (Hosts::default(), Arc::new(Semaphore::new(HANDSHAKES_MAX)));
+        let mut admit = |last| hosts.admit([192, 0, 2, last].into(), &all);
+        let mut open = Vec::from_iter(std::iter::from_fn(|| admit(1)));
+        assert!(admit(2).is_some());
+        open.pop();
+        assert!(admit(1).is_some());
     }
 }

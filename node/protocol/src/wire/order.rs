@@ -93,6 +93,8 @@ pub enum Read {
     Generation,
     /// The proofs of origin of at most [`crate::generation::PROOFS_ASKED_MAX`] credentials.
     OriginProofs(Vec<CredentialId>),
+    /// The backup points and drills.
+    Backups,
 }
 
 /// By what a credential is looked for.
@@ -279,4 +281,6 @@ pub enum View {
     Generation(crate::generation::GenerationStatus),
     /// Those of the proofs that the node has.
     OriginProofs(Vec<crate::generation::OriginProof>),
+    /// The backup points and drills.
+    Backups(crate::backup::Backups),
 }

@@ -163,3 +163,18 @@ async fn a_forged_snapshot_is_refused_and_stops_nobody() {
     cluster.must_propose(victim, b"another").await;
     cluster.must_agree_on(2).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_probe_beyond_the_log_gets_a_conflict_whatever_its_entries_are() {
+    let cluster = Cluster::start(keep_leader).await;
+    let leader = cluster.leader().await;
+    let ([follower, _], term) = (cluster.followers_of(leader), cluster.status(leader).term);
+    let vote = Vote::new_committed(term, u64::from(leader.get()));
+    let mut entry = normal(term, 100, 0);
+    entry.payload = openraft::EntryPayload::Normal(crate::raft::types::LogPayload(b"BAD".to_vec()));
+    let probe =
+        AppendEntriesRequest { vote, prev_log_id: Some(id(term, 99)), entries: vec![entry], leader_commit: None };
+    let request = messages::encode(&RaftRequest::Append(probe));
+    let reply = cluster.nodes[&leader].client.call(follower, Role::Raft, &request, PATIENCE).await.expect("an answer");
+    assert!(messages::decode::<AppendReply>(&reply).expect("a reply").is_conflict());
+}

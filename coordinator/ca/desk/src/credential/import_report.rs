@@ -24,8 +24,12 @@ pub struct ImportedFile {
 /// The state of an imported key in the cluster.
 #[derive(PartialEq, Eq, Debug)]
 pub enum Standing {
-    /// Only in this state is the file safe to destroy.
-    InUse,
+    /// Only in this state is the file safe to destroy. A cluster without backup points waits for none.
+    InUse {
+        is_backed_up: bool,
+    },
+    /// The key is newer than the complete backup point.
+    NotBackedUp,
     NotHeld,
     Uncertified,
     /// Fewer than t nodes have a share on their present store.
@@ -57,7 +61,9 @@ impl ImportedFile {
     fn standing(&self, enrolled: Option<&Enrolled>) -> Standing {
         match enrolled.filter(|one| one.key == Some(self.key)).map(|one| &one.state) {
             None => Standing::NotHeld,
-            Some(Open::Known(CredentialState::Certified | CredentialState::Active)) => Standing::InUse,
+            Some(Open::Known(CredentialState::Certified | CredentialState::Active)) => {
+                Standing::InUse { is_backed_up: false }
+            }
             Some(Open::Known(CredentialState::Generated)) => Standing::Uncertified,
             Some(state) => Standing::Stopped(state.to_string()),
         }
@@ -75,13 +81,17 @@ pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) ->
         }
         tokio::time::sleep(PAUSE).await;
     };
-    let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| **standing == Standing::InUse);
+    let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| matches!(standing, Standing::InUse { .. }));
     let (in_use, credentials): (Vec<_>, Vec<_>) =
         in_use.map(|(standing, file)| (standing, known[&file.holder].credential)).unzip();
-    for (standing, nodes) in in_use.into_iter().zip(sites.shares(&credentials).await?.unwrap_or_default()) {
-        if nodes.len() < desk.cluster.threshold.0.into() {
-            *standing = Standing::TooFewShares;
-        }
+    let shares = sites.shares(&credentials).await?.unwrap_or_default();
+    let backed_up = sites.backed_up(&credentials).await?.unwrap_or_default();
+    for ((standing, nodes), backed_up) in in_use.into_iter().zip(shares).zip(backed_up) {
+        *standing = match *backed_up {
+            _ if nodes.len() < desk.cluster.threshold.0.into() => Standing::TooFewShares,
+            Some(false) => Standing::NotBackedUp,
+            other => Standing::InUse { is_backed_up: other.is_some() },
+        };
     }
     Ok(standings)
 }

@@ -83,7 +83,7 @@ pub async fn examine(
         // The coordinator's listing alone is no reason to skip a key.
         let files: Vec<ImportedFile> = listed.iter().map(ImportedFile::from).collect();
         for (key, standing) in listed.into_iter().zip(standings(desk, &files, false).await?) {
-            imported_are_in_use &= standing == Standing::InUse;
+            imported_are_in_use &= matches!(standing, Standing::InUse { .. } | Standing::NotBackedUp);
             if standing == Standing::NotHeld { &mut new } else { &mut imported }.push(key);
         }
     }

@@ -176,6 +176,23 @@ impl Desk {
         Ok(warifu_core::origin::parameters(&self.cluster, size.bits() as u16).map(drop)?)
     }
 
+    /// Fails if the coordinator says that a node stays away, because a dealing would then wait until it is given up.
+    pub async fn check_all_present(&self) -> Result<(), OrderError> {
+        /// It covers a restart, and the coordinator's pause before it calls the node again.
+        const LOOKS: usize = 20;
+        let away = async || {
+            let status = self.sites().ok()?.client().status().await.ok()?;
+            status.nodes.iter().find(|one| one.unreachable.is_some()).map(|one| one.node)
+        };
+        for _ in 0..LOOKS {
+            if away().await.is_none() {
+                return Ok(());
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        }
+        away().await.map_or(Ok(()), |node| Err(OrderError::SiteAway { node }))
+    }
+
     fn plan_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> Plan {
         let draft =
             |part: &[KeyToDeal]| OrderFile::draft_dealing(&self.cluster, part.to_vec(), now(), self.life_millis());

@@ -144,6 +144,10 @@ pub enum OrderError {
          changed, 8 attempts were void, or officers ended the credential. Enrol those again who still need a key"
     )]
     KeysAbandoned { holder: Name, count: usize },
+    #[error(
+        "dealing an RSA key needs every site, and node {node} does not respond: its site must bring it back, or the officers replace or remove it"
+    )]
+    SiteAway { node: warifu_protocol::NodeId },
     /// The queue does not advance.
     #[error("{left} key(s) are not generated yet, and stay in the queue: {}", joined(reasons, "; "))]
     KeysDelayed { left: usize, reasons: Vec<QueueNote> },
@@ -219,6 +223,7 @@ impl OrderError {
             | Self::StopUncounted { .. }
             | Self::StopIncomplete { .. }
             | Self::KeysDelayed { .. }
+            | Self::SiteAway { .. }
             | Self::InboxUnconfirmed => ErrorKind::Unknown,
             Self::Unfit(_)
             | Self::RosterUnknown { .. }

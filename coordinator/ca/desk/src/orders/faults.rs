@@ -20,6 +20,10 @@ pub enum RequestFault {
     NodeExists { node: NodeId },
     #[error("officer {officer} is in the roster already; choose another identifier")]
     OfficerExists { officer: Name },
+    #[error(
+        "{coordinator} is the only coordinator, and new keys would lock it out: add them under a new id, start that coordinator, and then remove this one"
+    )]
+    OnlyCoordinator { coordinator: Name },
     #[error("there is no {0}; `warifu roster show` lists the current entries")]
     NoEntry(RosterEntry),
     /// The nodes would refuse the order.

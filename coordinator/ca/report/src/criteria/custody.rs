@@ -166,6 +166,26 @@ pub(super) fn copies(facts: &Facts, found: &mut Findings) {
             "Backups of shares in the period: {backups}; restores: {restores}."
         ),
     );
+    if let Some(backups) = &facts.backups {
+        found.note(match backups.recoverable(&facts.cluster).map(|point| point.at) {
+            Some(at) => text!(
+                "各拠点の報告では、{at} のバックアップからクラスターを復旧できる。",
+                "The sites report that the cluster can be recovered from the backups of {at}."
+            ),
+            None => text!(
+                "クラスターを復旧できるバックアップはない。",
+                "No backups exist from which the cluster could be recovered."
+            ),
+        });
+        let (drilled, all) = (backups.drills.len(), facts.cluster.nodes.len());
+        found.note(match backups.drills.values().min() {
+            Some(at) => text!(
+                "{all} 拠点のうち {drilled} 拠点が、{at} 以降に復旧訓練の成功を記録した。",
+                "{drilled} of {all} sites have recorded a successful recovery drill since {at}."
+            ),
+            None => text!("復旧訓練を記録した拠点はない。", "No site has recorded a recovery drill."),
+        });
+    }
     found.note(text!(
         "Warifu は二人目を強制も記録もしない。どちらの操作も管理者一人で実行できる。",
         "Warifu neither requires nor records a second person: one administrator can do either."

@@ -36,6 +36,9 @@ pub struct Facts {
     /// format takes no further fact.
     #[serde(skip)]
     pub replacements_need_consent: Option<bool>,
+    /// The backup points and drills, which only the findings keep too.
+    #[serde(skip)]
+    pub backups: Option<warifu_protocol::backup::Backups>,
     pub bindings: Vec<Binding>,
     pub endings: Vec<Ending>,
     pub changes: Vec<ClusterChange>,

@@ -84,6 +84,7 @@ pub(super) fn facts() -> Facts {
         gaps: Vec::new(),
         refresh: Some(RefreshProgress::default()),
         replacements_need_consent: Some(true),
+        backups: None,
         keys: Some(Keys {
             groups: vec![
                 group(KeyOrigin::Dealt, CredentialState::Active, 1_204),

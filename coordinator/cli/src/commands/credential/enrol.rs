@@ -132,6 +132,14 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         Suite::Rsa(_) if args.at_sites => ORDER_KEYS_MAX,
         Suite::Rsa(_) => DEALING_KEYS_MAX,
     };
+    let deals = suite != Suite::Ed25519 && !args.at_sites && args.dealer.is_none() && !args.order.inbox;
+    if let Ok(desk) = &desk
+        && deals
+        && !holders.is_empty()
+        && (args.dry_run || args.order.submits())
+    {
+        desk.check_all_present().await?;
+    }
     if args.dry_run {
         preview(&holders, &left_out, per_order, console);
         return Ok(());

@@ -46,22 +46,29 @@ pub(crate) async fn report_import(
             return dealing.and_then(|()| Err(error.into()));
         }
     };
+    if standings.contains(&Standing::InUse { is_backed_up: false }) {
+        console.warn("the cluster has no complete backup point, so its keys are lost if most sites lose their disks");
+    }
+    let waiting = standings.iter().filter(|standing| **standing == Standing::NotBackedUp).count();
     let (mut safe, mut failed) = (0, 0);
     for (file, standing) in files.iter().zip(standings) {
         let (place, holder) = (format!("`{}`", file.path.display()), &file.holder);
-        safe += usize::from(standing == Standing::InUse);
+        safe += usize::from(matches!(standing, Standing::InUse { .. }));
         failed += usize::from(
             matches!(standing, Standing::NotHeld | Standing::TooFewShares)
                 || (standing == Standing::Uncertified && file.has_certificate),
         );
         console.print(match standing {
-            Standing::InUse if desk.is_unverified() => {
+            Standing::InUse { .. } if desk.is_unverified() => {
                 format!("safe to destroy: {place} (holder {holder}), UNVERIFIED: only the coordinator says so")
             }
             Standing::TooFewShares => {
                 format!("KEEP {place}: too few nodes have a share of this key; see `warifu status`")
             }
-            Standing::InUse => format!("safe to destroy: {place} (holder {holder})"),
+            Standing::NotBackedUp => format!(
+                "KEEP {place}: the key is in use, but not backed up yet; import it again after the sites' next backup"
+            ),
+            Standing::InUse { .. } => format!("safe to destroy: {place} (holder {holder})"),
             Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
             Standing::Uncertified => format!(
                 "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential \
@@ -72,10 +79,14 @@ pub(crate) async fn report_import(
     }
     skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
     let advice = if safe > 0 {
-        "; destroy every copy of those files, because anyone who has one can sign as the holder"
+        "; destroy every copy of the files not marked KEEP, because anyone who has one can sign as the holder"
     } else {
         ""
     };
-    console.print(format!("{safe} of {} files hold a key that is in use{advice}", files.len() + skipped.len()));
+    console.print(format!(
+        "{} of {} files hold a key that is in use{advice}",
+        safe + waiting,
+        files.len() + skipped.len()
+    ));
     dealing.and_then(|()| if failed == 0 { Ok(()) } else { Err(CommandError::NotInUse { count: failed }) })
 }

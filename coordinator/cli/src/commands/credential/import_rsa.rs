@@ -71,6 +71,9 @@ pub(super) async fn import_rsa(
             key.source.display()
         ));
     }
+    if is_online && !new.is_empty() && (deals || mode.dry_run) {
+        desk.check_all_present().await?;
+    }
     if mode.dry_run {
         return Ok(());
     }

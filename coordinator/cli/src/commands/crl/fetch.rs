@@ -98,9 +98,11 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
         && !stale.is_empty()
     {
         let (count, named) = (stale.len(), stale[..stale.len().min(SEPARATE_ORDERS_MAX)].join("; "));
-        console.print(format!(
-            "{count} active CRLs are stale and no source has newer ones (`warifu crl list --stale`): {named}"
-        ));
+        let error = CommandError::CrlsStale { count, named };
+        if first_error.is_some() {
+            console.warn(error.to_string());
+        }
+        first_error.get_or_insert(error);
     }
     first_error.map_or(Ok(()), Err)
 }

@@ -97,6 +97,19 @@ pub(crate) enum RosterCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
+    /// Give a node another address. Its store and keys stay
+    #[command(
+        after_help = "Example:\n  warifu roster move-node 3 site-3b.example:7400 --genesis genesis.toml --order-out order.json"
+    )]
+    MoveNode {
+        /// Node ID
+        #[arg(value_parser = clap::value_parser!(u8).range(1..=15))]
+        node: u8,
+        /// The new `host:port` of its QUIC endpoint
+        address: String,
+        #[command(flatten)]
+        order: OrderArgs,
+    },
     /// Add a coordinator, or replace its keys
     #[command(after_help = "Examples:\n  \
         warifu genesis new-coordinator --id coordinator-2 --dir keys > coordinator-2.toml\n  \
@@ -204,6 +217,10 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
                 OrderCommand::SetMinorityThreshold { allowed: answer == Answer::Allow },
             )
             .await
+        }
+        RosterCommand::MoveNode { node, address, order } => {
+            let id = NodeId::new(node).expect("the parser has checked the range");
+            update(console, &order, Change::MoveNode { id, address }).await
         }
         RosterCommand::PutCoordinator { file, order } => {
             let entry = read_toml::<CoordinatorEntry>(&file, "coordinator entry")?;

@@ -239,11 +239,20 @@ pub(in crate::registry) fn overdue<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, message)?;
     let id = message.body.order;
-    let mut record = state.dealing(id)?.filter(|record| record.left > 0).ok_or(Refusal::CeremonyStep)?;
+    let record = state.dealing(id)?.filter(|record| record.left > 0).ok_or(Refusal::CeremonyStep)?;
     check_participant(&record, message.node)?;
     if context.now < record.deadline {
         return Err(Refusal::CeremonyNotOverdue { deadline: record.deadline }.into());
     }
+    give_up(state, id, record).map(|()| Applied::Done)
+}
+
+/// Ends a dealing, and deletes the credentials whose keys are not in use.
+pub(in crate::registry) fn give_up<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: OrderId,
+    mut record: DealingRecord,
+) -> Result<(), ApplyAbort> {
     for (credential, mut dealing_key) in state.dealing_keys(id)? {
         if dealing_key.in_use {
             continue;
@@ -256,8 +265,7 @@ pub(in crate::registry) fn overdue<S: StateStore>(
         write_key(state, id, credential, &dealing_key);
     }
     record.left = 0;
-    finish(state, id, &record)?;
-    Ok(Applied::Done)
+    Ok(finish(state, id, &record)?)
 }
 
 /// Derives the members of an RSA key from the roster. RSA keys support only some cluster sizes.

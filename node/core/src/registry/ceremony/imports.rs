@@ -140,7 +140,11 @@ fn are_there(record: &ImportRecord, stores: &StoreNumbers) -> bool {
 }
 
 /// The credential is forgotten and its holder and key are free again; nodes delete what they stored.
-fn fail<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, record: ImportRecord) -> Result<(), ApplyAbort> {
+pub(in crate::registry) fn fail<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: CeremonyId,
+    record: ImportRecord,
+) -> Result<(), ApplyAbort> {
     if let Some(group_key) = record.terms.as_ref().and_then(|terms| terms.import.group_key()) {
         state.delete(key(table::GROUP_KEY, &[group_key.as_ref()]));
     }

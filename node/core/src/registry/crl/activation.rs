@@ -9,6 +9,7 @@ use super::{holds, lookup, serials};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
+use crate::registry::recovery::CRL_TO_RELOAD;
 use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{bindings, cards, credentials, sessions};
 use warifu_protocol::printable::error_chain;
@@ -30,7 +31,8 @@ pub(in crate::registry) fn take<S: StateStore>(
         .map_err(|error| refused(&error_chain(&error)))?;
     let place = (issuer.spki_hash(), crl.series());
     if let Some(active) = read::<_, CrlRecord>(state, &lookup::list_key(place.0, place.1))?
-        && crl.number() <= lookup::crl_number(state, place.1, &active)?
+        && let number = lookup::crl_number(state, place.1, &active)?
+        && (crl.number() < number || (crl.number() == number && active.hash != CRL_TO_RELOAD))
     {
         return Err(Refusal::CrlOlder.into());
     }

@@ -37,6 +37,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let sites = state::sites(&reader).await?;
     let (crls, refresh) = (state::crls(auditor, progress).await?, state::refresh(auditor).await);
     let replacements_need_consent = state::replacements_need_consent(auditor).await;
+    let backups = state::backups(auditor).await;
     let keys = state::keys(auditor, &step, progress).await?;
     drop(step);
 
@@ -57,6 +58,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         crls,
         refresh,
         replacements_need_consent,
+        backups,
         bindings,
         endings,
         changes: cluster_changes(history.records, orders, &history.times, period),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, SiteFacts};
+use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
@@ -77,6 +78,12 @@ pub(super) async fn refresh(auditor: &Auditor) -> Option<RefreshProgress> {
 pub(super) async fn replacements_need_consent(auditor: &Auditor) -> Option<bool> {
     let view = agreed(auditor, Read::ConsentRule, &crate::Silent).await.ok()??;
     if let View::ConsentRule(rule) = view { Some(rule.holds) } else { None }
+}
+
+/// As [`replacements_need_consent`].
+pub(super) async fn backups(auditor: &Auditor) -> Option<Backups> {
+    let view = agreed(auditor, Read::Backups, &crate::Silent).await.ok()??;
+    if let View::Backups(backups) = view { Some(backups) } else { None }
 }
 
 pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<Option<Crls>, AuditError> {

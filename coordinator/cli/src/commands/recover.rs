@@ -1,0 +1,184 @@
+//! `warifu recover`: the desk's part in a recovery from the sites' backups. It needs no network.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use warifu_client::clock::now;
+use warifu_client::cluster::load_genesis;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
+use warifu_desk::orders::OrderFile;
+use warifu_protocol::{ConsentsFile, NodeId, NodeSigned, Refusal, RosterFile, Sha256};
+
+use crate::args::PassphraseArgs;
+use crate::console::Console;
+use crate::error::CommandError;
+
+#[derive(clap::Subcommand, Debug)]
+pub(crate) enum RecoverCommand {
+    /// Make a plan from the sites' offers, and show what holds and what is lost
+    #[command(after_help = "Examples:\n  warifu recover plan offer-*.json --genesis genesis.toml --out plan.json\n  \
+        warifu recover plan --drill drill-*.json --genesis genesis.toml --out drill.json")]
+    Plan {
+        /// Files from `warifu-node recover offer`. Every one of these sites must consent
+        #[arg(value_name = "OFFER", required = true)]
+        offers: Vec<PathBuf>,
+        /// Only find out whether a recovery would work, from offers for a drill
+        #[arg(long)]
+        drill: bool,
+        /// Approved order files that take something away, and that no journal has
+        #[arg(long, value_name = "FILE", num_args = 1..)]
+        add: Vec<PathBuf>,
+        /// Go on although fewer than t journals are whole. What was revoked after the backup may then sign again
+        #[arg(long, conflicts_with = "drill")]
+        accept_journal_gaps: bool,
+        /// The SHA-256 of each earlier plan that some sites consented to, and that is given up
+        #[arg(long, value_name = "SHA256", num_args = 1..)]
+        replaces: Vec<Sha256>,
+        /// The plan file to create
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+        #[command(flatten)]
+        cluster: GenesisArg,
+    },
+    /// Show a plan, and add a security officer's approval to its file
+    #[command(after_help = "Example:\n  warifu recover approve plan.json --key so-1.key --genesis genesis.toml")]
+    Approve {
+        /// The plan file
+        plan: PathBuf,
+        /// The officer's key file
+        #[arg(long, value_name = "FILE")]
+        key: PathBuf,
+        /// Approve without asking for confirmation
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        passphrase: PassphraseArgs,
+        #[command(flatten)]
+        cluster: GenesisArg,
+    },
+    /// Collect the sites' consents, and write the final plan and the new roster
+    #[command(after_help = "Example:\n  warifu recover finish consent-*.json --genesis genesis.toml --out final.json")]
+    Finish {
+        /// Files from `warifu-node recover consent`
+        #[arg(value_name = "CONSENT", required = true)]
+        consents: Vec<PathBuf>,
+        /// The final plan, for `warifu-node recover apply`
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+        /// The new roster, for the coordinators
+        #[arg(long, value_name = "FILE", default_value = "roster.json")]
+        roster_out: PathBuf,
+        #[command(flatten)]
+        cluster: GenesisArg,
+    },
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct GenesisArg {
+    /// The cluster's signed genesis.toml
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+}
+
+#[derive(Serialize)]
+struct Outline<'a> {
+    plan: Sha256,
+    point: &'a PointSummary,
+    sites: BTreeSet<NodeId>,
+    share_holders: BTreeSet<NodeId>,
+    restrictions: Vec<&'a str>,
+    lost: Vec<&'a str>,
+}
+
+pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), CommandError> {
+    let plan = match command {
+        RecoverCommand::Plan { offers, drill, add, accept_journal_gaps, replaces, out, cluster } => {
+            let genesis = load_genesis(&cluster.genesis)?;
+            let offers = offers.iter().map(|path| files::read_json(path, "recovery offer", FILE_BYTES_MAX));
+            let offers: Vec<NodeSigned<Offer>> = offers.collect::<Result<_, _>>()?;
+            let added = add.iter().map(|path| OrderFile::load(path).map(|file| file.0)).collect::<Result<_, _>>()?;
+            let plan = Plan::of(
+                &genesis,
+                PlanBody {
+                    at: now(),
+                    is_drill: drill,
+                    accepts_journal_gaps: accept_journal_gaps,
+                    offers,
+                    added,
+                    replaces,
+                },
+            )?;
+            let file = PlanFile { plan: plan.body.clone(), approvals: Vec::new(), consents: Vec::new() };
+            files::write_new(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            plan.describe().iter().for_each(|line| console.print(line));
+            console.print(if drill {
+                "next: each site runs `warifu-node recover record-drill`"
+            } else {
+                "next: the security officers run `warifu recover approve`"
+            });
+            plan
+        }
+        RecoverCommand::Approve { plan: path, key, yes, passphrase, cluster } => {
+            let mut file = read(&path)?;
+            let plan = Plan::of(&load_genesis(&cluster.genesis)?, file.plan.clone())?;
+            if missing_approvals(&plan, &file)?.is_some() {
+                plan.describe().iter().for_each(|line| console.print(line));
+                console.confirm("Approve this plan?", yes)?;
+                let officer = passphrase.open_key(&key)?;
+                file.approvals.push(plan.replacements().map(|order| officer.approve(order)).collect::<Result<_, _>>()?);
+            }
+            let missing = missing_approvals(&plan, &file)?;
+            files::replace(&path, &files::json_bytes(&file), MODE_PUBLIC)?;
+            console.print(missing.map_or_else(
+                || "the plan has all approvals; next: each named site runs `warifu-node recover consent`".to_owned(),
+                |missing| format!("approved; {missing}"),
+            ));
+            plan
+        }
+        RecoverCommand::Finish { consents, out, roster_out, cluster } => {
+            let (genesis, mut file) = (load_genesis(&cluster.genesis)?, read(&consents[0])?);
+            for path in &consents[1..] {
+                file.merge(read(path)?).map_err(|error| files::malformed(path, "consent", &error.to_string()))?;
+            }
+            let plan = Plan::of(&genesis, file.plan.clone())?;
+            let chain = plan.signed_chain(&genesis, &file)?;
+            let (orders, consents) = (chain.orders().to_vec(), chain.consents().to_vec());
+            files::replace(
+                &ConsentsFile::beside(&roster_out),
+                &files::json_bytes(&ConsentsFile { consents }),
+                MODE_PUBLIC,
+            )?;
+            files::replace(&roster_out, &files::json_bytes(&RosterFile { orders }), MODE_PUBLIC)?;
+            files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            console.print(format!(
+                "next: each named site runs `warifu-node recover apply`, and each coordinator gets {}",
+                roster_out.display()
+            ));
+            plan
+        }
+    };
+    let outline = Outline {
+        plan: plan.digest,
+        point: &plan.point,
+        sites: plan.sites(),
+        share_holders: plan.share_holders(),
+        restrictions: plan.restrictions.certain.iter().map(|one| &*one.summary).collect(),
+        lost: plan.lost.iter().map(|one| &*one.summary).collect(),
+    };
+    console.data(&outline, || plan.summary());
+    Ok(())
+}
+
+fn read(path: &Path) -> Result<PlanFile, files::FileError> {
+    files::read_json(path, "recovery plan", FILE_BYTES_MAX)
+}
+
+/// Returns what the approvals still lack, and fails if one of them is invalid.
+fn missing_approvals(plan: &Plan, file: &PlanFile) -> Result<Option<Refusal>, RecoveryError> {
+    match plan.approved(file) {
+        Err(RecoveryError::Approvals(missing @ Refusal::ApprovalsMissing { .. })) => Ok(Some(missing)),
+        approved => approved.map(|_| None),
+    }
+}

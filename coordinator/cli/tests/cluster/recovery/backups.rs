@@ -1,0 +1,73 @@
+//! What waits for a backup point, and when the cluster stops counting on one.
+
+use std::fs;
+
+use anyhow::ensure;
+use serde_json::json;
+use warifu_protocol::OrderCommand;
+use warifu_testkit::until;
+use warifu_trial::cluster::LocalCluster;
+
+use super::sites::with_journals;
+use super::{DOCTOR, says};
+use crate::cluster::READY;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
+    let run = with_journals(3, 2).await?;
+    let (desk, credential) = (run.desk(), run.certified("doctor", DOCTOR).await?);
+    crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
+    let import = || {
+        desk.by(
+            "security-1",
+            0,
+            &format!("credential import --rsa-key deposit --yes --approve-with {}", desk.key_of("security-2")),
+        )
+    };
+    let is_recoverable = || anyhow::Ok(!run.admin(1, "backups")?["backups"]["recoverable_from"].is_null());
+    // Site 3 saves its keys, but stores no point.
+    fs::write(desk.path("vault-3/backup/archive"), "")?;
+    run.at(3, 1, "backup --to vault-3/backup --keys-to vault-3/keys")?;
+    fs::remove_file(desk.path("vault-3/backup/archive"))?;
+    run.back_up(1)?;
+    ensure!(!is_recoverable()?, "one site is too few");
+    run.complete_point(&[1, 2]).await?;
+    says(&import()?, "not backed up yet")?;
+
+    let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.expect("a stop").stop;
+    let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    let attested =
+        async || anyhow::Ok(Vec::from_iter(client.stop(stop).await?.gone.iter().map(|gone| gone.node.get())));
+    for site in [1, 2] {
+        until("a rotation waits", async || Ok(run.admin(site, "kek")?["kek"]["kek"]["retired"] == json!([1]))).await?;
+    }
+    until("site 3 waits for no point", async || Ok(run.admin(3, "kek")?["kek"]["kek"]["destroyed"] == json!([1])))
+        .await?;
+    let old_kek = run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001");
+    run.back_up(1)?;
+    ensure!(old_kek.exists() && is_recoverable()? && attested().await?.is_empty(), "the new point is not complete");
+    run.complete_point(&[3, 2, 1]).await?;
+    until("all sites attest", async || Ok(attested().await? == [1, 2, 3])).await?;
+    ensure!(!old_kek.exists() && run.files("vault-1/backup", ".registry")?.len() == 1);
+    says(&import()?, "safe to destroy")?;
+
+    // The journal's volume goes away, and comes back.
+    let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), desk.path("away"));
+    fs::rename(&journal, &away)?;
+    desk.by("operator-1", 0, "credential suspend dr-1 --no-wait --yes --approve-with")?;
+    ensure!(run.back_up(1)?.to_string().contains("DOES NOT COUNT"));
+    fs::rename(&away, &journal)?;
+    run.journalled(&[1], "credential-suspended: dr-1").await?;
+    ensure!(is_recoverable()?);
+
+    fs::write(&journal, "")?;
+    fs::write(run.files("vault-3/journal", ".journal")?.remove(0), "")?;
+    until("the point no longer counts", async || Ok(!is_recoverable()?)).await?;
+    says(&run.recover_at(1, 0, "offer --drill")?, "GAP")?;
+    run.complete_point(&[1, 2]).await?;
+    says(&run.recover_at(1, 0, "offer --drill")?, "1 of 1 keys\n")?;
+
+    run.files("vault-1/backup", ".registry")?.into_iter().try_for_each(fs::remove_file)?;
+    ensure!(run.back_up(1)?["recoverable_from"].is_null(), "the point's files are gone");
+    Ok(())
+}

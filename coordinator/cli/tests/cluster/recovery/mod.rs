@@ -1,0 +1,205 @@
+//! Backup points, and the recovery of a cluster from them.
+
+mod backups;
+mod routine;
+mod sites;
+
+use std::fs;
+
+use anyhow::ensure;
+use serde_json::json;
+use warifu_protocol::OrderCommand;
+use warifu_protocol::health::KeyAlgorithm;
+use warifu_testkit::{eventually, node, until};
+use warifu_trial::cluster::NODE_COMMAND;
+
+use self::sites::with_journals;
+use super::agent::{Agent, configure, signed};
+use super::commands::{Ended, words};
+
+const DOCTOR: &str = "Medical Doctor";
+
+fn says(ended: &Ended, text: &str) -> anyhow::Result<()> {
+    ensure!(ended.err.contains(text) || ended.out.contains(text), "no `{text}` in {}{}", ended.out, ended.err);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -> anyhow::Result<()> {
+    let mut run = with_journals(3, 2).await?;
+    let (doctor, revoked) = (run.holder("doctor", DOCTOR).await?, run.certified("revoked", DOCTOR).await?);
+    run.sign_as(&doctor, "before").await?;
+    run.complete_point(&[1, 2, 3]).await?;
+    run.certified("late", DOCTOR).await?;
+    run.cluster.order(OrderCommand::Revoke { credential: revoked }, None).await?;
+    run.journalled(&[1, 2], "credential-revoked").await?;
+
+    let drills = run.collect(&[1, 2], "drill", "offer --drill")?;
+    says(
+        &run.desk().ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?,
+        "all 2 key(s) at 2 sites; 1 later",
+    )?;
+    run.at(1, 0, "recover record-drill --plan drill")?;
+    says(&run.at(3, 1, "recover record-drill --plan drill")?, "does not show")?;
+    run.desk().by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
+    ensure!(fs::read_to_string(run.desk().path("report.html"))?.contains("1 of 3 sites have recorded"));
+    says(&run.recover_at(1, 1, "offer")?, "stop the node")?;
+
+    // Site 1 survives, and site 3 has kept its key files.
+    run.lose(&[2])?;
+    fs::remove_dir_all(run.desk().path("cluster/node-3/data"))?;
+    let shares = run.files("vault-3/backup", "shares-")?.remove(0);
+    says(&run.at(3, 1, &format!("restore --from {}", shares.display()))?, "has run before")?;
+    for path in run.files("vault-3/backup", ".shares")? {
+        fs::File::options().write(true).open(path)?.set_len(200)?;
+    }
+    says(&run.recover_at(3, 0, "offer")?, "no usable point")?;
+    let offers = run.collect(&[1, 2, 3], "offer", "offer")?;
+    says(
+        &run.desk().ends(1, &words("recover plan offer-1.json offer-3.json --out few"))?,
+        "site 3 has no usable point",
+    )?;
+
+    run.desk().json(&words(&format!("recover plan {offers} --out unapproved")))?;
+    says(&run.recover_at(1, 1, "consent --yes --plan unapproved")?, "approvals")?;
+    let first = run.approved_plan("first", "offer-1.json offer-2.json")?;
+    ensure!(first["lost"] == json!(["dealing-ordered: late", "certificate-installed: late"]), "{first}");
+    run.finish(&[1, 2], "first")?;
+    says(&run.at(1, 1, "--exit-with-stdin")?, "has retired")?;
+    run.approved_plan("rival", &offers)?;
+    says(&run.recover_at(1, 1, "consent --yes --plan rival")?, "--replaces")?;
+    run.approved_plan("second", &format!("{offers} --replaces {}", first["plan"].as_str().unwrap_or_default()))?;
+    run.recover_at(1, 0, "consent --yes --plan second")?;
+    says(&run.recover_at(1, 1, "apply --plan final.json")?, "applies no other")?;
+    run.finish(&[1, 2, 3], "second")?;
+
+    // The command is interrupted after it has set the old store aside.
+    let obstacle = run.desk().path("cluster/node-1/keys/identity.key.tmp");
+    fs::create_dir(&obstacle)?;
+    run.recover_at(1, 1, "apply --plan final.json")?;
+    fs::remove_dir(obstacle)?;
+    run.recover_at(1, 0, "apply --plan final.json")?;
+    run.come_back(&[1, 2, 3]).await?;
+    ensure!(run.desk().path("cluster/node-1/data/before-recovery-1/local.redb").exists());
+
+    run.sign_as(&doctor, "after").await?;
+    let pinned = format!("credential show revoked --roster-pin {}", run.cluster.genesis().cluster());
+    ensure!(run.desk().json(&words(&pinned))?["credential"]["state"] == "revoked");
+    run.proves("before").await?;
+    run.proves("after").await?;
+    run.complete_point(&[1, 2, 3]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
+async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> anyhow::Result<()> {
+    const ALL: &[u8] = &[1, 2, 3, 4, 5];
+    let mut run = with_journals(5, 3).await?;
+    let both = format!("--yes --approve-with {}", run.desk().key_of("security-2"));
+    let mut holders = vec![run.holder("dr-1", DOCTOR).await?];
+    for (name, how) in [("dealt", ""), ("joint", " --at-sites --wait")] {
+        // An imported key makes way, so that its card serves the new one.
+        let mut holder = run.holder(name, DOCTOR).await?;
+        run.cluster.order(OrderCommand::Destroy { credential: holder.credential }, None).await?;
+        let line = format!(
+            "credential enrol --holder {name} --common-name {name} --serial-number {name} --suite rsa-2048{how} {both}"
+        );
+        holder.credential = serde_json::from_value(
+            run.desk().by("security-1", 0, &line)?.json()?["credentials"][0]["credential"].take(),
+        )?;
+        run.cluster.certify(holder.credential, &[DOCTOR]).await?;
+        run.cluster.bind(holder.credential, &mut holder.card()?, &holder.pin()?).await?;
+        holders.push(holder);
+    }
+    let (destroyed, unbound) = (run.certified("destroyed", DOCTOR).await?, run.holder("unbound", DOCTOR).await?);
+    let revoked = run.certified("revoked", DOCTOR).await?;
+    run.algorithm = KeyAlgorithm::Ed25519;
+    holders.push(run.holder("frost", DOCTOR).await?);
+    run.sign_as(&holders[2], "before").await?;
+    let mut agents = Vec::new();
+    for commit in ["49a755f", "87c1f2b"] {
+        let (directory, config) = (tempfile::tempdir()?, configure(&run, commit, &run.clinic, &[(&holders[0], true)])?);
+        let agent = Agent::start_program(&crate::released::unpack(commit, &directory), &config, "state", None)?;
+        agent.log_in("dr-1")?;
+        signed(&agent.sign("dr-1", "before")?)?;
+        agents.push((agent, directory));
+    }
+
+    run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
+    run.complete_point(ALL).await?;
+    let (hiding, hidden) = (run.files("vault-1/journal", ".journal")?.remove(0), run.journal(1)?);
+    let card = serde_json::from_value(
+        run.desk().json(&words("credential show unbound"))?["credential"]["authenticators"][0]["card"].take(),
+    )?;
+    run.cluster.order(OrderCommand::UnbindAuthenticator { credential: unbound.credential, card }, None).await?;
+    run.cluster.order(OrderCommand::Revoke { credential: revoked }, None).await?;
+    run.cluster.order(OrderCommand::Destroy { credential: destroyed }, None).await?;
+    let key = run.desk().by("new", 0, "officer new-key --id new --role operator --out")?.json()?["key"].take();
+    run.desk().change(
+        "officer",
+        &words(&format!(
+            "roster replace-officer operator-2 --id new --public-key {}",
+            key.as_str().unwrap_or_default()
+        )),
+    )?;
+    run.journalled(ALL, "update-roster").await?;
+    until("a rotation waits", async || Ok(run.admin(2, "kek")?["kek"]["kek"]["retired"] != json!([]))).await?;
+    run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
+
+    for (round, lost, named) in [(1, &[1, 2, 3][..], &[1, 2, 3][..]), (2, ALL, &[1, 2, 3][..])] {
+        run.lose(lost)?;
+        fs::write(&hiding, &hidden)?;
+        run.approved_plan(&format!("plan-{round}"), &run.collect(named, "offer", "offer")?)?;
+        run.finish(named, &format!("plan-{round}"))?;
+        run.come_back(named).await?;
+        for (place, holder) in holders.iter().enumerate() {
+            run.sign_as(holder, &format!("after-{round}-{place}")).await?;
+        }
+        for (agent, _) in &agents {
+            let refused = agent.sign("dr-1", &format!("old-session-{round}"))?;
+            ensure!(refused.1["retry"] == "after-login", "{refused:?}");
+            agent.log_in("dr-1")?;
+            signed(&agent.sign("dr-1", &format!("after-{round}"))?)?;
+        }
+        for (holder, state) in [("destroyed", "destroyed"), ("revoked", "revoked"), ("unbound", "certified")] {
+            ensure!(run.desk().json(&["credential", "show", holder])?["credential"]["state"] == state, "{holder}");
+        }
+        run.desk().by("operator-2", 1, "facility enrol 1310000009 --yes --approve-with")?;
+        run.proves("before").await?;
+        run.proves(&format!("after-{round}-2")).await?;
+        run.desk().json(&words("credential csr joint"))?;
+        if round == 1 {
+            run.cluster.start_node(node(4))?;
+            eventually(async || {
+                let status = run.admin(4, "status")?["status"].take();
+                ensure!(status["confirmed"] == false && status["reasons"].to_string().contains("replaced"), "{status}");
+                Ok(())
+            })
+            .await?;
+        }
+    }
+
+    // The absent sites return as after a lost disk.
+    for site in [4, 5] {
+        let (address, place) =
+            (run.cluster.genesis().body().nodes[usize::from(site) - 1].address.clone(), format!("cluster/node-{site}"));
+        let init = format!(
+            "{NODE_COMMAND} init --replace {place}/data --genesis cluster/genesis.toml --dir {place}/keys --id {site} --address {address}"
+        );
+        let (desk, order) = (run.desk(), format!("replace-{site}.json"));
+        fs::write(desk.path("entry.toml"), desk.ends(0, &words(&init))?.out)?;
+        desk.json(&["roster", "replace-store", "entry.toml", "--order-out", &order])?;
+        desk.approve(&order, &[2, 3])?;
+        eventually(async || desk.consent(&order, &[1, 2, 3])).await?;
+        desk.json(&["officer", "submit", "--order", &order])?;
+        desk.json(&words("roster export --out roster.json"))?;
+        let path = desk.path(&format!("{place}/config.toml"));
+        fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", "[node]\nroster = '../../roster.json'\n"))?;
+        run.cluster.start_node(node(site))?;
+        run.cluster.wait_ready(super::READY).await?;
+        until("the site is repaired", async || Ok(run.admin(site, "work")?["work"]["shares_missing"] == 0)).await?;
+    }
+    run.complete_point(ALL).await?;
+    [1, 2].into_iter().for_each(|site| run.cluster.stop_node(node(site)));
+    eventually(async || run.desk().json(&words("credential csr dealt")).map(drop)).await
+}

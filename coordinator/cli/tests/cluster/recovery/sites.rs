@@ -1,0 +1,155 @@
+//! The steps of the recovery runbook on a cluster of processes.
+
+use std::fs;
+
+use anyhow::ensure;
+use serde_json::Value;
+use warifu_client::keys::KeyKind;
+use warifu_document::sample;
+use warifu_protocol::DocumentKind;
+use warifu_testkit::{eventually, node, until};
+use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
+
+use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::{READY, Running};
+
+/// Starts a cluster whose sites demand consent, and have their journals and backups in `vault-N`.
+pub(super) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
+    let (directory, options) = Running::options(nodes, threshold)?;
+    let cluster = LocalCluster::found(&options)?;
+    for site in 1..=nodes {
+        for part in ["backup", "keys", "journal"] {
+            fs::create_dir_all(directory.path().join(format!("vault-{site}/{part}")))?;
+        }
+        let path = cluster.node_directory(node(site)).join("config.toml");
+        let settings = format!("[node]\njournal = '../../vault-{site}/journal'\nreplacements_need_consent = true\n");
+        fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", &settings))?;
+    }
+    Running::start(cluster, directory).await
+}
+
+impl Running {
+    pub(super) const fn desk(&self) -> Desk<'_> {
+        Desk { run: self }
+    }
+
+    pub(super) fn at(&self, site: u8, code: i32, line: &str) -> anyhow::Result<Ended> {
+        self.desk().ends(code, &words(&format!("{NODE_COMMAND} {line} --config cluster/node-{site}/config.toml")))
+    }
+
+    pub(super) fn admin(&self, site: u8, line: &str) -> anyhow::Result<Value> {
+        self.desk()
+            .ends(0, &words(&format!("{NODE_COMMAND} admin --socket cluster/node-{site}/data/admin.sock {line}")))?
+            .json()
+    }
+
+    pub(super) fn back_up(&self, site: u8) -> anyhow::Result<Value> {
+        self.at(site, 0, &format!("backup --to vault-{site}/backup --keys-to vault-{site}/keys"))?.json()
+    }
+
+    /// Backs up until all these sites have the same point, and it is complete.
+    pub(super) async fn complete_point(&self, sites: &[u8]) -> anyhow::Result<()> {
+        eventually(async || {
+            let all = sites.iter().map(|site| self.back_up(*site)).collect::<anyhow::Result<Vec<_>>>()?;
+            let is_same = all.iter().all(|one| one["point"].is_u64() && one["point"] == all[0]["point"]);
+            ensure!(is_same && all.iter().any(|one| !one["recoverable_from"].is_null()), "{all:?}");
+            Ok(())
+        })
+        .await
+    }
+
+    pub(super) async fn journalled(&self, sites: &[u8], text: &str) -> anyhow::Result<()> {
+        for site in sites {
+            until(text, async || Ok(self.journal(*site)?.contains(text))).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn journal(&self, site: u8) -> anyhow::Result<String> {
+        self.files(&format!("vault-{site}/journal"), ".journal")?
+            .iter()
+            .map(|path| Ok(fs::read_to_string(path)?))
+            .collect()
+    }
+
+    pub(super) fn files(&self, directory: &str, part: &str) -> anyhow::Result<Vec<std::path::PathBuf>> {
+        let entries = fs::read_dir(self.desk().path(directory))?.flatten();
+        Ok(entries
+            .filter(|entry| entry.file_name().to_string_lossy().contains(part))
+            .map(|entry| entry.path())
+            .collect())
+    }
+
+    /// Kills every node, and erases the stores and keys of these sites.
+    pub(super) fn lose(&mut self, sites: &[u8]) -> anyhow::Result<()> {
+        self.cluster.kill_all_nodes();
+        for site in sites {
+            for part in ["data", "keys"] {
+                fs::remove_dir_all(self.cluster.node_directory(node(*site)).join(part))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn recover_at(&self, site: u8, code: i32, line: &str) -> anyhow::Result<Ended> {
+        self.at(site, code, &format!("recover {line} --from vault-{site}/backup --keys-from vault-{site}/keys"))
+    }
+
+    /// Runs a step at each site, and returns the names of the files with their output.
+    pub(super) fn collect(&self, sites: &[u8], name: &str, line: &str) -> anyhow::Result<String> {
+        let step = |site: &u8| {
+            fs::write(self.desk().path(&format!("{name}-{site}.json")), self.recover_at(*site, 0, line)?.out)?;
+            anyhow::Ok(format!("{name}-{site}.json"))
+        };
+        Ok(sites.iter().map(step).collect::<anyhow::Result<Vec<_>>>()?.join(" "))
+    }
+
+    pub(super) fn approved_plan(&self, name: &str, arguments: &str) -> anyhow::Result<Value> {
+        let plan = self.desk().json(&words(&format!("recover plan {arguments} --out {name}")))?;
+        for officer in ["security-1", "security-2"] {
+            self.desk().by(officer, 0, &format!("recover approve {name} --yes --key"))?;
+        }
+        Ok(plan)
+    }
+
+    pub(super) fn finish(&self, sites: &[u8], plan: &str) -> anyhow::Result<()> {
+        let consents = self.collect(sites, "consent", &format!("consent --yes --plan {plan}"))?;
+        self.desk().json(&words(&format!("recover finish {consents} --out final.json"))).map(drop)
+    }
+
+    /// Applies the final plan, starts the sites and the coordinator, and loads the CRLs that the point had.
+    pub(super) async fn come_back(&mut self, sites: &[u8]) -> anyhow::Result<()> {
+        for site in sites {
+            self.recover_at(*site, 0, "apply --plan final.json")?;
+            self.cluster.start_node(node(*site))?;
+        }
+        let path = self.cluster.coordinator_directory(0).expect("a coordinator").join("config.toml");
+        let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
+        config.insert("roster".to_owned(), "../../roster.json".into());
+        fs::write(path, toml::to_string(&config)?)?;
+        self.cluster.kill_coordinator(0);
+        self.cluster.start_coordinator(0)?;
+        self.cluster.wait_ready(READY).await?;
+        Ok(self.cluster.publish_crls(1).await?)
+    }
+
+    /// Has a holder log in and sign, and saves the document under this name.
+    pub(super) async fn sign_as(&self, holder: &Holder, name: &str) -> anyhow::Result<()> {
+        let mut session =
+            holder.log_in(&self.cluster, &self.desk().path(&format!("{name}.session")), KeyKind::Ed25519, 5).await?;
+        Ok(fs::write(
+            self.desk().path(name),
+            session.sign(sample::prescription(name), DocumentKind::Prescription).await?.xml,
+        )?)
+    }
+
+    /// Has the cluster prove a document, and verifies that the evidence is complete.
+    pub(super) async fn proves(&self, name: &str) -> anyhow::Result<()> {
+        eventually(async || {
+            let _ = fs::remove_file(self.desk().path("evidence"));
+            self.desk().by("security-1", 0, &format!("audit prove {name} --out evidence --officer"))?;
+            self.desk().ends(0, &words(&format!("audit verify evidence --document {name}"))).map(drop)
+        })
+        .await
+    }
+}

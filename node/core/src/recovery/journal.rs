@@ -1,0 +1,227 @@
+//! The journal: what a site must remember beyond its last backup. Each store writes a file of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use warifu_protocol::{Consent, NodeSigned, Order, OrderCommand, Sha256, StopCommand, StopId, UnixMillis};
+
+use crate::registry::{Registry as _, StateStore, StateStoreError};
+
+/// One line of a journal.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct JournalLine {
+    /// It counts the lines. A crash can repeat a number, and damage skips one.
+    pub number: u64,
+    pub at: UnixMillis,
+    pub entry: JournalEntry,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum JournalEntry {
+    /// Lines may be missing before this one.
+    Begin,
+    /// The site has stored a backup point, which came right after the line with this number.
+    Covers {
+        point: u64,
+        line: u64,
+    },
+    Restriction(Restriction),
+    /// The log has applied a held stop at this index, or has refused it.
+    HoldEnded {
+        stop: StopId,
+        applied: Option<u64>,
+    },
+    Other(LostOrder),
+    Roster {
+        revision: u64,
+        order: Order,
+        consents: Vec<NodeSigned<Consent>>,
+    },
+    /// Replacing a store needs the consent of t sites.
+    ConsentRule,
+}
+
+/// An order that takes something away, and that a recovery applies again.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Restriction {
+    pub order: Order,
+    /// Its index in the log; `None` for a stop that the site enforces by itself.
+    pub index: Option<u64>,
+    /// Its kind and whom it names, on the word of one site.
+    pub summary: String,
+}
+
+/// Any other order. A recovery from an earlier point loses it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LostOrder {
+    pub digest: Sha256,
+    pub not_after: UnixMillis,
+    pub index: u64,
+    /// As [`Restriction::summary`].
+    pub summary: String,
+}
+
+/// What a recovery does with an order from after its point.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
+    Applied,
+    Lost,
+    /// The roster chain has it, or the recovery makes it needless.
+    Superseded,
+}
+
+pub(super) const fn fate(command: &OrderCommand) -> Fate {
+    use OrderCommand as C;
+    match command {
+        C::Suspend { .. }
+        | C::Revoke { .. }
+        | C::Destroy { .. }
+        | C::SuspendBinding { .. }
+        | C::UnbindAuthenticator { .. }
+        | C::RetireTerminal { .. }
+        | C::EndFacility { .. }
+        | C::Retention(_) => Fate::Applied,
+        C::Enrol { .. }
+        | C::Import { .. }
+        | C::DealKeys { .. }
+        | C::NewRsaKeys { .. }
+        | C::DealNewKeys { .. }
+        | C::GenerateRsaKeys { .. }
+        | C::InstallCertificate { .. }
+        | C::BindAuthenticator { .. }
+        | C::BindWithNotice { .. }
+        | C::Resume { .. }
+        | C::ResumeBinding { .. }
+        | C::EnrolFacility { .. }
+        | C::EnrolTerminal { .. }
+        | C::Rename { .. }
+        | C::Annotate { .. }
+        | C::AnnotateAll { .. }
+        | C::RecordNames { .. } => Fate::Lost,
+        C::UpdatePolicy { .. }
+        | C::UpdateAnchors { .. }
+        | C::UpdateRoster { .. }
+        | C::ReplaceStore { .. }
+        | C::SetMinorityThreshold { .. }
+        | C::CloseSession { .. }
+        | C::Refresh { .. }
+        | C::RefreshAll { .. }
+        | C::UpdateCrl { .. }
+        | C::UpdateCrls { .. } => Fate::Superseded,
+    }
+}
+
+impl JournalEntry {
+    /// Returns true if journals record orders of this kind.
+    #[must_use]
+    pub fn records(command: &OrderCommand) -> bool {
+        fate(command) != Fate::Superseded
+    }
+
+    /// Returns the entry for such an order. Only a restriction is kept whole, so no card's certificate gets into a journal.
+    pub fn of_order<S: StateStore>(state: &S, order: Order, index: Option<u64>) -> Result<Self, StateStoreError> {
+        let command = &order.body.command;
+        let mut holders = Vec::from_iter(command.enrolments().iter().map(|one| one.holder.to_string()));
+        if let Some(credential) = command.credential().filter(|_| holders.is_empty()) {
+            holders.extend(state.credential(credential)?.map(|record| record.holder.to_string()));
+        }
+        let summary = if holders.is_empty() {
+            order.body.describe().swap_remove(0)
+        } else {
+            format!("{}: {}", command.kind(), holders.join(", "))
+        };
+        Ok(match index.filter(|_| fate(command) != Fate::Applied) {
+            Some(index) => {
+                Self::Other(LostOrder { digest: order.body.digest(), not_after: order.body.not_after, index, summary })
+            }
+            None => Self::Restriction(Restriction { order, index, summary }),
+        })
+    }
+}
+
+/// The part of a site's journals that it offers.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Extract {
+    /// Orders that expired before this time are left out, unless the site still held them.
+    pub since: UnixMillis,
+    /// The time of the last line.
+    pub end: UnixMillis,
+    pub roster: Vec<Order>,
+    pub consents: Vec<NodeSigned<Consent>>,
+    pub has_consent_rule: bool,
+    pub restrictions: Vec<Restriction>,
+    pub others: Vec<LostOrder>,
+}
+
+/// Reads the journals of one site.
+#[derive(Default)]
+pub struct Journals {
+    extract: Extract,
+    restrictions: BTreeMap<StopId, Restriction>,
+    covered: BTreeSet<u64>,
+}
+
+impl Journals {
+    /// Begins an extract; see [`Extract::since`].
+    #[must_use]
+    pub fn since(since: UnixMillis) -> Self {
+        Self { extract: Extract { since, ..Extract::default() }, ..Self::default() }
+    }
+
+    /// Adds the lines of one file. An unreadable line is `None`, and does no harm if the next one follows without a gap.
+    pub fn read(&mut self, lines: impl IntoIterator<Item = Option<JournalLine>>) {
+        let (mut last, mut covered, mut roster, mut consents) = (0_u64, BTreeSet::new(), Vec::new(), Vec::new());
+        let (mut gap, mut ends_unreadable) = (0, false);
+        for line in lines {
+            ends_unreadable = line.is_none();
+            let Some(JournalLine { number, at, entry }) = line else { continue };
+            if number > last.saturating_add(1) || entry == JournalEntry::Begin {
+                (covered, gap) = (BTreeSet::new(), number);
+            }
+            (last, self.extract.end) = (last.max(number), self.extract.end.max(at));
+            match entry {
+                JournalEntry::Begin => {}
+                JournalEntry::Covers { point, line } => covered.extend((gap <= line).then_some(point)),
+                JournalEntry::Restriction(new) => {
+                    let (stop, index) = (StopCommand::Order(new.order.clone()).id(), new.index);
+                    let known = self.restrictions.entry(stop).or_insert(new);
+                    known.index = index.or(known.index);
+                }
+                JournalEntry::HoldEnded { stop, applied } => {
+                    if let Some(mut held) = self.restrictions.remove(&stop) {
+                        held.index = held.index.or(applied);
+                        self.restrictions.extend(held.index.is_some().then_some((stop, held)));
+                    }
+                }
+                JournalEntry::Other(order) => {
+                    self.extract.others.extend((order.not_after >= self.extract.since).then_some(order))
+                }
+                JournalEntry::Roster { revision, order, consents: given } if revision == roster.len() as u64 + 1 => {
+                    roster.push(order);
+                    consents.extend(given);
+                }
+                JournalEntry::Roster { .. } => {}
+                JournalEntry::ConsentRule => self.extract.has_consent_rule = true,
+            }
+        }
+        if !ends_unreadable {
+            self.covered.append(&mut covered);
+        }
+        if roster.len() > self.extract.roster.len() {
+            (self.extract.roster, self.extract.consents) = (roster, consents);
+        }
+    }
+
+    /// Returns true if a journal has followed this point without a gap.
+    #[must_use]
+    pub fn covers(&self, point: u64) -> bool {
+        self.covered.contains(&point)
+    }
+
+    #[must_use]
+    pub fn into_extract(self) -> Extract {
+        let matters = |one: &Restriction| one.index.is_none() || one.order.body.not_after >= self.extract.since;
+        Extract { restrictions: self.restrictions.into_values().filter(matters).collect(), ..self.extract }
+    }
+}

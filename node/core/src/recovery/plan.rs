@@ -1,0 +1,204 @@
+//! The plan that follows from a set of offers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use warifu_protocol::canonical::{TAG_RECOVERY_PLAN, postcard_message, sha256};
+use warifu_protocol::cluster::revisions;
+use warifu_protocol::{
+    Blob, ClusterRecord, Genesis, NodeEntry, NodeId, NodeSigned, Order, OrderBody, OrderCommand, OrderId, PublicKey,
+    RosterChain, Sha256, SpkiHash, StoreId, UnixMillis,
+};
+
+use super::{LostOrder, Offer, PointSummary, RecoveryError, Restrictions};
+
+/// The identifier of a plan's first replacement begins with this, so that the roster chain counts the recoveries.
+const MARK: &[u8] = b"recovery";
+
+/// Everything that the desk chooses.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct PlanBody {
+    pub at: UnixMillis,
+    pub is_drill: bool,
+    /// True if the officers accept that fewer than t journals are whole.
+    pub accepts_journal_gaps: bool,
+    pub offers: Vec<NodeSigned<Offer>>,
+    /// Further orders that take something away.
+    pub added: Vec<Order>,
+    /// The plans that were given up for this one.
+    pub replaces: Vec<Sha256>,
+}
+
+/// A verified plan.
+#[derive(Debug)]
+pub struct Plan {
+    pub body: PlanBody,
+    pub digest: Sha256,
+    /// The roster chain before the recovery.
+    pub chain: RosterChain,
+    pub point: PointSummary,
+    pub restrictions: Restrictions,
+    pub lost: Vec<LostOrder>,
+    /// Which recovery of the cluster this is, from 1.
+    pub number: u8,
+    /// The order that replaces each store, with the cluster before it. A drill has none.
+    pub(super) replacements: Vec<(OrderBody, ClusterRecord)>,
+}
+
+impl Plan {
+    /// Verifies the offers, and chooses the newest point that t of them have.
+    pub fn of(genesis: &Genesis, body: PlanBody) -> Result<Self, RecoveryError> {
+        let (chain, rosters) = newest_chain(genesis, &body.offers)?;
+        check_offers(chain.cluster(), &body)?;
+        let point = newest_point(chain.cluster(), &body.offers)?;
+        let (present, needed) =
+            (body.offers.iter().filter(|offer| offer.body.follows(&point)).count(), chain.cluster().threshold.0);
+        if present < needed.into() && (body.is_drill || !body.accepts_journal_gaps) {
+            return Err(RecoveryError::JournalGaps { present, needed });
+        }
+        let restrictions = Restrictions::of(&body, &point, &rosters[point.revision as usize..])?;
+        // Every version counts, so that one site can hide neither an order's holders nor its expiry.
+        let lost =
+            body.offers.iter().flat_map(|offer| &offer.body.journal.others).filter(|one| one.index > point.index);
+        let lost = BTreeMap::from_iter(lost.map(|one| ((one.index, one.digest, one.not_after, &one.summary), one)));
+        let lost = lost.into_values().cloned().collect();
+        let earlier = chain.orders().iter().filter(|order| order.body.id.as_bytes().starts_with(MARK)).count();
+        let number = u8::try_from(earlier + 1).map_err(|_| RecoveryError::TooOften)?;
+        let digest = Sha256::new(derive(&body));
+        let mut plan = Self { body, digest, chain, point, restrictions, lost, number, replacements: Vec::new() };
+        if !plan.body.is_drill {
+            plan.replace_stores()?;
+        }
+        Ok(plan)
+    }
+
+    pub fn offer(&self, site: NodeId) -> Result<&Offer, RecoveryError> {
+        let found = self.body.offers.iter().find(|offer| offer.node == site);
+        found.map(|offer| &offer.body).ok_or(RecoveryError::NotNamed { site })
+    }
+
+    /// Returns the sites that the plan names.
+    #[must_use]
+    pub fn sites(&self) -> BTreeSet<NodeId> {
+        self.body.offers.iter().map(|offer| offer.node).collect()
+    }
+
+    /// Returns those of them that have their shares of the point.
+    #[must_use]
+    pub fn share_holders(&self) -> BTreeSet<NodeId> {
+        self.body.offers.iter().filter(|offer| offer.body.has(&self.point)).map(|offer| offer.node).collect()
+    }
+
+    /// Returns the index at which the new log begins, which is above every index of the lost one.
+    #[must_use]
+    pub fn index(&self) -> u64 {
+        u64::from(self.number) << 40
+    }
+
+    /// Writes the replacements. They expire at the plan's time, so that no live log takes them.
+    fn replace_stores(&mut self) -> Result<(), RecoveryError> {
+        let mut cluster = self.chain.cluster().clone();
+        for old in cluster.nodes.clone() {
+            let site = old.id;
+            let offered = self.offer(site).ok().and_then(|offer| offer.successor.clone());
+            let node = NodeEntry { id: site, ..offered.unwrap_or_else(|| unowned(self.digest, old)) };
+            let mut id = derive(&("order", self.digest, site));
+            if self.replacements.is_empty() {
+                id[..MARK.len()].copy_from_slice(MARK);
+            }
+            let order = OrderBody {
+                cluster: cluster.cluster,
+                id: OrderId::new(id),
+                not_after: self.body.at,
+                object_version: cluster.roster_version,
+                command: OrderCommand::ReplaceStore { store: store_of(&node.identity), node },
+            };
+            let next = cluster.revised(&order).map_err(|source| RecoveryError::Successor { site, source })?;
+            self.replacements.push((order, std::mem::replace(&mut cluster, next)));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the identifier of the store that a recovery gives the node with this identity key.
+#[must_use]
+pub fn store_of(identity: &PublicKey) -> StoreId {
+    StoreId::new(derive(&("store", identity)))
+}
+
+/// Returns the longest chain of the offers, and the cluster at each of its revisions.
+fn newest_chain(
+    genesis: &Genesis,
+    offers: &[NodeSigned<Offer>],
+) -> Result<(RosterChain, Vec<ClusterRecord>), RecoveryError> {
+    if let Some(offer) = offers.iter().find(|offer| offer.body.cluster != genesis.cluster()) {
+        return Err(RecoveryError::OtherCluster { site: offer.node });
+    }
+    let Some(longest) = offers.iter().max_by_key(|offer| offer.body.journal.roster.len()) else {
+        return Ok((RosterChain::founded(genesis), Vec::new()));
+    };
+    let (site, orders) = (longest.node, &longest.body.journal.roster);
+    let invalid = |source| RecoveryError::Roster { site, source: Box::new(source) };
+    let consents = Vec::from_iter(offers.iter().flat_map(|offer| offer.body.journal.consents.iter().cloned()));
+    let chain = RosterChain::verify(genesis, orders.clone(), &consents).map_err(invalid)?;
+    match offers.iter().find(|offer| !orders.starts_with(&offer.body.journal.roster)) {
+        Some(other) => Err(RecoveryError::Fork { site, other: other.node }),
+        None => Ok((chain, revisions(genesis, orders).map_err(invalid)?)),
+    }
+}
+
+fn check_offers(cluster: &ClusterRecord, body: &PlanBody) -> Result<(), RecoveryError> {
+    let mut sites = BTreeSet::new();
+    for offer in &body.offers {
+        let site = offer.node;
+        if cluster.node(site).is_none_or(|node| offer.verify(cluster.cluster, &node.identity).is_err()) {
+            return Err(RecoveryError::Signature { site });
+        }
+        if !sites.insert(site) {
+            return Err(RecoveryError::Twice { site });
+        }
+        if offer.body.made_at > body.at {
+            return Err(RecoveryError::Future { site, at: offer.body.made_at });
+        }
+        if offer.body.successor.is_some() == body.is_drill {
+            return Err(if body.is_drill {
+                RecoveryError::RealOffer { site }
+            } else {
+                RecoveryError::DrillOffer { site }
+            });
+        }
+    }
+    let (present, needed) = (sites.len(), cluster.recovery_quorum());
+    if present < needed { Err(RecoveryError::TooFewSites { present, needed }) } else { Ok(()) }
+}
+
+fn newest_point(cluster: &ClusterRecord, offers: &[NodeSigned<Offer>]) -> Result<PointSummary, RecoveryError> {
+    let needed = cluster.threshold.0;
+    let is_complete = |point: &&PointSummary| {
+        point.revision <= cluster.revision()
+            && offers.iter().filter(|offer| offer.body.has(point)).count() >= needed.into()
+    };
+    let points = offers.iter().flat_map(|offer| &offer.body.points).map(|one| &one.point);
+    points.filter(is_complete).max_by_key(|point| point.index).cloned().ok_or_else(|| {
+        let found = offers.iter().map(|offer| format!("site {} has {}", offer.node, offer.body.describe_points()));
+        RecoveryError::NoCommonPoint { needed, found: Vec::from_iter(found).join("; ") }
+    })
+}
+
+/// Returns an absent site's entry. Its keys are hashes, so nobody knows their secrets.
+fn unowned(plan: Sha256, old: NodeEntry) -> NodeEntry {
+    let hash = |purpose: &str, count: u32| derive::<32>(&(purpose, plan, old.id, count));
+    let identity = (0..=u32::MAX).find_map(|count| PublicKey::ed25519(hash("identity", count)).ok());
+    // The mask keeps the coefficients of the ML-KEM key below its modulus.
+    let sealing_key = (0..=u32::MAX).flat_map(|count| hash("sealing", count)).map(|byte| byte & 0x77);
+    NodeEntry {
+        tls_spki: SpkiHash::new(hash("tls", 0)),
+        identity: identity.expect("every second hash is a point"),
+        sealing_key: Blob(sealing_key.take(old.sealing_key.len()).collect()),
+        ..old
+    }
+}
+
+pub(super) fn derive<const N: usize>(from: &impl Serialize) -> [u8; N] {
+    *sha256(&postcard_message(TAG_RECOVERY_PLAN, from)).first_chunk().expect("at most 32 bytes are derived")
+}

@@ -1,0 +1,102 @@
+//! The approvals and consents of a plan, which are those of its replacements.
+
+use serde::{Deserialize, Serialize};
+use warifu_protocol::{
+    Approval, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, Order, OrderBody, RosterChain, Sha256, chain_hash,
+};
+
+use super::{Extract, Plan, PlanBody, RecoveryError};
+use crate::identity::NodeIdentity;
+
+/// A plan on its way from the desk to the officers and the sites (JSON).
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PlanFile {
+    pub plan: PlanBody,
+    /// For each officer, an approval of each replacement.
+    pub approvals: Vec<Vec<Approval>>,
+    pub consents: Vec<NodeSigned<Consent>>,
+}
+
+impl PlanFile {
+    /// Adds the consents of another copy.
+    pub fn merge(&mut self, mut copy: Self) -> Result<(), RecoveryError> {
+        if (&copy.plan, &copy.approvals) != (&self.plan, &self.approvals) {
+            return Err(RecoveryError::OtherPlan);
+        }
+        copy.consents.retain(|consent| !self.consents.contains(consent));
+        self.consents.append(&mut copy.consents);
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// Returns the orders that officers approve.
+    pub fn replacements(&self) -> impl Iterator<Item = &OrderBody> {
+        self.replacements.iter().map(|(order, _)| order)
+    }
+
+    /// Returns the replacements with their approvals, if those are complete.
+    pub fn approved(&self, file: &PlanFile) -> Result<Vec<Order>, RecoveryError> {
+        if let Some(offer) = self.body.offers.first().filter(|_| self.body.is_drill) {
+            return Err(RecoveryError::DrillOffer { site: offer.node });
+        }
+        let mut orders = Vec::new();
+        for (place, (body, cluster)) in self.replacements.iter().enumerate() {
+            let approvals = file.approvals.iter().filter_map(|of_one| of_one.get(place).cloned()).collect();
+            let order = Order { body: body.clone(), approvals, consents: Vec::new() };
+            cluster.check_approvals(&order, body.command.class()).map_err(RecoveryError::Approvals)?;
+            orders.push(order);
+        }
+        Ok(orders)
+    }
+
+    /// Checks the plan against a site's journal as it is now. `demands_consent` is its setting `replacements_need_consent`.
+    pub fn check_journal(&self, site: NodeId, journal: &Extract, demands_consent: bool) -> Result<(), RecoveryError> {
+        // Where the journal is damaged, the offer has the roster and the rule of its newest point.
+        let offered = &self.offer(site)?.journal;
+        let is_offered = (&offered.restrictions, &offered.others) == (&journal.restrictions, &journal.others)
+            && offered.roster.starts_with(&journal.roster)
+            && offered.has_consent_rule >= journal.has_consent_rule;
+        if !is_offered {
+            return Err(RecoveryError::JournalChanged);
+        }
+        if demands_consent || offered.has_consent_rule {
+            self.chain.check_pin(chain_hash(self.chain.cluster().cluster, &offered.roster))?;
+        }
+        Ok(())
+    }
+
+    /// Signs a site's consent. Its old key signs the replacements up to its own and its new key the later ones, so that
+    /// an asker with a roster pin finds t consents under the roster before each.
+    #[must_use]
+    pub fn consent(&self, file: &PlanFile, old: &NodeIdentity, new: &NodeIdentity) -> Vec<NodeSigned<Consent>> {
+        let consents = self.replacements.iter().map(|(order, cluster)| {
+            let is_old = cluster.node(old.node()).is_some_and(|node| node.identity == old.public_key());
+            if is_old { old } else { new }.sign(Consent { order: order.digest() })
+        });
+        consents.chain([old.sign(Consent { order: self.with_approvals(file) })]).collect()
+    }
+
+    /// Returns the roster chain after the recovery, if the officers and all named sites have signed.
+    pub fn signed_chain(&self, genesis: &Genesis, file: &PlanFile) -> Result<RosterChain, RecoveryError> {
+        let orders = [self.chain.orders(), &self.approved(file)?].concat();
+        let of_all = |cluster: &ClusterRecord, digest| {
+            let valid = cluster.valid_consents(digest, &file.consents);
+            let of_site =
+                |site| valid.iter().find(|one| one.node == site).cloned().ok_or(RecoveryError::ConsentMissing { site });
+            self.sites().into_iter().map(of_site).collect::<Result<Vec<_>, _>>()
+        };
+        of_all(self.chain.cluster(), self.with_approvals(file))?;
+        let mut consents = self.chain.consents().to_vec();
+        for (order, cluster) in &self.replacements {
+            consents.append(&mut of_all(cluster, order.digest())?);
+        }
+        RosterChain::verify(genesis, orders, &consents).map_err(|error| RecoveryError::Approvals(error.refusal))
+    }
+
+    /// The approvals become part of the state, so the sites sign them too.
+    fn with_approvals(&self, file: &PlanFile) -> Sha256 {
+        Sha256::new(super::plan::derive(&("approvals", self.digest, &file.approvals)))
+    }
+}

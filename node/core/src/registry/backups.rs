@@ -1,0 +1,91 @@
+//! The record of backup points. A cluster has none until a site opens the first.
+
+use warifu_protocol::backup::{BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{NodeId, NodeSigned, Refusal};
+
+use super::context::{ApplyAbort, Context};
+use super::nodes::check_signature;
+use super::{Overlay, StateStore, StateStoreError, encode, read, table};
+
+/// Returns the record.
+pub fn backups<S: StateStore>(state: &S) -> Result<Backups, StateStoreError> {
+    Ok(read(state, &[table::BACKUPS])?.unwrap_or_default())
+}
+
+/// Applies a step. One that changes nothing is refused as a replay, which keeps it out of the log.
+pub(super) fn apply<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    signed: &NodeSigned<BackupStep>,
+) -> Result<Applied, ApplyAbort> {
+    check_signature(context, signed)?;
+    let (node, now) = (signed.node, context.now);
+    let is_changed = change(state, |record| match signed.body {
+        BackupStep::Open { after } => {
+            let has_turn = record.opened.get(&node).is_none_or(|at| at.plus(POINT_PATIENCE_MILLIS) <= now);
+            if has_turn && after == record.latest().map_or(0, |point| point.index) {
+                record.open = Some(BackupPoint { index: context.index, at: now, ..BackupPoint::default() });
+                record.has_changes = false;
+                record.opened.insert(node, now);
+            }
+        }
+        BackupStep::Stored { point } => {
+            if let Some(point) = points(record).find(|one| one.index == point && !one.lost.contains(&node)) {
+                point.stored.insert(node);
+            }
+            if let Some(point) = record.open.take_if(|point| point.stored.len() >= context.cluster.backup_quorum()) {
+                (record.complete, record.completed_at) = (Some(point), now);
+                record.opened.clear();
+            }
+        }
+        BackupStep::Lost { point } => points(record).filter(|one| one.index == point).for_each(|one| lose(one, node)),
+        BackupStep::Drilled { at } => {
+            if at <= now.plus(context.cluster.policy.clock_skew_millis_max) && record.drills.get(&node) < Some(&at) {
+                record.drills.insert(node, at);
+            }
+        }
+    })?;
+    if is_changed { Ok(Applied::Done) } else { Err(Refusal::OrderReplayed.into()) }
+}
+
+/// Notes whether a command has changed something that a recovery from the latest point would lose.
+pub(super) fn note_changes<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
+    let matters = |key: &Vec<u8>| {
+        matches!(key.first(), Some(&(table::CREDENTIAL | table::FACILITY | table::TERMINAL | table::CLUSTER)))
+    };
+    if state.changes().keys().any(matters) {
+        change(state, |record| record.has_changes = record.latest().is_some())?;
+    }
+    Ok(())
+}
+
+/// Stops counting the copies of a store that is retired, because its journal ends.
+pub(super) fn leave<S: StateStore>(state: &mut Overlay<'_, S>, gone: NodeId) -> Result<(), StateStoreError> {
+    let forget = |record: &mut Backups| {
+        points(record).for_each(|point| lose(point, gone));
+        record.opened.remove(&gone);
+        record.drills.remove(&gone);
+    };
+    change(state, forget).map(drop)
+}
+
+/// Writes the record only if it changes, so that a log of an earlier version never gets one.
+fn change<S: StateStore>(state: &mut Overlay<'_, S>, edit: impl FnOnce(&mut Backups)) -> Result<bool, StateStoreError> {
+    let before = backups(state)?;
+    let mut record = before.clone();
+    edit(&mut record);
+    if record != before {
+        state.put(vec![table::BACKUPS], encode(&record));
+    }
+    Ok(record != before)
+}
+
+fn points(record: &mut Backups) -> impl Iterator<Item = &mut BackupPoint> {
+    record.open.iter_mut().chain(&mut record.complete)
+}
+
+fn lose(point: &mut BackupPoint, node: NodeId) {
+    point.stored.remove(&node);
+    point.lost.insert(node);
+}

@@ -1,0 +1,283 @@
+//! The state after a recovery, which every site derives from the backup point and the plan alone.
+//!
+//! No number of the lost log recurs. The k-th recovery sets object versions to k·2³² and the epoch to k·2²⁴, so that
+//! an order from before it fits no object.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{
+    Command, CredentialId, Epoch, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, UnixMillis, chain_hash,
+};
+
+use super::ceremony::{dealings, generation, imports, refreshes_due, rounds};
+use super::context::{ApplyAbort, Context};
+use super::{
+    CeremonyKind, CeremonyStep, Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans,
+    Overlay, Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings,
+    credentials, decode, encode, history, key, log_version, nodes, orders, plan, roster, state_root, table,
+};
+use crate::recovery::{Plan, Restrictions, store_of};
+
+/// Records that are changed at once, which bounds memory.
+const PAGE: usize = 1000;
+/// The tables of work that was under way, and of the old stores.
+const DROPPED: [u8; 20] = [
+    table::OPEN_SESSION,
+    table::REPAIR,
+    table::REPAIR_MESSAGE,
+    table::CREDENTIAL_CEREMONY,
+    table::RSA_REFRESH,
+    table::RSA_REFRESH_FAILURES,
+    table::CRL_UPLOAD,
+    table::CRL_CHUNK,
+    table::CRL_SET,
+    table::CRL_SET_NAMED,
+    table::INBOX,
+    table::INBOX_PLACE,
+    table::INBOX_OPEN,
+    table::INBOX_COMPLETE,
+    table::INBOX_EXPIRY,
+    table::INBOX_USAGE,
+    table::CONSENT_GIVEN,
+    table::CEREMONY_ORDER,
+    table::NODE,
+    table::BACKUPS,
+];
+/// The hash in the record of a CRL that must be loaded again. Its number is then taken once more.
+pub(super) const CRL_TO_RELOAD: Sha256 = Sha256::new([0; 32]);
+
+/// Turns the registry of the plan's point into the recovered one. `chain` is [`Plan::signed_chain`], and `write` applies
+/// changes to the store.
+///
+/// # Errors
+/// When the store fails, or is not that of the point. The store is then useless.
+pub fn recover<S: StateStore>(
+    store: &mut S,
+    write: fn(&mut S, &Changes) -> Result<(), StateStoreError>,
+    plan: &Plan,
+    chain: &RosterChain,
+) -> Result<(), StateStoreError> {
+    let (before, cluster) = (store.cluster()?, chain.cluster());
+    let applied = chain_hash(before.cluster, &store.roster_orders(0, usize::MAX)?);
+    if state_root::root(store)? != plan.point.root || !chain.goes_through(applied) {
+        return Err(StateStoreError { reason: "it is not the registry of the plan's backup point".to_owned() });
+    }
+    let (now, version) = (plan.body.at.max(store.time()?), log_version(store)?);
+    let context = Context { index: plan.index(), now, version, cluster, verified: None };
+    let mut steps = Steps { store, write };
+    steps.run(|state| {
+        end_ceremonies(state)?;
+        generation::cluster_revised(state, &Context { cluster: &before, ..context }, cluster)
+    })?;
+    for table in DROPPED {
+        steps.each(table, |state, key, _| {
+            state.delete(key);
+            Ok(())
+        })?;
+    }
+    steps.run(|state| admit_stores(state, &context, plan, chain))?;
+    // Nodes read destroyed credentials in pages by index, so each order gets its own.
+    let Restrictions { certain, doubtful, .. } = &plan.restrictions;
+    for (one, index) in certain.iter().zip(context.index - certain.len() as u64..) {
+        steps.run(|state| restrict(state, &Context { index, ..context }, &one.order))?;
+    }
+    for credential in doubtful.iter().filter_map(|one| one.order.body.command.credential()) {
+        steps.run(|state| match credentials::suspend(state, credential) {
+            Err(ApplyAbort::Refused(_)) => Ok(()),
+            suspended => suspended.map(drop),
+        })?;
+    }
+    let mut expiries = BTreeMap::new();
+    for one in &plan.lost {
+        expiries.entry(one.digest).and_modify(|known| *known = one.not_after.max(*known)).or_insert(one.not_after);
+    }
+    steps.run(|state| {
+        for (digest, not_after) in expiries {
+            if !state.order_applied(digest)? {
+                orders::remember(state, digest, not_after);
+            }
+        }
+        Ok(())
+    })?;
+
+    let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
+    let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
+    steps.each(table::CREDENTIAL, |state, key, value| {
+        let (id, mut record): (CredentialId, CredentialRecord) = (decode(&key[1..])?, decode(value)?);
+        bindings::end_pending(state, id, &mut record, |_| true);
+        (record.version, record.previous) = (version, None);
+        if record.needs_shares() {
+            record.share_nodes.clone_from(&holdings);
+            holdings.iter().for_each(|holding| record.epoch_made.give(holding.node));
+        }
+        state.put(key, encode(&record));
+        Ok(())
+    })?;
+    steps.edit(table::FACILITY, |record: &mut FacilityRecord| record.version = version)?;
+    steps.edit(table::TERMINAL, |record: &mut TerminalRecord| record.version = version)?;
+    steps.edit(table::SESSION, |record: &mut SessionRecord| record.closed = true)?;
+    steps.edit(table::INBOX_REVISION, |revision: &mut u64| *revision = context.index)?;
+    steps.edit(table::CRL, |record: &mut CrlRecord| {
+        // Released desks send a CRL only if its date differs from the active one's.
+        record.this_update = record.this_update.minus(1);
+        (record.hash, record.next_update) = (CRL_TO_RELOAD, record.next_update.min(plan.point.at));
+    })
+}
+
+/// Returns true if this credential, terminal or card was stopped, and a recovery has lost its record.
+pub(super) fn is_buried<S: StateStore>(state: &S, record: u8, id: &[u8]) -> Result<bool, StateStoreError> {
+    Ok(state.get(&key(table::TOMBSTONE, &[&[record], id]))?.is_some())
+}
+
+fn end_ceremonies<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), ApplyAbort> {
+    for (id, mut record) in state.open_ceremonies(usize::MAX)? {
+        if record.kind == CeremonyKind::Generate {
+            record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))?;
+        }
+        record.step = CeremonyStep::Failed;
+        rounds::finish(state, id, &record)?;
+    }
+    for (id, record) in state.open_imports(usize::MAX)? {
+        imports::fail(state, id, record)?;
+    }
+    state.open_dealings(usize::MAX)?.into_iter().try_for_each(|(id, record)| dealings::give_up(state, id, record))
+}
+
+fn admit_stores<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    recovery: &Plan,
+    chain: &RosterChain,
+) -> Result<(), ApplyAbort> {
+    let cluster = context.cluster;
+    for (order, revision) in chain.orders().iter().zip(1_u64..).skip(recovery.point.revision as usize) {
+        state.put(key(table::ROSTER_ORDER, &[&revision.to_be_bytes()]), encode(order));
+        let digest = order.body.digest();
+        let consents = Vec::from_iter(chain.consents().iter().filter(|consent| consent.body.order == digest));
+        if !consents.is_empty() {
+            state.put(key(table::ROSTER_CONSENTS, &[&revision.to_be_bytes()]), encode(&(revision, consents)));
+        }
+    }
+    if recovery.body.offers.iter().any(|offer| offer.body.journal.has_consent_rule) {
+        state.put(vec![table::CONSENT_DEMAND], encode(&context.index));
+    }
+    for node in &cluster.nodes {
+        nodes::write(
+            state,
+            node.id,
+            &roster::admitted(store_of(&node.identity), cluster.store_number(node.id), context.index),
+        );
+        refreshes_due::store_replaced(state, context, node.id);
+    }
+    let nodes = plan::members(cluster, &BTreeMap::new(), recovery.digest);
+    let current = MembershipPlan { number: context.index, voters: recovery.sites(), nodes };
+    plan::write(state, &MembershipPlans { current, previous: None, reached: true });
+    state.put(vec![table::CLUSTER], encode(cluster));
+    state.put(vec![table::TIME], encode(&context.now));
+    state.put(vec![table::RECOVERED], encode(&context.now));
+    state.put(vec![table::DEALING_EPOCH], encode(&Epoch(u32::from(recovery.number) << 24)));
+    Ok(())
+}
+
+/// Applies an order whose approvals the plan has verified, whatever its object's version is.
+fn restrict<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, order: &Order) -> Result<(), ApplyAbort> {
+    let (body, digest) = (&order.body, order.body.digest());
+    if state.order_applied(digest)? || (body.command.is_stopping() && super::is_stop_misnamed(&*state, order)?) {
+        return Ok(());
+    }
+    let mut trial = Overlay::new(&*state);
+    match orders::carry_out(&mut trial, context, order) {
+        Ok(_) => {
+            let command = Command::Order(order.clone());
+            history::note(&*state, &mut trial, (context.index, context.now, context.version), Some(&command))?;
+            let changes = trial.into_changes();
+            state.absorb(changes);
+        }
+        Err(ApplyAbort::Refused(_)) => restrict_in_advance(state, context.now, &body.command)?,
+        Err(error) => return Err(error),
+    }
+    // For ever, because an old journal may show it as held at every later recovery.
+    orders::remember(state, digest, UnixMillis(u64::MAX));
+    Ok(())
+}
+
+/// Keeps a restriction whose object came after the point, for the day on which the desk repeats the lost orders.
+fn restrict_in_advance<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    now: UnixMillis,
+    command: &OrderCommand,
+) -> Result<(), StateStoreError> {
+    if let OrderCommand::RetireTerminal { terminal } = command {
+        state.put(key(table::TOMBSTONE, &[&[table::TERMINAL], terminal.as_ref()]), Vec::new());
+    }
+    if let OrderCommand::EndFacility { facility } = command {
+        let id = facility.as_str().as_bytes();
+        state.put(key(table::FACILITY, &[id]), encode(&FacilityRecord { version: ObjectVersion(0) }));
+        state.put(key(table::FACILITY_ENDED, &[id]), encode(&now));
+    }
+    if let OrderCommand::SuspendBinding { card, .. } | OrderCommand::UnbindAuthenticator { card, .. } = command {
+        state.put(key(table::TOMBSTONE, &[&[table::SERIAL], card.as_ref()]), Vec::new());
+    }
+    let Some(id) = command.credential() else { return Ok(()) };
+    match state.credential(id)? {
+        None => state.put(key(table::TOMBSTONE, &[&[table::CREDENTIAL], id.as_ref()]), Vec::new()),
+        Some(record)
+            if record.state == CredentialState::Generated && matches!(command, OrderCommand::Suspend { .. }) =>
+        {
+            credentials::write_changed(state, id, CredentialRecord { suspended_by_order: true, ..record });
+        }
+        Some(_) => {}
+    }
+    Ok(())
+}
+
+/// Changes a store in steps, each with its state root.
+struct Steps<'a, S> {
+    store: &'a mut S,
+    write: fn(&mut S, &Changes) -> Result<(), StateStoreError>,
+}
+
+impl<S: StateStore> Steps<'_, S> {
+    fn run(&mut self, step: impl FnOnce(&mut Overlay<'_, S>) -> Result<(), ApplyAbort>) -> Result<(), StateStoreError> {
+        let mut state = Overlay::new(&*self.store);
+        step(&mut state).map_err(|abort| match abort {
+            ApplyAbort::Store(error) => error,
+            ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. } => {
+                StateStoreError { reason: refusal.to_string() }
+            }
+        })?;
+        let changes = state.changes().clone();
+        state_root::update(&mut state, &changes)?;
+        let changes = state.into_changes();
+        (self.write)(self.store, &changes)
+    }
+
+    fn each(
+        &mut self,
+        table: u8,
+        step: impl Fn(&mut Overlay<'_, S>, Vec<u8>, &[u8]) -> Result<(), ApplyAbort>,
+    ) -> Result<(), StateStoreError> {
+        let mut from = vec![table];
+        while let page @ [.., (last, _)] = self.store.scan(&from, &[table + 1], PAGE)?.as_slice() {
+            from = [last.as_slice(), &[0]].concat();
+            self.run(|state| page.iter().try_for_each(|(key, value)| step(state, key.clone(), value)))?;
+        }
+        Ok(())
+    }
+
+    fn edit<T: Serialize + DeserializeOwned>(
+        &mut self,
+        table: u8,
+        edit: impl Fn(&mut T),
+    ) -> Result<(), StateStoreError> {
+        self.each(table, |state, key, value| {
+            let mut record = decode(value)?;
+            edit(&mut record);
+            state.put(key, encode(&record));
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,321 @@
+//! Recovery plans, and the state that follows from them.
+
+use warifu_core::identity::NodeIdentity;
+use warifu_core::recovery::{
+    JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary, RecoveryError,
+    Restriction,
+};
+use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{
+    ClusterId, Command, CredentialId, Enrolment, NodeEntry, Order, OrderCommand, Sha256, StopCommand, TerminalId,
+    UnixMillis, chain_hash,
+};
+use warifu_testkit::{DAY, DESK, Holder, World, identity, name, node, node_entry_of, node_key, rebuilt_root};
+
+use crate::roster::replacement;
+
+/// A cluster after its last backup point. Sites 2 and 3 journal its orders, and site 1 hides them.
+struct Disaster {
+    world: World,
+    point: MemoryStore,
+    journal: Vec<JournalEntry>,
+}
+
+fn ready() -> (World, [Holder; 2]) {
+    let (mut world, holders) = World::ready();
+    world.upgrade();
+    (world, holders)
+}
+
+fn lines(entries: &[JournalEntry]) -> Vec<Option<JournalLine>> {
+    entries
+        .iter()
+        .cloned()
+        .zip(1..)
+        .map(|(entry, number)| Some(JournalLine { number, at: UnixMillis(1), entry }))
+        .collect()
+}
+
+fn read(lines: Vec<Option<JournalLine>>) -> Journals {
+    let mut journals = Journals::default();
+    journals.read(lines);
+    journals
+}
+
+impl Disaster {
+    fn after(mut world: World) -> Self {
+        crate::backups::open(&mut world, 1);
+        Self { point: world.store.clone(), world, journal: Vec::new() }
+    }
+
+    fn order(&mut self, command: OrderCommand) -> Order {
+        let order = self.world.order(command);
+        self.world.must(Command::Order(order.clone()));
+        self.note(&order, Some(self.world.entries.len() as u64));
+        order
+    }
+
+    fn note(&mut self, order: &Order, index: Option<u64>) {
+        self.journal.push(if JournalEntry::records(&order.body.command) {
+            JournalEntry::of_order(&self.world.store, order.clone(), index).unwrap()
+        } else {
+            JournalEntry::Roster { revision: 1, order: order.clone(), consents: Vec::new() }
+        });
+    }
+
+    fn successor(&self, site: u8) -> NodeIdentity {
+        NodeIdentity::new(node(site), self.world.cluster(), node_key(site + 20))
+    }
+
+    /// `edit` changes the offer of site 1.
+    fn body(&self, edit: impl Fn(&mut Offer)) -> PlanBody {
+        let (cluster, point) = (self.world.cluster(), PointSummary::of(&self.point).unwrap());
+        let offer = |site| {
+            let successor =
+                Some(NodeEntry { identity: self.successor(site).public_key(), ..node_entry_of(node(site), 90 + site) });
+            let journal = read(lines(if site == 1 { &[] } else { &self.journal })).into_extract();
+            let points = vec![OfferedPoint { shares: point.keys, point: point.clone(), is_journalled: true }];
+            let mut offer = Offer { cluster, made_at: self.world.now, successor, points, journal };
+            if site == 1 {
+                edit(&mut offer);
+            }
+            identity(cluster, site).sign(offer)
+        };
+        PlanBody {
+            at: self.world.now.plus(1),
+            is_drill: false,
+            accepts_journal_gaps: false,
+            offers: (1..=3).map(offer).collect(),
+            added: Vec::new(),
+            replaces: Vec::new(),
+        }
+    }
+
+    fn signed(&self, body: PlanBody) -> (Plan, PlanFile) {
+        let plan = Plan::of(&self.world.genesis, body.clone()).unwrap();
+        let orders = Vec::from_iter(plan.replacements().map(|order| self.world.officers.approve(order.clone(), &[])));
+        let approvals =
+            (0..2).map(|officer| orders.iter().map(|order| order.approvals[officer].clone()).collect()).collect();
+        let file = PlanFile { plan: body, approvals, consents: Vec::new() };
+        let consents = (1..=3)
+            .flat_map(|site| plan.consent(&file, &identity(self.world.cluster(), site), &self.successor(site)))
+            .collect();
+        (plan, PlanFile { consents, ..file })
+    }
+
+    fn recover_from(&self, mut store: MemoryStore) -> Option<MemoryStore> {
+        let (plan, file) = self.signed(self.body(|_| {}));
+        let chain = plan.signed_chain(&self.world.genesis, &file).unwrap();
+        chain.check_pin(chain_hash(self.world.cluster(), &[])).unwrap();
+        let write = |store: &mut MemoryStore, changes: &_| {
+            store.write(changes);
+            Ok(())
+        };
+        registry::recover(&mut store, write, &plan, &chain).ok().map(|()| store)
+    }
+
+    fn recover(mut self) -> World {
+        self.world.store = self.recover_from(self.point.clone()).unwrap();
+        assert_eq!(state_root::root(&self.world.store).unwrap(), rebuilt_root(&self.world.store));
+        self.world.now = self.world.now.plus(1);
+        self.world
+    }
+}
+
+#[test]
+fn later_restrictions_hold_though_one_site_hides_them() {
+    use CredentialState::{Certified, Destroyed, Revoked, Suspended};
+    for case in 0..5 {
+        let (world, [Holder { credential, .. }, other]) = ready();
+        let card = world.credential(credential).authenticators[0].card;
+        let (command, state) = [
+            (OrderCommand::Revoke { credential }, Revoked),
+            (OrderCommand::Destroy { credential }, Destroyed),
+            (OrderCommand::Suspend { credential }, Suspended),
+            (OrderCommand::UnbindAuthenticator { credential, card }, Certified),
+            (OrderCommand::SuspendBinding { credential, card }, Certified),
+        ][case]
+            .clone();
+        let mut disaster = Disaster::after(world);
+        // Its officer is removed afterwards.
+        let removed = disaster.order(command).approvals[0].officer.clone();
+        let mut cluster = disaster.world.store.cluster().unwrap();
+        cluster.officers.retain(|officer| officer.id != removed || state == Destroyed);
+        let officers = cluster.officers.clone();
+        disaster.order(OrderCommand::UpdateRoster {
+            nodes: cluster.nodes,
+            coordinators: cluster.coordinators,
+            officers,
+        });
+        let world = disaster.recover();
+        assert_eq!(
+            (world.credential(credential).state, world.store.cluster().unwrap().officers),
+            (state, cluster.officers)
+        );
+        let holders = world.store.store_numbers().unwrap().share_nodes(&world.credential(other.credential).share_nodes);
+        assert_eq!(holders, [1, 2, 3].map(node));
+    }
+}
+
+#[test]
+fn orders_that_never_held_or_were_undone_before_the_point_do_not_come_back() {
+    let (mut world, [Holder { credential, .. }, _]) = ready();
+    let expired = world.order(OrderCommand::Suspend { credential });
+    let [destruction, no_stop] =
+        [OrderCommand::Destroy { credential }, OrderCommand::RetireTerminal { terminal: DESK }]
+            .map(|command| world.order(command));
+    world.now = world.now.plus(DAY);
+    let undone = world.order(OrderCommand::Suspend { credential });
+    world.must(Command::Order(undone.clone()));
+    world.must_order(OrderCommand::Resume { credential });
+    let [refused, mut forged, mut foreign] = [(); 3].map(|()| world.order(OrderCommand::Revoke { credential }));
+    forged.approvals[0].signature.0[0] ^= 1;
+    foreign.body.cluster = ClusterId::new([9; 32]);
+    let foreign = world.officers.approve(foreign.body, &[]);
+    let grant = world.order(OrderCommand::EnrolFacility { facility: name("late") });
+    let mut disaster = Disaster::after(world);
+    disaster.note(&expired, Some(u64::MAX));
+    [&undone, &refused, &forged, &foreign, &grant, &no_stop].into_iter().for_each(|order| disaster.note(order, None));
+    disaster.journal.push(JournalEntry::HoldEnded { stop: StopCommand::Order(refused).id(), applied: None });
+    let held = Restriction { order: destruction, index: None, summary: String::new() };
+    let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.restrictions.push(held.clone())));
+    assert_eq!((plan.restrictions.certain.len(), plan.restrictions.doubtful), (1, vec![held]));
+    let world = disaster.recover();
+    assert_eq!(world.credential(credential).state, CredentialState::Active);
+    assert_eq!(world.store.facility(&name("late")).unwrap(), None);
+}
+
+#[test]
+fn nothing_of_the_lost_log_can_be_used_again() {
+    let (mut world, [holder, other]) = ready();
+    let session = world.must_open(holder.credential, &holder.card);
+    world.must_order(OrderCommand::Suspend { credential: other.credential });
+    let queued = Enrolment { credential: CredentialId::new([7; 16]), holder: name("queued"), ..holder.enrolment() };
+    let order = world.generation_order(vec![queued.clone()], 2048);
+    world.must(Command::Order(order));
+    let mut disaster = Disaster::after(world);
+    assert_eq!(PointSummary::of(&disaster.point).unwrap().unfinished, [name("queued")]);
+    let resumption = disaster.world.order(OrderCommand::Resume { credential: other.credential });
+    let statement = disaster.world.statement(holder.credential);
+    let facility = disaster.order(OrderCommand::EnrolFacility { facility: name("late") });
+    let (terminal, desk) = (TerminalId::new([7; 16]), disaster.point.terminal(DESK).unwrap().unwrap());
+    let enrol_terminal = OrderCommand::EnrolTerminal { terminal, facility: desk.facility, key: desk.key };
+    disaster.order(enrol_terminal.clone());
+    disaster.order(OrderCommand::RetireTerminal { terminal });
+    let revocation = disaster.world.order(OrderCommand::Revoke { credential: queued.credential });
+    disaster.note(&revocation, None);
+    assert!(disaster.recover_from(disaster.world.store.clone()).is_none(), "that is another registry");
+
+    let mut world = disaster.recover();
+    assert!(world.session(session).closed && world.store.generation().unwrap().queued == 0);
+    assert_eq!(world.store.dealing_epoch().unwrap().0, 1 << 24);
+    world.refuses("an order that no journal has", "object-version-moved", Command::Order(resumption));
+    world.refuses("a lost order", "order-replayed", Command::Order(facility));
+    world.refuses_order("a retired terminal", "terminal-exists", enrol_terminal);
+    world.refuses_order("a revoked credential", "credential-exists", OrderCommand::Enrol { enrolments: vec![queued] });
+    let fresh = world.statement(holder.credential);
+    world.refuses("before the CRLs", "crl-stale", Command::SessionOpened(world.opening(fresh, &holder.card)));
+    world.renew_lists(1);
+    world.refuses(
+        "an old statement",
+        "statement-times",
+        Command::SessionOpened(world.opening(statement, &holder.card)),
+    );
+    world.must_open(holder.credential, &holder.card);
+}
+
+#[test]
+fn offers_that_do_not_fit_together_give_no_plan() {
+    let mut disaster = Disaster::after(ready().0);
+    let [fourth, fifth] = [4, 5].map(|site| disaster.world.order(replacement(site, 1)));
+    disaster.note(&fifth, None);
+    let changed = |change: &dyn Fn(&mut PlanBody)| {
+        let mut body = disaster.body(|_| {});
+        change(&mut body);
+        body
+    };
+    for (body, text) in [
+        (changed(&|body| body.offers.truncate(2)), "needs 3"),
+        (changed(&|body| body.offers[1] = body.offers[0].clone()), "two offers"),
+        (changed(&|body| body.offers[1].body.journal.roster.clear()), "site 2 was changed"),
+        (changed(&|body| body.is_drill = true), "not for a drill"),
+        (changed(&|body| body.added.push(fourth.clone())), "cannot be added"),
+        (disaster.body(|offer| offer.successor = None), "is for a drill"),
+        (disaster.body(|offer| offer.cluster = ClusterId::new([9; 32])), "another cluster"),
+        (disaster.body(|offer| offer.made_at = offer.made_at.plus(DAY)), "correct the clocks"),
+        (disaster.body(|offer| offer.points[0].is_journalled = false), "only 2 of 3 journals"),
+        (disaster.body(|offer| offer.points[0].shares = 1), "with 1 of 2 keys"),
+        (disaster.body(|offer| offer.points[0].point.root = Sha256::new([1; 32])), "no backup point"),
+        (disaster.body(|offer| offer.journal.roster = vec![fourth.clone()]), "contradict"),
+    ] {
+        let error = Plan::of(&disaster.world.genesis, body).map(drop).expect_err(text).to_string();
+        assert!(error.contains(text), "{text}: {error}");
+    }
+}
+
+#[test]
+fn a_plan_needs_its_own_approvals_every_consent_and_each_sites_journal() {
+    let mut disaster = Disaster::after(ready().0);
+    let (_, other) = disaster.signed(PlanBody { replaces: vec![Sha256::new([1; 32])], ..disaster.body(|_| {}) });
+    let ((plan, file), genesis) = (disaster.signed(disaster.body(|_| {})), disaster.world.genesis.clone());
+    for (approvals, consents, text) in [
+        (&file.approvals[..1], &file.consents[..], "approvals"),
+        (&other.approvals, &file.consents, "approvals"),
+        (&file.approvals, &other.consents, "consent of site 1"),
+        (&file.approvals, &file.consents[1..], "consent of site 1"),
+        (&file.approvals, &file.consents[..12], "consent of site 3"),
+        (&[file.approvals[1].clone(), file.approvals[0].clone()], &file.consents, "consent of site 1"),
+    ] {
+        let file = PlanFile { approvals: approvals.to_vec(), consents: consents.to_vec(), ..file.clone() };
+        assert!(plan.signed_chain(&genesis, &file).unwrap_err().to_string().contains(text), "{text}");
+    }
+    assert_eq!(file.clone().merge(other), Err(RecoveryError::OtherPlan));
+    disaster.world.now = disaster.world.now.plus(2);
+    disaster.world.refuses("in a live log", "order-expired", Command::Order(plan.approved(&file).unwrap().remove(0)));
+
+    // Officers sign a replacement that they never submit.
+    let unsubmitted = disaster.world.order(replacement(5, 1));
+    disaster.note(&unsubmitted, None);
+    let grown = read(lines(&disaster.journal)).into_extract();
+    assert_eq!(plan.check_journal(node(2), &grown, false), Err(RecoveryError::JournalChanged));
+    for (has_rule, has_setting) in [(false, false), (true, false), (false, true)] {
+        let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.has_consent_rule = has_rule));
+        let checked = plan.check_journal(node(1), &plan.offer(node(1)).unwrap().journal, has_setting);
+        assert_eq!(checked.is_err(), has_rule || has_setting);
+    }
+}
+
+#[test]
+fn a_journal_covers_a_point_unless_a_later_line_is_missing() {
+    use JournalEntry::{Begin, ConsentRule as Any, Covers};
+    let whole = lines(&[Begin, Any, Any, Any, Covers { point: 7, line: 3 }, Any, Any]);
+    for place in 0..whole.len() {
+        let (mut damaged, mut retried) = (whole.clone(), whole.clone());
+        damaged[place] = None;
+        assert_eq!(read(damaged).covers(7), place < 2, "{place}");
+        retried.splice(place..place, [whole[place].clone(), None]);
+        assert!(read(retried).covers(7), "{place}");
+    }
+    assert!(!read(lines(&[Begin, Covers { point: 7, line: 1 }, Begin])).covers(7));
+}
+
+#[test]
+fn a_card_or_facility_that_came_and_went_after_the_point_stays_stopped() {
+    let (mut world, [Holder { credential, card, .. }, _]) = World::certified();
+    world.upgrade();
+    let (binding, facility) = (world.binding(credential, &card, None), name("late"));
+    let mut disaster = Disaster::after(world);
+    disaster.order(binding.clone());
+    disaster.order(OrderCommand::SuspendBinding {
+        credential,
+        card: disaster.world.credential(credential).authenticators[0].card,
+    });
+    disaster.order(OrderCommand::EnrolFacility { facility: facility.clone() });
+    disaster.order(OrderCommand::EndFacility { facility: facility.clone() });
+    let mut world = disaster.recover();
+    world.renew_lists(2);
+    world.must_order(binding);
+    assert_eq!(world.credential(credential).state, CredentialState::Certified);
+    assert!(registry::facility_ended_at(&world.store, &facility).unwrap().is_some());
+}

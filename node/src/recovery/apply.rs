@@ -1,0 +1,197 @@
+//! `recover apply`: builds the new stores beside the old ones, sets the old ones aside, and puts the new ones in place.
+//!
+//! A marker in the staging directory ends each of these steps, so the command can be repeated after a kill. The local
+//! store comes last, because a node does not start without it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+use warifu_archive::Archive;
+use warifu_core::recovery::{JournalEntry, JournalLine, Plan, PlanFile, Restriction, store_of};
+use warifu_protocol::{AuditEntry, AuditEvent, Retention, RosterChain, Sha256, StoreId};
+
+use super::saved_keys::copy_kek;
+use super::site::Site;
+use super::{PointFiles, SavedKeys, journal};
+use crate::config::KekSource;
+use crate::kek::manager::connect;
+use crate::local::{AuditWrite, LocalStore, Mark, found_as};
+use crate::site_backup::POINT_DIRECTORY;
+use crate::store::{Database, DatabaseOptions};
+use crate::{clock, durable};
+
+const KEY_FILES: [&str; 4] = ["tls.crt", "tls.key", "sealing.key", "identity.key"];
+const STORE_FILES: [&str; 7] = [
+    "raft",
+    "index",
+    POINT_DIRECTORY,
+    "state.redb.acknowledged",
+    "state.redb",
+    "local.redb.acknowledged",
+    "local.redb",
+];
+
+/// The result of a recovery at one site.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Recovered {
+    plan: Sha256,
+    store: StoreId,
+    /// It must be equal at all sites.
+    state_root: Sha256,
+    /// The keys of the point of which this site has its shares.
+    keys: u64,
+    /// The old stores and keys, which the administrator erases.
+    set_aside: Vec<PathBuf>,
+}
+
+impl Site {
+    /// `registry` is another site's file of the point, for a site that lacks it.
+    pub(super) fn apply(&self, plan: Plan, file: &PlanFile, registry: Option<&Path>) -> anyhow::Result<Recovered> {
+        let (chain, plan) = (plan.signed_chain(&self.genesis, file)?, Arc::new(plan));
+        let (old, node) = (self.old_entry(&plan)?, &self.config.node);
+        self.fence(old).require(&plan)?;
+        let staging = self.staging(old);
+        let [built, cleared, done] =
+            ["built", "cleared", "done"].map(|step| staging.join(format!("{step}-{}", plan.digest)));
+        if !built.exists() {
+            durable::write(&built, &serde_json::to_vec(&self.build(&plan, &chain, &staging, registry)?)?)?;
+        }
+        let mut result: Recovered = serde_json::from_reader(durable::open(&built)?)?;
+        let (aside, kek) = (format!("before-recovery-{}", plan.number), self.config.kek_directory());
+        let has_kek_files = self.config.kek_source()?.directory().is_some();
+        if !cleared.exists() {
+            move_each(STORE_FILES.into_iter().rev(), &node.data, &node.data.join(&aside))?;
+            move_each(KEY_FILES, &node.keys, &node.keys.join(&aside))?;
+            if has_kek_files && kek.exists() {
+                move_each(
+                    durable::names(&kek)?.iter().map(String::as_str).filter(|name| name.starts_with("kek-")),
+                    &kek,
+                    &kek.join(&aside),
+                )?;
+            }
+            durable::write(&cleared, b"")?;
+        }
+        if !done.exists() && !self.config.local_store().exists() {
+            durable::create_directory(&node.keys)?;
+            KEY_FILES
+                .iter()
+                .try_for_each(|name| durable::copy(&staging.join("keys").join(name), &node.keys.join(name)))?;
+            if has_kek_files {
+                copy_kek(&staging.join("stores/kek"), &kek, 0)?;
+            }
+            SavedKeys::new(&self.keys, node.id, result.store).save(&self.config, 0)?;
+            self.journal_plan(&plan, &chain)?;
+            crate::founding::leave_markers(&self.config, self.genesis.cluster());
+            move_each(STORE_FILES, &staging.join("stores"), &node.data)?;
+        }
+        durable::write(&done, b"")?;
+        ["keys", "stores"].iter().try_for_each(|name| durable::remove(&staging.join(name)))?;
+        ensure!(
+            self.config.local_store().exists(),
+            "this plan was applied here before, and that store is lost: replace it by order"
+        );
+        result.set_aside = [&node.data, &node.keys, &kek]
+            .map(|place| place.join(&aside))
+            .into_iter()
+            .filter(|path| path.exists())
+            .collect();
+        Ok(result)
+    }
+
+    fn build(
+        &self,
+        plan: &Arc<Plan>,
+        chain: &RosterChain,
+        staging: &Path,
+        registry: Option<&Path>,
+    ) -> anyhow::Result<Recovered> {
+        let (node, cluster, stores) = (self.config.node.id, self.genesis.cluster(), staging.join("stores"));
+        let store = store_of(&self.offered_keys(plan)?.identity(node, cluster).public_key());
+        let own = PointFiles::list(&self.backups)?.into_iter().find(|files| files.index == plan.point.index);
+        let advice = || {
+            format!(
+                "this site needs the registry of point {0}: pass another site's point-*-{0}.registry with --registry",
+                plan.point.index
+            )
+        };
+        let registry = registry.or_else(|| own.as_ref().map(|files| &*files.registry)).with_context(advice)?;
+        let state = self.load_registry(registry, &stores).with_context(advice)?;
+        let state_root = state
+            .recover(Arc::clone(plan), chain.clone())
+            .with_context(|| format!("cannot recover from {}", registry.display()))?;
+
+        let database = Database::open(&stores.join("local.redb"), DatabaseOptions::default())?;
+        found_as(&database, node, cluster, store)?;
+        let local = LocalStore::open_locked(database, node, cluster)?;
+        // Released auditors cannot read a new kind of event.
+        let event = AuditEvent::EntryApplied {
+            index: plan.index(),
+            entry: plan.digest,
+            kind: "cluster-recovered".to_owned(),
+            refusal: None,
+        };
+        futures::executor::block_on(
+            local.record_applied(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event)).into()], plan.index()),
+        )?;
+        // Destruction receipts wait until the old stores' saved keys are gone.
+        local.set_mark(Mark::SavedGeneration, 1)?;
+        let (mut kek, mut keys) = (KekSource::File(staging.join("keys/kek")), 0);
+        if plan.offer(node)?.has(&plan.point) {
+            let files = own.with_context(|| format!("{} no longer has the offered point", self.backups.display()))?;
+            (kek, keys) = (self.kek_of(&files)?, plan.point.keys);
+            let restored = local
+                .restore(&files.shares, &connect(&kek, cluster, node)?)
+                .with_context(|| files.shares.display().to_string())?;
+            // The point must outlast the rotation that follows a recovery, until there is a new one.
+            local.set_mark(Mark::CompleteGeneration, restored.backup.oldest_generation())?;
+        }
+        if let Some(directory) = kek.directory() {
+            copy_kek(directory, &stores.join("kek"), 0)?;
+        }
+        self.restore_archive(&warifu_core::registry::retention(&state.view()?)?)?;
+        Ok(Recovered { plan: plan.digest, store, state_root, keys, set_aside: Vec::new() })
+    }
+
+    /// Takes over the old stores' audit logs. Proofs of origin and bindings are only there.
+    fn restore_archive(&self, retention: &Retention) -> anyhow::Result<()> {
+        let (copy, keys) = (self.backups.join("archive"), self.config.archive_keys());
+        if copy.exists() {
+            durable::create_directory(&keys)?;
+            let own = Archive::new(&self.config.archive_directory(), Some(&keys));
+            Archive::new(&copy, Some(&self.keys)).back_up(&own, self.genesis.cluster(), retention).context(
+                "cannot restore the audit archive; move a damaged file out of the backup to go on without it",
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Journals what the other sites have contributed, for a second recovery from the same point.
+    fn journal_plan(&self, plan: &Plan, chain: &RosterChain) -> anyhow::Result<()> {
+        let roster = chain.orders().iter().zip(1..).map(|(order, revision)| {
+            let digest = order.body.digest();
+            let consents = chain.consents().iter().filter(|consent| consent.body.order == digest).cloned().collect();
+            JournalEntry::Roster { revision, order: order.clone(), consents }
+        });
+        let restrictions = plan.restrictions.certain.iter().map(|one| {
+            let index = one.index.or_else(|| (one.order.body.not_after >= plan.point.at).then(|| plan.index()));
+            JournalEntry::Restriction(Restriction { index, ..one.clone() })
+        });
+        let entries = roster.chain(restrictions).chain(plan.lost.iter().cloned().map(JournalEntry::Other));
+        let lines = entries
+            .zip(1..)
+            .flat_map(|(entry, number)| journal::encode(&JournalLine { number, at: plan.body.at, entry }));
+        durable::write(&journal::path(&self.journal, self.config.node.id, plan.digest), &Vec::from_iter(lines))
+    }
+}
+
+/// Moves those of the files that exist.
+fn move_each<'a>(names: impl IntoIterator<Item = &'a str>, from: &Path, to: &Path) -> anyhow::Result<()> {
+    for name in names.into_iter().filter(|name| from.join(name).exists()) {
+        durable::create_directory(to)?;
+        ensure!(!to.join(name).exists(), "{} is in the way: move it elsewhere", to.join(name).display());
+        durable::rename(&from.join(name), &to.join(name))?;
+    }
+    Ok(())
+}

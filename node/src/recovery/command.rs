@@ -1,0 +1,141 @@
+//! The command line of `warifu-node recover`.
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use warifu_core::recovery::{FILE_BYTES_MAX, Plan, PlanFile};
+use warifu_protocol::{Genesis, printable, text};
+
+use super::BackupRequest;
+use super::site::Site;
+use crate::command_line::{print, runtime};
+use crate::config::NodeConfig;
+use crate::{backup_command, consent_command, start_files};
+
+#[derive(clap::Subcommand, Debug)]
+pub(crate) enum RecoverCommand {
+    /// Check this site's backups, generate new keys, and print the offer for the CA's desk (JSON).
+    ///
+    /// The offer has no secret. The node must be stopped, except for a drill.
+    Offer {
+        #[command(flatten)]
+        site: SiteArgs,
+        /// Make an offer for a drill, which changes nothing and can recover nothing.
+        #[arg(long)]
+        drill: bool,
+        /// The node's new `host:port`, if it has moved.
+        #[arg(long, conflicts_with = "drill")]
+        address: Option<String>,
+    },
+    /// Show an approved plan, and print it with this site's consent (JSON).
+    ///
+    /// The node's old store never starts again afterwards.
+    Consent {
+        #[command(flatten)]
+        site: SiteArgs,
+        /// The plan that the security officers have approved.
+        #[arg(long, value_name = "FILE")]
+        plan: PathBuf,
+        /// Consent without asking for confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Create the node's new stores from a plan that has all consents. Old stores and keys are set aside.
+    Apply {
+        #[command(flatten)]
+        site: SiteArgs,
+        /// The plan that `warifu recover finish` wrote.
+        #[arg(long, value_name = "FILE")]
+        plan: PathBuf,
+        /// Another site's `.registry` file of the plan's point, if this site lacks it.
+        #[arg(long, value_name = "FILE")]
+        registry: Option<PathBuf>,
+    },
+    /// Verify the result of a drill, and have the running node record it.
+    RecordDrill {
+        /// The node's configuration file.
+        #[arg(long)]
+        config: PathBuf,
+        /// The file that `warifu recover plan --drill` wrote.
+        #[arg(long, value_name = "FILE")]
+        plan: PathBuf,
+    },
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct SiteArgs {
+    /// The node's configuration file, which names the journal.
+    #[arg(long)]
+    config: PathBuf,
+    /// The directory that `backup --to` wrote.
+    #[arg(long, value_name = "DIR", default_value = "/var/backups/warifu")]
+    from: PathBuf,
+    /// The directory that `backup --keys-to` wrote.
+    #[arg(long, value_name = "DIR", default_value = "/var/backups/warifu-keys")]
+    keys_from: PathBuf,
+}
+
+impl SiteArgs {
+    fn open(self) -> anyhow::Result<Site> {
+        // The commands open every share.
+        crate::process::harden();
+        Site::open(NodeConfig::load(&self.config)?, self.from, self.keys_from)
+    }
+}
+
+impl RecoverCommand {
+    pub(crate) fn run(self) -> anyhow::Result<()> {
+        match self {
+            Self::Offer { site, drill, address } => {
+                let site = site.open()?;
+                let _locks = (!drill).then(|| site.lock()).transpose()?;
+                let offer = site.offer(drill, address.as_deref(), say)?;
+                say(format!("site {} offers {}", offer.node, offer.body.describe_points()));
+                offer.body.successor.iter().for_each(|node| say(format!("its new key is {}", node.identity)));
+                print(&offer)
+            }
+            Self::Consent { site, plan, yes } => {
+                let site = site.open()?;
+                let (_locks, (mut file, plan)) = (site.lock()?, read_plan(&plan, &site.genesis)?);
+                let confirm = || consent_command::confirm(&[plan.describe(), vec![plan.summary()]].concat(), yes);
+                let consents = site.consent(&plan, &file, confirm)?;
+                file.consents.retain(|consent| consent.node != site.config.node.id);
+                file.consents.extend(consents);
+                print(&file)
+            }
+            Self::Apply { site, plan, registry } => {
+                let site = site.open()?;
+                let (_locks, (file, plan)) = (site.lock()?, read_plan(&plan, &site.genesis)?);
+                print(&site.apply(plan, &file, registry.as_deref())?)
+            }
+            Self::RecordDrill { config, plan } => {
+                let config = NodeConfig::load(&config)?;
+                let (_, plan) = read_plan(&plan, &start_files::read_genesis(&config.node.genesis)?)?;
+                ensure!(plan.body.is_drill, "this is the plan of a real recovery, not of a drill");
+                let offer = plan
+                    .offer(config.node.id)
+                    .ok()
+                    .filter(|offer| offer.has(&plan.point) && offer.follows(&plan.point));
+                let at = offer.context("the drill does not show that this site's backups work")?.made_at;
+                runtime()?.block_on(backup_command::ask(&config.admin_socket(), BackupRequest::Drilled { at }))?;
+                print(&serde_json::json!({ "drilled_at": at, "summary": plan.summary() }))
+            }
+        }
+    }
+}
+
+fn read_plan(path: &Path, genesis: &Genesis) -> anyhow::Result<(PlanFile, Plan)> {
+    let read = || {
+        ensure!(path.metadata()?.len() <= FILE_BYTES_MAX as u64, "it has more than {FILE_BYTES_MAX} bytes");
+        Ok(serde_json::from_str::<PlanFile>(&text::read_file(path)?)?)
+    };
+    let file = read().with_context(|| format!("cannot read the recovery plan {}", path.display()))?;
+    let plan = Plan::of(genesis, file.plan.clone())?;
+    Ok((file, plan))
+}
+
+fn say(line: String) {
+    // Progress is not worth failing for.
+    let _ = writeln!(std::io::stderr(), "{}", printable::line(&line));
+}

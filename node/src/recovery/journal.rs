@@ -1,0 +1,239 @@
+//! The journal's files: JSON lines that are only ever appended.
+
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use tokio::sync::watch;
+use warifu_core::recovery::{JournalEntry, JournalLine, Journals};
+use warifu_core::registry::{self, Registry as _};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
+use warifu_protocol::{NodeId, UnixMillis};
+
+use crate::local::{Mark, Waiting};
+use crate::replicated::Progress;
+use crate::service::NodeContext;
+use crate::{blocking, durable};
+
+/// The time for which a stop's receipt waits for the journal. It is well below the coordinator's deadline.
+const RECEIPT_PATIENCE: Duration = Duration::from_millis(700);
+/// The time after which a journal that does not respond counts as failing.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The time after which a failing journal ends this site's part in the backup points.
+const LOST_AFTER: Duration = Duration::from_secs(600);
+/// The interval at which an idle journal is checked.
+const TICK: Duration = Duration::from_secs(2);
+/// Lines in one write.
+const BATCH: usize = 256;
+/// A longer line is damage: the largest order in JSON is far shorter.
+const LINE_BYTES_MAX: u64 = 8 * LOG_ENTRY_BYTES_MAX as u64;
+
+/// The journal of a running node.
+pub struct Journal {
+    context: NodeContext,
+    path: PathBuf,
+    /// Held during a write, so that a hanging mount occupies one thread. It is true once the consent rule is journalled.
+    turn: Arc<tokio::sync::Mutex<bool>>,
+    trouble: parking_lot::Mutex<Option<String>>,
+    is_lost: AtomicBool,
+}
+
+impl Journal {
+    /// Begins or continues the journal in a directory, or ends it. No entry may be applied meanwhile. Blocks.
+    pub(crate) fn open(context: NodeContext, directory: Option<PathBuf>) -> anyhow::Result<Option<Arc<Self>>> {
+        match (context.local.mark(Mark::JournalLines)?, &directory) {
+            (0, Some(_)) => context.local.begin_journal(0)?,
+            (1.., None) => context.local.set_marks([
+                (Mark::JournalLines, 0),
+                (Mark::JournalBytes, 0),
+                (Mark::JournalSince, u64::MAX),
+                (Mark::SavedGeneration, 0),
+                (Mark::CompleteGeneration, 0),
+            ])?,
+            _ => {}
+        }
+        let path = directory.map(|directory| path(&directory, context.identity.node(), context.local.meta().store));
+        Ok(path.map(|path| {
+            Arc::new(Self {
+                context,
+                path,
+                turn: Arc::default(),
+                trouble: parking_lot::Mutex::default(),
+                is_lost: AtomicBool::default(),
+            })
+        }))
+    }
+
+    pub(crate) async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
+        let mut written = Instant::now();
+        loop {
+            let trouble = self.sync().await.err().map(|error| format!("{error:#}"));
+            if trouble.is_none() {
+                written = Instant::now();
+            }
+            self.is_lost.store(written.elapsed() > LOST_AFTER, Ordering::Relaxed);
+            self.context.metrics.journal_failing.set(trouble.is_some().into());
+            if std::mem::replace(&mut *self.trouble.lock(), trouble.clone()) != trouble {
+                match trouble {
+                    Some(reason) => tracing::error!(reason, "the journal fails; a recovery could undo recent stops"),
+                    None => tracing::info!("the journal is complete again"),
+                }
+            }
+            tokio::select! {
+                _ = stop.wait_for(|stop| *stop) => return,
+                Ok(()) = progress.changed() => {}
+                () = tokio::time::sleep(TICK) => {}
+            }
+        }
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        self.is_lost.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn trouble(&self) -> Option<String> {
+        self.trouble.lock().clone()
+    }
+
+    /// Writes a stop before its receipt. A journal that fails never blocks a stop; [`Self::run`] reports it.
+    pub(crate) async fn sync_for_receipt(self: &Arc<Self>) {
+        if self.trouble().is_none() {
+            let _ = tokio::time::timeout(RECEIPT_PATIENCE, self.sync()).await;
+        }
+    }
+
+    /// Writes all waiting lines durably.
+    pub(crate) async fn sync(self: &Arc<Self>) -> anyhow::Result<()> {
+        let write = async {
+            let (journal, mut turn) = (Arc::clone(self), Arc::clone(&self.turn).lock_owned().await);
+            blocking::run(move || journal.write(&mut turn)).await?
+        };
+        let written = tokio::time::timeout(PATIENCE, write).await.context("it does not respond").flatten();
+        written.with_context(|| format!("cannot write the journal {}", self.path.display()))
+    }
+
+    fn write(&self, has_rule: &mut bool) -> anyhow::Result<()> {
+        let local = &self.context.local;
+        let known = local.mark(Mark::JournalBytes)?;
+        // A missing file is not created again: the directory may be a bare mount point.
+        let mut file = File::options()
+            .append(true)
+            .create(known == 0)
+            .mode(0o600)
+            .open(&self.path)
+            .context("create or mount its directory; if the file is lost for good, create it empty")?;
+        let length = file.metadata()?.len();
+        if length < known {
+            tracing::warn!("the journal has lost lines, and begins again; this site needs a new backup point");
+            local.begin_journal(0)?;
+            local.set_mark(Mark::JournalBytes, 0)?;
+            *has_rule = false;
+        }
+        self.queue_roster(has_rule)?;
+        // A crash may have cut the last line.
+        let mut text = if length == known { Vec::new() } else { vec![b'\n'] };
+        while let waiting = local.waiting_for_journal(BATCH)?
+            && let Some(&(last, ..)) = waiting.last()
+        {
+            let state = self.context.state.view()?;
+            for (number, at, waiting) in waiting {
+                let entry = match waiting {
+                    Waiting::Order(order, index) => JournalEntry::of_order(&state, order, index)?,
+                    Waiting::Entry(entry) => entry,
+                };
+                text.append(&mut encode(&JournalLine { number, at, entry }));
+            }
+            drop(state);
+            file.write_all(&std::mem::take(&mut text))?;
+            file.sync_all()?;
+            if known == 0 {
+                durable::sync_parent(&self.path)?;
+            }
+            local.note_journalled(last, file.metadata()?.len())?;
+        }
+        Ok(())
+    }
+
+    /// Takes the roster from the state, because a snapshot brings it too.
+    fn queue_roster(&self, has_rule: &mut bool) -> anyhow::Result<()> {
+        let (local, state) = (&self.context.local, self.context.state.view()?);
+        let known = local.mark(Mark::JournalRevision)?;
+        for (order, revision) in state.roster_orders(known, usize::MAX)?.into_iter().zip(known + 1..) {
+            let next = registry::roster_consents(&state, revision - 1, 1)?.pop();
+            let consents = next.filter(|(of, _)| *of == revision).map(|(_, consents)| consents).unwrap_or_default();
+            local.queue_for_journal(JournalEntry::Roster { revision, order, consents })?;
+            local.set_mark(Mark::JournalRevision, revision)?;
+        }
+        if !*has_rule && registry::consent_rule(&state)?.holds {
+            local.queue_for_journal(JournalEntry::ConsentRule)?;
+            *has_rule = true;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the file of one writer, which is a store or a recovery plan.
+pub(super) fn path(directory: &Path, node: NodeId, writer: impl std::fmt::Display) -> PathBuf {
+    directory.join(format!("node-{node}-{writer}.journal"))
+}
+
+/// Returns a line with its checksum in front.
+pub(super) fn encode(line: &JournalLine) -> Vec<u8> {
+    let json = serde_json::to_vec(line).expect("orders serialize");
+    [checksum(&json).as_bytes(), &json, b"\n"].concat()
+}
+
+fn decode(line: &[u8]) -> Option<JournalLine> {
+    let (stated, json) = line.trim_ascii_end().split_at_checked(checksum(b"").len())?;
+    serde_json::from_slice(json).ok().filter(|_| stated == checksum(json).as_bytes())
+}
+
+fn checksum(json: &[u8]) -> String {
+    format!("{} ", hex::encode(&sha256(json)[..4]))
+}
+
+/// Reads all journals of a node.
+pub(super) fn read(directory: &Path, node: NodeId, since: UnixMillis) -> anyhow::Result<Journals> {
+    let mut journals = Journals::since(since);
+    let is_own = |name: &String| name.starts_with(&format!("node-{node}-")) && name.ends_with(".journal");
+    for path in durable::names(directory)?.into_iter().filter(is_own).map(|name| directory.join(name)) {
+        let (mut file, mut outcome) = (BufReader::new(durable::open(&path)?), Ok(0));
+        journals.read(std::iter::from_fn(|| {
+            loop {
+                let mut line = Vec::new();
+                outcome = (&mut file).take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
+                outcome.as_ref().ok().filter(|length| **length > 0)?;
+                // The end of a write that was cut off has no line break, and was never acknowledged.
+                match decode(&line) {
+                    None if line.len() == 1 || !line.ends_with(b"\n") => {}
+                    line => return Some(line),
+                }
+            }
+        }));
+        outcome.with_context(|| format!("cannot read {}", path.display()))?;
+    }
+    Ok(journals)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_changed_bit_and_no_cut_gives_a_line() {
+        let line = JournalLine { number: 7, at: UnixMillis(9), entry: JournalEntry::Covers { point: 3, line: 5 } };
+        let bytes = encode(&line);
+        assert_eq!(decode(&bytes), Some(line));
+        for (place, bit) in (0..bytes.len() - 1).flat_map(|place| (0..8).map(move |bit| (place, bit))) {
+            let mut changed = bytes.clone();
+            changed[place] ^= 1 << bit;
+            assert_eq!((decode(&changed), decode(&bytes[..place])), (None, None));
+        }
+    }
+}

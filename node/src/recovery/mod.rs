@@ -1,0 +1,21 @@
+//! What a site keeps for the day on which the cluster's disks are lost, and `warifu-node recover`.
+//!
+//! A running node writes the [`Journal`], and prepares each backup point for `warifu-node backup`, which stores it with
+//! the site's keys. [`warifu_core::recovery`] has the rules of the plan.
+
+mod apply;
+mod command;
+mod fence;
+mod journal;
+mod point_files;
+mod points;
+mod saved_keys;
+mod site;
+
+pub(crate) use command::RecoverCommand;
+pub(crate) use fence::refuse_retired;
+pub use journal::Journal;
+pub(crate) use point_files::PointFiles;
+pub(crate) use points::PointSlot;
+pub use points::{BackupRequest, BackupService, BackupStatus, PreparedPoint};
+pub(crate) use saved_keys::SavedKeys;

@@ -1,0 +1,103 @@
+//! The two files of a backup point: a snapshot of the registry, and a backup of the shares from the same instant.
+
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use warifu_core::registry::Registry as _;
+use warifu_core::signer::{KeyShare, ShareRecord};
+use warifu_protocol::canonical::Hasher;
+use warifu_protocol::{NodeId, Sha256, StoreId};
+use warifu_threshold::rsa::Shares;
+
+use crate::durable;
+use crate::kek::KekProvider;
+use crate::local::check_backup;
+use crate::state::StateView;
+
+/// The files of one store's point in a directory.
+pub(crate) struct PointFiles {
+    pub(crate) store: StoreId,
+    pub(crate) index: u64,
+    pub(crate) registry: PathBuf,
+    pub(crate) shares: PathBuf,
+}
+
+impl PointFiles {
+    pub(crate) fn new(directory: &Path, store: StoreId, index: u64) -> Self {
+        let [registry, shares] =
+            ["registry", "shares"].map(|part| directory.join(format!("point-{store}-{index}.{part}")));
+        Self { store, index, registry, shares }
+    }
+
+    /// Lists the points of which a directory has any file, the oldest first.
+    pub(crate) fn list(directory: &Path) -> anyhow::Result<Vec<Self>> {
+        let parse = |name: &String| {
+            let (store, index) = name.strip_prefix("point-")?.split_once('.')?.0.split_once('-')?;
+            Some((index.parse().ok()?, store.parse().ok()?))
+        };
+        let points = std::collections::BTreeSet::from_iter(durable::names(directory)?.iter().filter_map(parse));
+        Ok(points.into_iter().map(|(index, store)| Self::new(directory, store, index)).collect())
+    }
+
+    /// Copies both files, and reads the copies back.
+    pub(crate) fn copy_to(&self, to: &Self, digests: [Sha256; 2]) -> anyhow::Result<()> {
+        let copy = || {
+            durable::copy(&self.registry, &to.registry)?;
+            durable::copy(&self.shares, &to.shares)?;
+            ensure!(
+                to.digests()? == digests,
+                "{} differs from what the node wrote; check both disks",
+                to.shares.with_extension("*").display()
+            );
+            Ok(())
+        };
+        copy().inspect_err(|_| drop(to.remove()))
+    }
+
+    pub(crate) fn remove(&self) -> anyhow::Result<()> {
+        let paths = [&self.registry, &self.shares].map(|path| [path.clone(), path.with_added_extension("tmp")]);
+        paths.iter().flatten().try_for_each(|path| durable::remove(path))
+    }
+
+    pub(super) fn digests(&self) -> anyhow::Result<[Sha256; 2]> {
+        let digest = |path: &Path| {
+            let (mut file, mut hasher, mut buffer) = (durable::open(path)?, Hasher::default(), vec![0; 1 << 16]);
+            while let length @ 1.. =
+                file.read(&mut buffer).with_context(|| format!("cannot read {}", path.display()))?
+            {
+                hasher.update(&buffer[..length]);
+            }
+            anyhow::Ok(Sha256::new(hasher.finish()))
+        };
+        Ok([digest(&self.registry)?, digest(&self.shares)?])
+    }
+
+    /// Opens every share, and counts the keys in use whose public commitments in the registry the shares match.
+    pub(super) fn count_shares(
+        &self,
+        registry: &StateView,
+        node: NodeId,
+        kek: &dyn KekProvider,
+    ) -> anyhow::Result<u64> {
+        let fits = |opened: &[u8]| {
+            let share = ShareRecord::decode(opened).ok()?;
+            let record = registry.credential(share.credential).ok()??;
+            if !record.needs_shares() || record.epoch != share.epoch {
+                return None;
+            }
+            Some(match share.open().ok()? {
+                KeyShare::Ed25519(own) => record.is_share_of(node, Some(own.verifying_share())),
+                KeyShare::Rsa(own) => {
+                    Shares::read_back(&own.encode(), &record.key?.rsa()?).ok()?.1.site() == node.get()
+                }
+            })
+        };
+        let (file, mut count) = (durable::open(&self.shares)?, 0);
+        check_backup(&file, registry.cluster()?.cluster, node, kek, |opened| {
+            count += u64::from(fits(opened) == Some(true))
+        })
+        .with_context(|| self.shares.display().to_string())?;
+        Ok(count)
+    }
+}

@@ -1,0 +1,402 @@
+//! A running node's part in backup points.
+//!
+//! 1. `warifu-node backup` at any site has its node open a point.
+//! 2. Every node freezes its stores at that entry, writes them into its data directory, and requests a backup.
+//! 3. The backup copies the files, and the node logs that. *A crash before: the next backup opens a new point.*
+//! 4. Once the point is complete, another backup deletes the older points and their keys. The node then destroys those
+//!    KEK generations.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{Notify, watch};
+use warifu_core::recovery::{JournalEntry, PointSummary};
+use warifu_core::registry;
+use warifu_metrics::whole;
+use warifu_protocol::backup::{BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::since::BACKUP_POINTS_SINCE;
+use warifu_protocol::{Command, LogEntry, NodeId, Sha256, UnixMillis};
+
+use super::{Journal, PointFiles};
+use crate::local::{BackupSummary, FrozenShares, LocalStore, Mark};
+use crate::raft::{AppliedEntry, AppliedPayload};
+use crate::service::{NodeContext, OrderService};
+use crate::site_backup::{POINT_DIRECTORY, REQUEST_FILE};
+use crate::state::{FrozenState, StateDatabase};
+use crate::{blocking, clock, durable};
+
+/// The interval at which the node looks whether it needs a backup.
+const TICK: Duration = Duration::from_secs(2);
+/// The time for which sites wait for the others to store a point: a day, and the spread of their timers.
+const OPEN_MILLIS_MAX: u64 = 26 * 3_600_000;
+/// The shortest and longest pause after a complete point before changes ask for the next.
+const REST_MILLIS: [u64; 2] = [600_000, 6 * 3_600_000];
+/// Within these bounds, the pause is this many times as long as the point took.
+const REST_FACTOR: u64 = 20;
+
+/// A request of `warifu-node backup` or `recover` to its node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum BackupRequest {
+    Status,
+    /// The file with these shares is in place.
+    SharesKept(BackupSummary),
+    /// Opens a point, unless one waits to be stored or the latest is up to date.
+    Prepare,
+    /// The prepared point is in place, with its keys and the archive.
+    Stored {
+        point: u64,
+    },
+    /// The saved keys have no KEK generation below this one.
+    Pruned {
+        generation: u64,
+    },
+    /// The files of a stored point are gone.
+    Missing {
+        point: u64,
+    },
+    /// A drill has succeeded with this site's offer of this time.
+    Drilled {
+        at: UnixMillis,
+    },
+}
+
+/// The backups of the cluster and of this site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupStatus {
+    /// The time of the point from which the cluster could be recovered now.
+    pub recoverable_from: Option<UnixMillis>,
+    pub latest: Option<BackupPoint>,
+    /// The number of sites that must store a point.
+    pub sites_needed: usize,
+    /// The sites that have not stored the latest one.
+    pub sites_lacking: Vec<NodeId>,
+    /// The reason why this site cannot store it.
+    pub trouble: Option<String>,
+    pub is_preparing: bool,
+    /// False if the running node has no `journal`; a backup then saves no keys and no point.
+    pub has_journal: bool,
+    /// The point that waits for `warifu-node backup`.
+    pub prepared: Option<PreparedPoint>,
+    /// The latest complete point and the latest point that this store has stored; 0 for none.
+    pub points_kept: [u64; 2],
+    /// The oldest KEK generation that the saved keys need.
+    pub generation_kept: u64,
+}
+
+/// A point in the data directory that has this node's shares of every key in use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PreparedPoint {
+    pub index: u64,
+    pub keys: u64,
+    /// The SHA-256 of the registry's file and of the shares' file.
+    pub digests: [Sha256; 2],
+    generation: u64,
+    journal_line: u64,
+}
+
+/// The latest point on its way from the state machine to a backup.
+#[derive(Default)]
+pub(crate) struct PointSlot {
+    stage: Mutex<Stage>,
+    filled: Notify,
+}
+
+#[derive(Default, Clone)]
+enum Stage {
+    #[default]
+    Empty,
+    Frozen(Arc<Frozen>),
+    Prepared(PreparedPoint),
+    Failed(String),
+}
+
+struct Frozen {
+    state: FrozenState,
+    shares: FrozenShares,
+    journal_line: u64,
+}
+
+impl PointSlot {
+    pub(crate) fn is_opened_by(entry: &AppliedEntry) -> bool {
+        let AppliedPayload::Command(bytes) = &entry.payload else { return false };
+        let command = LogEntry::decode(bytes).map(|entry| entry.command);
+        matches!(command, Ok(Command::Backup(signed)) if matches!(signed.body, BackupStep::Open { .. }))
+    }
+
+    /// Freezes the stores, unless the entry at `index` was refused. No share of this state has been deleted yet.
+    pub(crate) fn freeze(&self, index: u64, state: &StateDatabase, local: &LocalStore) -> anyhow::Result<()> {
+        let state = state.freeze()?;
+        if registry::backups(state.view())?.open.is_some_and(|point| point.index == index) {
+            let frozen =
+                Frozen { state, shares: local.freeze_shares()?, journal_line: local.mark(Mark::JournalLines)? };
+            *self.stage.lock() = Stage::Frozen(Arc::new(frozen));
+            self.filled.notify_one();
+        }
+        Ok(())
+    }
+}
+
+/// Prepares points, requests backups, and tells the cluster what this site has.
+pub struct BackupService {
+    pub(crate) context: NodeContext,
+    pub(crate) orders: Arc<OrderService>,
+    pub(crate) journal: Option<Arc<Journal>>,
+    pub(crate) slot: Arc<PointSlot>,
+    pub(crate) data: PathBuf,
+}
+
+/// What the node should do about its backups now.
+struct Review {
+    status: BackupStatus,
+    /// True if a backup should open a new point.
+    is_outdated: bool,
+    /// A point that the cluster counts on, and that this site no longer has.
+    lost: Option<u64>,
+    need: Option<Need>,
+}
+
+/// The reason for a backup. The node requests one for each, and with a journal again every hour.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Need {
+    Store { point: u64 },
+    Rotated { generation: u64 },
+    Prune { generation: u64, complete: u64 },
+    NewPoint { after: u64 },
+}
+
+impl BackupService {
+    pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+        let work = async {
+            let mut requested = None;
+            loop {
+                if let Err(error) = self.step(&mut requested).await {
+                    tracing::debug!("cannot look after the backups: {error:#}");
+                }
+                let _ = tokio::time::timeout(TICK, self.slot.filled.notified()).await;
+            }
+        };
+        tokio::select! {
+            _ = stop.wait_for(|stop| *stop) => {}
+            () = work => {}
+        }
+    }
+
+    pub(crate) async fn answer(self: &Arc<Self>, request: BackupRequest) -> anyhow::Result<BackupStatus> {
+        let Review { status, is_outdated, .. } = self.on_disk(Self::review).await?;
+        match request {
+            BackupRequest::Status => return Ok(status),
+            BackupRequest::SharesKept(backup) => {
+                self.on_disk(move |this| Ok(this.context.local.note_backup(&backup)?)).await?
+            }
+            BackupRequest::Prepare => {
+                self.journal()?.sync().await?;
+                if is_outdated {
+                    self.log(BackupStep::Open { after: status.latest.map_or(0, |point| point.index) }).await?;
+                }
+            }
+            BackupRequest::Stored { point } => {
+                let prepared =
+                    status.prepared.filter(|one| one.index == point).context("a newer point has superseded it")?;
+                self.note_stored(prepared).await?;
+            }
+            BackupRequest::Pruned { generation } => {
+                let generation = generation.min(status.generation_kept);
+                self.on_disk(move |this| Ok(this.context.local.set_mark(Mark::SavedGeneration, generation)?)).await?;
+                let local = Arc::clone(&self.context.local);
+                // The KEK's manager reports a failure, and tries again.
+                tokio::spawn(async move { local.resume_rotation().await });
+            }
+            BackupRequest::Missing { point } => {
+                self.on_disk(move |this| {
+                    let local = &this.context.local;
+                    Ok(local.set_mark(Mark::JournalSince, local.mark(Mark::JournalSince)?.max(point))?)
+                })
+                .await?;
+                self.log(BackupStep::Lost { point }).await?;
+            }
+            BackupRequest::Drilled { at } => self.log(BackupStep::Drilled { at }).await?,
+        }
+        let Review { status, need, .. } = self.on_disk(Self::review).await?;
+        if need.is_none() && self.journal.is_some() {
+            // The running backup has served the request, and another would open the next point.
+            let _ = tokio::fs::remove_file(self.data.join(REQUEST_FILE)).await;
+        }
+        Ok(status)
+    }
+
+    async fn step(self: &Arc<Self>, requested: &mut Option<(Need, Option<u64>)>) -> anyhow::Result<()> {
+        let stage = self.slot.stage.lock().clone();
+        if let Stage::Frozen(frozen) = stage {
+            let (this, written) = (Arc::clone(self), Arc::clone(&frozen));
+            let prepared = blocking::run_behind_signing(move || this.prepare(&written)).await?;
+            let mut stage = self.slot.stage.lock();
+            if matches!(&*stage, Stage::Frozen(latest) if Arc::ptr_eq(latest, &frozen)) {
+                let failed = |error| {
+                    tracing::warn!("cannot prepare the backup point: {error:#}");
+                    Stage::Failed(format!("{error:#}"))
+                };
+                *stage = prepared.map_or_else(failed, Stage::Prepared);
+            }
+        }
+        let Review { lost, need, .. } = self.on_disk(Self::review).await?;
+        let need = need.map(|need| (need, self.journal.is_some().then(|| clock::now().0 / POINT_PATIENCE_MILLIS)));
+        if std::mem::replace(requested, need) != need
+            && need.is_some()
+            && let Err(error) = tokio::fs::write(self.data.join(REQUEST_FILE), "").await
+        {
+            tracing::warn!(%error, "cannot request a backup");
+        }
+        let Some(point) = lost else { return Ok(()) };
+        self.log(BackupStep::Lost { point }).await
+    }
+
+    /// Writes a point into the data directory, so that its views need not stay open until a backup comes.
+    fn prepare(&self, frozen: &Frozen) -> anyhow::Result<PreparedPoint> {
+        let (local, directory) = (&self.context.local, self.data.join(POINT_DIRECTORY));
+        durable::remove(&directory)?;
+        durable::create_directory(&directory)?;
+        let PointSummary { index, keys, .. } = PointSummary::of(frozen.state.view())?;
+        let files = PointFiles::new(&directory, local.meta().store, index);
+        let write = || {
+            let shares = durable::write_with(&files.shares, |file| {
+                Ok(local.write_frozen(&frozen.shares, file, &files.shares)?)
+            })?;
+            let held = files.count_shares(frozen.state.view(), self.context.identity.node(), &*local.kek()?)?;
+            ensure!(held == keys, "this node had the shares of only {held} of {keys} keys; wait for its repair");
+            durable::write_with(&files.registry, |file| Ok(frozen.state.write_to(file)?))?;
+            let (generation, journal_line) = (shares.oldest_generation(), frozen.journal_line);
+            Ok(PreparedPoint { index, keys, digests: files.digests()?, generation, journal_line })
+        };
+        write().inspect_err(|_| drop(files.remove()))
+    }
+
+    async fn note_stored(self: &Arc<Self>, prepared: PreparedPoint) -> anyhow::Result<()> {
+        let PreparedPoint { index: point, generation, journal_line: line, .. } = prepared;
+        self.on_disk(move |this| {
+            this.context.local.queue_for_journal(JournalEntry::Covers { point, line })?;
+            Ok(this.context.local.set_marks([(Mark::StoredPoint, point), (Mark::StoredGeneration, generation)])?)
+        })
+        .await?;
+        self.journal()?.sync().await?;
+        self.log(BackupStep::Stored { point }).await?;
+        self.on_disk(move |this| {
+            PointFiles::new(&this.data.join(POINT_DIRECTORY), this.context.local.meta().store, point).remove()
+        })
+        .await
+    }
+
+    fn review(&self) -> anyhow::Result<Review> {
+        let NodeContext { local, state, current, identity, gate, .. } = &self.context;
+        // The lock also keeps two reviews from recording different complete points.
+        let stage = self.slot.stage.lock();
+        let (backups, cluster, kek) = (registry::backups(&state.view()?)?, current.cluster(), local.kek_status()?);
+        let (own, now, since) = (identity.node(), clock::now(), local.mark(Mark::JournalSince)?);
+        let stored = (local.mark(Mark::StoredPoint)?, local.mark(Mark::StoredGeneration)?);
+        let mut complete = (local.mark(Mark::CompletePoint)?, local.mark(Mark::CompleteGeneration)?);
+        if complete != stored && backups.complete.as_ref().is_some_and(|point| point.index == stored.0) {
+            complete = stored;
+            local.set_marks([(Mark::CompletePoint, complete.0), (Mark::CompleteGeneration, complete.1)])?;
+        }
+        let oldest_alive = kek.destroyed.last().map_or(0, |generation| u64::from(generation.0) + 1);
+        let has_journal = self.journal.as_ref().is_some_and(|journal| !journal.is_lost());
+        let is_usable = |(index, generation): (u64, u64)| has_journal && index > since && generation >= oldest_alive;
+        let is_lost = |point: &&BackupPoint| {
+            point.stored.contains(&own)
+                && ![complete, stored].into_iter().any(|one| one.0 == point.index && is_usable(one))
+        };
+        let lost = backups.complete.iter().chain(&backups.open).find(is_lost).map(|point| point.index);
+
+        let latest = backups.latest().cloned().unwrap_or_default();
+        let has_latest = latest.stored.contains(&own);
+        let (prepared, failure) = match &*stage {
+            Stage::Prepared(one)
+                if one.index == latest.index && !has_latest && is_usable((one.index, one.generation)) =>
+            {
+                (Some(one.clone()), None)
+            }
+            Stage::Failed(reason) => (None, Some(reason.clone())),
+            _ => (None, None),
+        };
+        let is_preparing = matches!(*stage, Stage::Frozen(_));
+        let generation = kek.current.map_or(0, |generation| generation.0.into());
+        let age = now.0.saturating_sub(latest.at.0);
+        let is_rotated = has_latest && stored.1 != generation;
+        // Sites that back up only once a day must still meet at one point.
+        let is_awaited = backups.open.is_some() && age < OPEN_MILLIS_MAX;
+        let is_current = has_latest && !is_rotated && (is_awaited || !backups.has_changes);
+        let is_fresh = (is_awaited || age < POINT_PATIENCE_MILLIS) && (is_current || prepared.is_some());
+        let rest = match (&failure, &backups.open) {
+            (Some(_), _) => REST_MILLIS[1],
+            (None, Some(_)) => POINT_PATIENCE_MILLIS,
+            (None, None) if is_rotated => 0,
+            (None, None) => {
+                (backups.completed_at.0.saturating_sub(latest.at.0) * REST_FACTOR).clamp(REST_MILLIS[0], REST_MILLIS[1])
+            }
+        };
+        let generation_kept = complete.1.max(oldest_alive).max(1);
+        let need = if kek.rotating || is_preparing {
+            None
+        } else if prepared.is_some() {
+            Some(Need::Store { point: latest.index })
+        } else if local.lacks_backup()? {
+            Some(Need::Rotated { generation })
+        } else if (1..generation_kept).contains(&local.mark(Mark::SavedGeneration)?) {
+            Some(Need::Prune { generation: generation_kept, complete: complete.0 })
+        } else {
+            let is_able = has_journal && gate.is_open() && current.log_version() >= BACKUP_POINTS_SINCE;
+            (!is_current && age >= rest && is_able && local.share_count()? > 0)
+                .then_some(Need::NewPoint { after: latest.index })
+        };
+        let status = BackupStatus {
+            recoverable_from: backups.recoverable(&cluster).map(|point| point.at),
+            sites_needed: cluster.backup_quorum(),
+            sites_lacking: cluster.node_ids().into_iter().filter(|node| !latest.stored.contains(node)).collect(),
+            latest: backups.latest().cloned(),
+            trouble: self
+                .journal()
+                .map_or_else(|error| Some(error.to_string()), |journal| journal.trouble())
+                .or(failure),
+            is_preparing,
+            has_journal: self.journal.is_some(),
+            prepared,
+            points_kept: [complete.0, stored.0],
+            generation_kept,
+        };
+        self.set_gauges(&backups, &status);
+        let is_outdated = !is_preparing && !is_fresh;
+        Ok(Review { status, is_outdated, lost, need })
+    }
+
+    fn set_gauges(&self, backups: &Backups, status: &BackupStatus) {
+        let (metrics, own) = (&self.context.metrics, self.context.identity.node());
+        let age =
+            |time: Option<UnixMillis>| time.map_or(-1, |time| whole(clock::now().0.saturating_sub(time.0) / 1000));
+        metrics.recovery_point_age.set(age(status.recoverable_from));
+        metrics
+            .recovery_point_stored
+            .set(backups.complete.as_ref().is_some_and(|point| point.stored.contains(&own)).into());
+        metrics.recovery_drill_age.set(age(backups.drills.get(&own).copied()));
+    }
+
+    fn journal(&self) -> anyhow::Result<&Arc<Journal>> {
+        self.journal.as_ref().context("the node keeps no journal: set `journal` in [node], and restart it")
+    }
+
+    async fn log(&self, step: BackupStep) -> anyhow::Result<()> {
+        ensure!(self.context.gate.is_open(), "the node is not confirmed");
+        self.orders.log_for_administrator(Command::Backup(self.context.identity.sign(step))).await
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let this = Arc::clone(self);
+        blocking::run(move || work(&this)).await?
+    }
+}

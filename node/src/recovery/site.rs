@@ -1,0 +1,215 @@
+//! A site without its node: its offer, and its consent to a plan. Both read only the backups, the saved keys and the
+//! journal.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use warifu_core::identity::NodeIdentity;
+use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, PointSummary, store_of};
+use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
+use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, UnixMillis, verify_roster_chain};
+
+use super::fence::Fence;
+use super::{PointFiles, SavedKeys, journal};
+use crate::config::{KekSource, NodeConfig};
+use crate::kek::manager::connect;
+use crate::keys::{NodeKeys, load_identity_key};
+use crate::state::StateDatabase;
+use crate::store::DatabaseOptions;
+use crate::{clock, durable, start_files};
+
+/// The offered journal begins this long before the site's oldest point, because the plan may choose an older one.
+const JOURNAL_LEAD_MILLIS: u64 = 7 * 24 * 3_600_000;
+
+pub(super) struct Site {
+    pub(super) config: NodeConfig,
+    pub(super) genesis: Arc<Genesis>,
+    pub(super) backups: PathBuf,
+    pub(super) keys: PathBuf,
+    pub(super) journal: PathBuf,
+}
+
+impl Site {
+    pub(super) fn open(config: NodeConfig, backups: PathBuf, keys: PathBuf) -> anyhow::Result<Self> {
+        let genesis = Arc::new(start_files::read_genesis(&config.node.genesis)?);
+        let journal =
+            config.node.journal.clone().context("set `journal` in [node] to the directory of this site's journal")?;
+        Ok(Self { config, genesis, backups, keys, journal })
+    }
+
+    /// Keeps the node and other recovery commands away from the data directory, until the result is dropped.
+    pub(super) fn lock(&self) -> anyhow::Result<Vec<File>> {
+        start_files::refuse_root_for(&self.keys)?;
+        durable::create_directory(&self.config.node.data)?;
+        let lock = |path: &Path| {
+            let file = durable::open(path)?;
+            file.try_lock().ok().with_context(|| {
+                format!("{} is in use: stop the node, and run one command at a time", path.display())
+            })?;
+            Ok(file)
+        };
+        [self.config.node.data.clone(), self.config.local_store()]
+            .iter()
+            .filter(|path| path.exists())
+            .map(|path| lock(path))
+            .collect()
+    }
+
+    /// Checks every point, and signs the offer. `say` gets the progress, and the reason for each point that is left out.
+    pub(super) fn offer(
+        &self,
+        is_drill: bool,
+        address: Option<&str>,
+        say: impl Fn(String),
+    ) -> anyhow::Result<NodeSigned<Offer>> {
+        let (node, cluster) = (self.config.node.id, self.genesis.cluster());
+        let temporary = is_drill.then(tempfile::tempdir).transpose().context("cannot create a temporary directory")?;
+        let scratch =
+            temporary.as_ref().map_or(&*self.config.node.data, |directory| directory.path()).join("recovery-scratch");
+        let check = |files: PointFiles| {
+            say(format!("checking point {}", files.index));
+            self.check(&files, &scratch)
+                .inspect_err(|error| say(format!("point {} is left out: {error:#}", files.index)))
+                .ok()
+        };
+        let (mut points, mut rosters): (Vec<_>, Vec<_>) =
+            PointFiles::list(&self.backups)?.into_iter().filter_map(check).unzip();
+        durable::remove(&scratch)?;
+        let journals =
+            self.journals(points.first().map(|oldest| oldest.point.at.minus(JOURNAL_LEAD_MILLIS)).unwrap_or_default())?;
+        points.iter_mut().for_each(|one| one.is_journalled = journals.covers(one.point.index));
+        let (mut journal, of_point) = (journals.into_extract(), rosters.pop().unwrap_or_default());
+        journal.has_consent_rule |= of_point.has_consent_rule;
+        if of_point.roster.len() > journal.roster.len() {
+            (journal.roster, journal.consents) = (of_point.roster, of_point.consents);
+        }
+        // A lost store journals nothing until its replacement has caught up. A recovery leaves no such gap.
+        let was_lost = |order: &Order| matches!(&order.body.command, OrderCommand::ReplaceStore { node: new, store } if new.id == node && *store != store_of(&new.identity));
+        points.iter_mut().for_each(|one| {
+            one.is_journalled &= !journal.roster.iter().skip(one.point.revision as usize).any(was_lost)
+        });
+        let roster = verify_roster_chain(&self.genesis, &journal.roster).context("the journal's roster")?;
+        let entry = roster.node(node).with_context(|| format!("the journal's roster has no node {node}"))?;
+        let (identity, address) = (self.saved_identity(entry)?, address.unwrap_or(&entry.address));
+        let successor = (!is_drill).then(|| self.new_keys(entry)).transpose()?.map(|keys| keys.entry(node, address));
+        Ok(identity.sign(Offer { cluster, made_at: clock::now(), successor, points, journal }))
+    }
+
+    /// Checks the plan, has `confirm` ask the administrator, retires the old store, and only then signs.
+    pub(super) fn consent(
+        &self,
+        plan: &Plan,
+        file: &PlanFile,
+        confirm: impl FnOnce() -> anyhow::Result<()>,
+    ) -> anyhow::Result<Vec<NodeSigned<Consent>>> {
+        let (node, entry) = (self.config.node.id, self.old_entry(plan)?);
+        plan.approved(file)?;
+        let latest = clock::now().plus(plan.chain.cluster().policy.clock_skew_millis_max);
+        ensure!(
+            plan.body.at <= latest,
+            "the plan is dated {}, which is in the future: correct the clocks",
+            plan.body.at
+        );
+        let (old, new) = (self.saved_identity(entry)?, self.offered_keys(plan)?.identity(node, self.genesis.cluster()));
+        let journal = self.journals(plan.offer(node)?.journal.since)?.into_extract();
+        plan.check_journal(node, &journal, self.config.node.replacements_need_consent)?;
+        self.fence(entry).admits(plan)?;
+        confirm()?;
+        self.fence(entry).raise(plan)?;
+        Ok(plan.consent(file, &old, &new))
+    }
+
+    pub(super) fn old_entry<'a>(&self, plan: &'a Plan) -> anyhow::Result<&'a NodeEntry> {
+        plan.offer(self.config.node.id)?;
+        Ok(plan.chain.cluster().node(self.config.node.id).expect("a plan names only sites of its roster"))
+    }
+
+    pub(super) fn fence(&self, old: &NodeEntry) -> Fence {
+        Fence::new(&self.config, Some(&self.keys), &old.identity)
+    }
+
+    /// Returns the directory in which the successor of a store is put together.
+    pub(super) fn staging(&self, old: &NodeEntry) -> PathBuf {
+        self.config.node.data.join(format!("recovery-{}", store_of(&old.identity)))
+    }
+
+    /// Loads the new keys that the plan names for this site.
+    pub(super) fn offered_keys(&self, plan: &Plan) -> anyhow::Result<NodeKeys> {
+        let (node, directory) = (self.config.node.id, self.staging(self.old_entry(plan)?).join("keys"));
+        let named = plan.offer(node)?.successor.as_ref();
+        let keys = NodeKeys::load(&directory)
+            .ok()
+            .filter(|keys| named.is_some_and(|named| *named == keys.entry(node, &named.address)));
+        keys.with_context(|| format!("{} does not have the new keys that the plan names for this site: use the machine that made the offer, or make a new one", directory.display()))
+    }
+
+    pub(super) fn kek_of(&self, point: &PointFiles) -> anyhow::Result<KekSource> {
+        SavedKeys::new(&self.keys, self.config.node.id, point.store).kek(&self.config)
+    }
+
+    /// Loads a point's registry into a new store in a new directory.
+    pub(super) fn load_registry(&self, registry: &Path, directory: &Path) -> anyhow::Result<StateDatabase> {
+        durable::remove(directory)?;
+        durable::create_directory(directory)?;
+        let options = DatabaseOptions { cache_bytes: self.config.store.state_cache_bytes };
+        let (state, path) = (
+            StateDatabase::open(&directory.join("state.redb"), options, Arc::clone(&self.genesis))?,
+            registry.to_owned(),
+        );
+        state
+            .install_snapshot(move || File::open(&path), 0, Vec::new())
+            .with_context(|| format!("cannot load {}", registry.display()))?;
+        Ok(state)
+    }
+
+    /// Returns the point, and its roster in the form of a journal.
+    fn check(&self, files: &PointFiles, scratch: &Path) -> anyhow::Result<(OfferedPoint, Extract)> {
+        let (node, state) = (self.config.node.id, self.load_registry(&files.registry, scratch)?);
+        let (view, kek) = (state.view()?, connect(&self.kek_of(files)?, self.genesis.cluster(), node)?);
+        let point = PointSummary::of(&view)?;
+        ensure!(point.index == files.index, "its file has the registry of point {}", point.index);
+        let roster = Extract {
+            roster: view.roster_orders(0, usize::MAX)?,
+            consents: roster_consents(&view, 0, usize::MAX)?.into_iter().flat_map(|(_, consents)| consents).collect(),
+            has_consent_rule: consent_rule(&view)?.holds,
+            ..Extract::default()
+        };
+        Ok((OfferedPoint { point, shares: files.count_shares(&view, node, &*kek)?, is_journalled: false }, roster))
+    }
+
+    fn journals(&self, since: UnixMillis) -> anyhow::Result<Journals> {
+        journal::read(&self.journal, self.config.node.id, since)
+    }
+
+    /// Finds the identity key among the saved keys. A site that has never backed up may still have its own.
+    fn saved_identity(&self, entry: &NodeEntry) -> anyhow::Result<NodeIdentity> {
+        let mut reasons = String::new();
+        let saved = SavedKeys::list(&self.keys, entry.id)?.into_iter().map(|keys| keys.0);
+        for directory in saved.chain([self.config.node.keys.clone()]).filter(|directory| directory.exists()) {
+            match load_identity_key(&directory).map(|key| NodeIdentity::new(entry.id, self.genesis.cluster(), key)) {
+                Ok(identity) if identity.public_key() == entry.identity => return Ok(identity),
+                Ok(_) => reasons += &format!("; {} has the key of another store or cluster", directory.display()),
+                Err(error) => reasons += &format!("; {:#}", anyhow::Error::from(error)),
+            }
+        }
+        anyhow::bail!(
+            "{} does not have the identity key that the roster names for node {}{reasons}",
+            self.keys.display(),
+            entry.id
+        )
+    }
+
+    /// Generates the new keys once, so that a repeated offer fits an earlier plan.
+    fn new_keys(&self, old: &NodeEntry) -> anyhow::Result<NodeKeys> {
+        let [directory, unfinished] = ["keys", "keys.tmp"].map(|name| self.staging(old).join(name));
+        if !directory.exists() {
+            durable::remove(&unfinished)?;
+            NodeKeys::init(&unfinished, old.id, &old.address)?;
+            durable::sync_parent(&unfinished.join("identity.key"))?;
+            durable::rename(&unfinished, &directory)?;
+        }
+        Ok(NodeKeys::load(&directory)?)
+    }
+}
