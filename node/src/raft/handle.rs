@@ -236,7 +236,9 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
                 raft.change_membership(ids, false).await.map_err(|error| refused(&error))?;
             }
             let found = members().ok_or_else(|| refused(&"the membership is invalid"))?;
-            let extra: BTreeSet<u64> = found.nodes.keys().filter(|id| !nodes.contains_key(id)).map(number).collect();
+            // A learner with a new key leaves first, because raft keeps the connection and the progress of a member.
+            let is_gone = |id: &&NodeId| nodes.get(id).is_none_or(|new| new.spki != found.nodes[id].spki);
+            let extra: BTreeSet<u64> = found.nodes.keys().filter(is_gone).map(number).collect();
             if !extra.is_empty() {
                 raft.change_membership(ChangeMembers::RemoveNodes(extra), true)
                     .await
