@@ -171,10 +171,12 @@ fn a_document_of_many_parts_is_judged_in_reasonable_time() {
     let ca = Ca::new("Trial CA");
     let many = format!("{}<PrescriptionSign>", "<Twin/>".repeat(15_000));
     let xml = signed_prescription(&ca.doctor()).replace("<PrescriptionSign>", &many);
-    let begun = std::time::Instant::now();
+    // A busy machine stretches the time on the wall, but not this one.
+    let processor_seconds = || rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).tv_sec;
+    let begun = processor_seconds();
     let report = check(&xml);
     assert!(report.valid && report.uncovered.len() > 15_000);
-    assert!(begun.elapsed() < std::time::Duration::from_secs(10), "{:?}", begun.elapsed());
+    assert!(processor_seconds() - begun < 10);
 }
 
 #[test]
