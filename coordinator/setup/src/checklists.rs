@@ -45,7 +45,7 @@ fn consent_rule(setup: &Setup, duty: &Duty<'_>) -> Option<String> {
         format!(
             "Check that `{PIN_FILE}`, which comes with the signed genesis, holds the cluster id that the officers \
              noted. Set `WARIFU_ROSTER_PIN` to it wherever you run `warifu`, and `roster_pin` in a registrar's settings. \
-             Enrol no key until `warifu status` says \"replacing a store needs the consent of {} sites\".",
+             Enrol no key until the status says \"replacing a store needs the consent of {} sites\".",
             setup.threshold
         )
     })
