@@ -160,9 +160,8 @@ impl Destinations<'_> {
         let BackupStatus { points_kept, generation_kept, .. } = ask(&socket, BackupRequest::Status).await?;
         let mut earlier = SavedKeys::list(self.keys_to, node)?;
         earlier.retain(|keys| *keys != self.keys());
-        for point in points_kept.into_iter().filter(|point| *point > 0) {
-            let files = PointFiles::new(self.to, self.store, point);
-            if !files.registry.exists() || !files.shares.exists() {
+        for point in std::collections::BTreeSet::from(points_kept).into_iter().filter(|point| *point > 0) {
+            if !PointFiles::new(self.to, self.store, point).is_intact()? {
                 ask(&socket, BackupRequest::Missing { point }).await?;
             }
         }

@@ -8,7 +8,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use warifu_api::{FactsAnswer, FactsFailure};
-use warifu_protocol::facts::FactQuery;
+use warifu_protocol::facts::{FactQuery, Question};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 
 use super::fleet::Nodes;
@@ -41,7 +41,9 @@ impl Nodes {
         let ask = |node| async move { (node, self.ask(node, call, FACTS_CALL_DEADLINE).await) };
         let mut asked: FuturesUnordered<_> = cluster.node_ids().into_iter().map(ask).collect();
         let (mut answer, mut is_old) = (FactsAnswer { signed: Vec::new(), failures: Vec::new() }, false);
-        let mut until = Instant::now() + READ_TRANSFER_DEADLINE;
+        // The asker waits only briefly for journals, and must learn that too few have answered.
+        let is_brief = matches!(query.questions.first(), Some(Question::Journalled(_)));
+        let mut until = Instant::now() + if is_brief { 2 * READ_SETTLE } else { READ_TRANSFER_DEADLINE };
         while let Ok(Some((node, reply))) = timeout_at(until, asked.next()).await {
             let reason = match reply {
                 Ok(OrderReply::View(Some(View::Facts(signed)))) if signed.node == node => {

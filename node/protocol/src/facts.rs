@@ -58,6 +58,8 @@ pub enum Question {
     Origin(CredentialId),
     /// Does the complete backup point have this credential's key?
     BackedUp(CredentialId),
+    /// Has the site just journalled the order with this digest?
+    Journalled(Sha256),
 }
 
 /// A node's answer to a question.
@@ -85,6 +87,8 @@ pub enum Answer {
     Origin(Option<crate::Origin>),
     /// Absent if the cluster has no backup point that was ever complete.
     BackedUp(Option<bool>),
+    /// Absent as for `backed-up`. Only true makes a fact, and only from as many nodes as a stop needs.
+    Journalled(Option<bool>),
 }
 
 /// The progress of an order.
@@ -197,7 +201,11 @@ impl FactQuery {
             let given = || valid.iter().map(|answers| &answers[place]);
             let votes = given().map(|answer| (given().filter(|other| *other == answer).count(), answer));
             let (count, answer) = votes.max_by_key(|(count, _)| *count)?;
-            (count >= needed).then(|| answer.clone())
+            let is_enough = match answer {
+                Answer::Journalled(Some(has)) => *has && count >= cluster.stop_quorum(),
+                _ => count >= needed,
+            };
+            is_enough.then(|| answer.clone())
         };
         (0..self.questions.len()).map(agreed).collect::<Option<_>>().ok_or(TallyError::Disagreement { needed })
     }

@@ -4,7 +4,7 @@
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 use warifu_core::recovery::JournalEntry;
-use warifu_protocol::{Command, LogEntry, Order, StopCommand, UnixMillis};
+use warifu_protocol::{Command, LogEntry, Order, Sha256, StopCommand, UnixMillis};
 
 use super::marks::{mark_in, write_mark};
 use super::{HoldEnd, LocalStore, LocalStoreError, Mark};
@@ -12,6 +12,8 @@ use crate::clock;
 use crate::store::StoreError;
 
 const OUTBOX: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("journal_outbox");
+/// Restrictions that are remembered for the desk, which asks right after its orders.
+const RECENT_MAX: usize = 4096;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Waiting {
@@ -24,6 +26,7 @@ impl LocalStore {
     /// Begins the journal, or begins it again after a gap, with the stops that are held now. The gap ends at the
     /// index `after`, or at the applied one.
     pub(crate) fn begin_journal(&self, after: u64) -> Result<(), LocalStoreError> {
+        self.journalled.lock().clear();
         Ok(self.database.write_blocking(move |transaction| {
             write_mark(transaction, Mark::JournalSince, super::meta::recorded(transaction)?.max(after))?;
 
@@ -55,8 +58,17 @@ impl LocalStore {
         })?)
     }
 
-    /// Notes that the journal has the lines up to a number, and is now this long.
-    pub(crate) fn note_journalled(&self, through: u64, bytes: u64) -> Result<(), LocalStoreError> {
+    /// Returns true if this restriction has recently been written to the journal.
+    pub(crate) fn has_journalled(&self, order: Sha256) -> bool {
+        self.journalled.lock().contains(&order)
+    }
+
+    /// Notes that the journal has the lines up to a number, with these restrictions, and is now this long.
+    pub(crate) fn note_journalled(&self, through: u64, bytes: u64, orders: Vec<Sha256>) -> Result<(), LocalStoreError> {
+        let mut recent = self.journalled.lock();
+        recent.splice(..0, orders);
+        recent.truncate(RECENT_MAX);
+        drop(recent);
         Ok(self.database.write_blocking(move |transaction| {
             transaction.open_table(OUTBOX)?.retain_in(..=through, |_, _| false)?;
             write_mark(transaction, Mark::JournalBytes, bytes)

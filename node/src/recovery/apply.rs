@@ -52,6 +52,9 @@ impl Site {
         let (chain, plan) = (plan.signed_chain(&self.genesis, file)?, Arc::new(plan));
         let (old, node) = (self.old_entry(&plan)?, &self.config.node);
         self.fence(old).require(&plan)?;
+        if let Some(new) = &plan.offer(node.id)?.successor {
+            super::refuse_retired(&self.config, &new.identity).context("this is the plan of an earlier recovery")?;
+        }
         let staging = self.staging(old);
         let [built, cleared, done] =
             ["built", "cleared", "done"].map(|step| staging.join(format!("{step}-{}", plan.digest)));

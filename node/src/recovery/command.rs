@@ -93,7 +93,10 @@ impl RecoverCommand {
                 let offer = site.offer(drill, address.as_deref(), say)?;
                 say(format!("site {} offers {}", offer.node, offer.body.describe_points()));
                 offer.body.successor.iter().for_each(|node| say(format!("its new key is {}", node.identity)));
-                print(&offer)
+                print(&offer)?;
+                let works = offer.body.points.iter().any(|one| one.is_journalled && offer.body.has(&one.point));
+                ensure!(works || !drill, "this site's backups would not help in a recovery: back up again");
+                Ok(())
             }
             Self::Consent { site, plan, yes } => {
                 let site = site.open()?;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use tokio::sync::watch;
-use warifu_core::recovery::{JournalEntry, JournalLine, Journals};
+use warifu_core::recovery::{CrlNumbers, JournalEntry, JournalLine, Journals, Restriction};
 use warifu_core::registry::{self, Registry as _};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
@@ -38,10 +38,18 @@ const LINE_BYTES_MAX: u64 = 8 * LOG_ENTRY_BYTES_MAX as u64;
 pub struct Journal {
     context: NodeContext,
     path: PathBuf,
-    /// Held during a write, so that a hanging mount occupies one thread. It is true once the consent rule is journalled.
-    turn: Arc<tokio::sync::Mutex<bool>>,
+    /// Held during a write, so that a hanging mount occupies one thread.
+    turn: Arc<tokio::sync::Mutex<Written>>,
     trouble: parking_lot::Mutex<Option<String>>,
     is_lost: AtomicBool,
+}
+
+/// What this process has journalled of the state.
+#[derive(Default)]
+struct Written {
+    has_rule: bool,
+    crls: CrlNumbers,
+    crls_read_at: Option<Instant>,
 }
 
 impl Journal {
@@ -118,7 +126,7 @@ impl Journal {
         written.with_context(|| format!("cannot write the journal {}", self.path.display()))
     }
 
-    fn write(&self, has_rule: &mut bool) -> anyhow::Result<()> {
+    fn write(&self, written: &mut Written) -> anyhow::Result<()> {
         let local = &self.context.local;
         let known = local.mark(Mark::JournalBytes)?;
         // A missing file is not created again: the directory may be a bare mount point.
@@ -133,20 +141,32 @@ impl Journal {
             tracing::warn!("the journal has lost lines, and begins again; this site needs a new backup point");
             local.begin_journal(0)?;
             local.set_mark(Mark::JournalBytes, 0)?;
-            *has_rule = false;
+            *written = Written::default();
         }
-        self.queue_roster(has_rule)?;
+        self.queue_roster(&mut written.has_rule)?;
+        // CRLs come in thousands, and each look reads them all.
+        if written.crls_read_at.is_none_or(|at| at.elapsed() >= TICK) {
+            let mut crls = std::mem::take(&mut written.crls);
+            let entries = crls.update(&self.context.state.view()?)?;
+            entries.into_iter().try_for_each(|entry| local.queue_for_journal(entry))?;
+            (written.crls, written.crls_read_at) = (crls, Some(Instant::now()));
+        }
         // A crash may have cut the last line.
         let mut text = if length == known { Vec::new() } else { vec![b'\n'] };
         while let waiting = local.waiting_for_journal(BATCH)?
             && let Some(&(last, ..)) = waiting.last()
         {
-            let state = self.context.state.view()?;
+            let (state, mut orders) = (self.context.state.view()?, Vec::new());
             for (number, at, waiting) in waiting {
                 let entry = match waiting {
                     Waiting::Order(order, index) => JournalEntry::of_order(&state, order, index)?,
                     Waiting::Entry(entry) => entry,
                 };
+                if let JournalEntry::Restriction(Restriction { order, .. }) | JournalEntry::Roster { order, .. } =
+                    &entry
+                {
+                    orders.push(order.body.digest());
+                }
                 text.append(&mut encode(&JournalLine { number, at, entry }));
             }
             drop(state);
@@ -155,7 +175,7 @@ impl Journal {
             if known == 0 {
                 durable::sync_parent(&self.path)?;
             }
-            local.note_journalled(last, file.metadata()?.len())?;
+            local.note_journalled(last, file.metadata()?.len(), orders)?;
         }
         Ok(())
     }

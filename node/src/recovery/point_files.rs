@@ -1,10 +1,10 @@
 //! The two files of a backup point: a snapshot of the registry, and a backup of the shares from the same instant.
 
-use std::io::Read as _;
+use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_protocol::canonical::Hasher;
 use warifu_protocol::{NodeId, Sha256, StoreId};
@@ -14,6 +14,9 @@ use crate::durable;
 use crate::kek::KekProvider;
 use crate::local::check_backup;
 use crate::state::StateView;
+
+/// Shares that are checked together.
+const BATCH: usize = 512;
 
 /// The files of one store's point in a directory.
 pub(crate) struct PointFiles {
@@ -50,13 +53,33 @@ impl PointFiles {
                 "{} differs from what the node wrote; check both disks",
                 to.shares.with_extension("*").display()
             );
-            Ok(())
+            durable::write(&to.checksums(), to.listing(digests).as_bytes())
         };
         copy().inspect_err(|_| drop(to.remove()))
     }
 
+    /// Returns true if a copy is still as it was written.
+    pub(crate) fn is_intact(&self) -> anyhow::Result<bool> {
+        let compare = || anyhow::Ok(std::fs::read(self.checksums())? == self.listing(self.digests()?).as_bytes());
+        match compare() {
+            Err(error) if error.downcast_ref().map(std::io::Error::kind) == Some(ErrorKind::NotFound) => Ok(false),
+            compared => compared.with_context(|| format!("cannot verify {}", self.checksums().display())),
+        }
+    }
+
+    fn checksums(&self) -> PathBuf {
+        self.shares.with_extension("sha256")
+    }
+
+    /// Returns the digests in the format of `sha256sum`.
+    fn listing(&self, [registry, shares]: [Sha256; 2]) -> String {
+        let Self { store, index, .. } = self;
+        format!("{registry}  point-{store}-{index}.registry\n{shares}  point-{store}-{index}.shares\n")
+    }
+
     pub(crate) fn remove(&self) -> anyhow::Result<()> {
-        let paths = [&self.registry, &self.shares].map(|path| [path.clone(), path.with_added_extension("tmp")]);
+        let paths = [&self.registry, &self.shares, &self.checksums()]
+            .map(|path| [path.clone(), path.with_added_extension("tmp")]);
         paths.iter().flatten().try_for_each(|path| durable::remove(path))
     }
 
@@ -73,31 +96,48 @@ impl PointFiles {
         Ok([digest(&self.registry)?, digest(&self.shares)?])
     }
 
-    /// Opens every share, and counts the keys in use whose public commitments in the registry the shares match.
+    /// Opens every share, and counts the keys in use that have one of their current epoch. `passes` counts a batch.
     pub(super) fn count_shares(
         &self,
         registry: &StateView,
         node: NodeId,
         kek: &dyn KekProvider,
+        passes: impl Fn(&[(KeyShare, CredentialRecord)]) -> usize,
     ) -> anyhow::Result<u64> {
-        let fits = |opened: &[u8]| {
+        let current = |opened: &[u8]| {
             let share = ShareRecord::decode(opened).ok()?;
             let record = registry.credential(share.credential).ok()??;
-            if !record.needs_shares() || record.epoch != share.epoch {
-                return None;
-            }
-            Some(match share.open().ok()? {
-                KeyShare::Ed25519(own) => record.is_share_of(node, Some(own.verifying_share())),
-                KeyShare::Rsa(own) => {
-                    Shares::read_back(&own.encode(), &record.key?.rsa()?).ok()?.1.site() == node.get()
-                }
-            })
+            (record.needs_shares() && record.epoch == share.epoch).then_some((share.open().ok()?, record))
         };
-        let (file, mut count) = (durable::open(&self.shares)?, 0);
+        let (file, mut batch, mut count) = (durable::open(&self.shares)?, Vec::with_capacity(BATCH), 0);
         check_backup(&file, registry.cluster()?.cluster, node, kek, |opened| {
-            count += u64::from(fits(opened) == Some(true))
+            batch.extend(current(opened));
+            if batch.len() == BATCH {
+                count += passes(&batch);
+                batch.clear();
+            }
         })
         .with_context(|| self.shares.display().to_string())?;
-        Ok(count)
+        Ok((count + passes(&batch)) as u64)
     }
+}
+
+/// Counts the shares that match their public commitments. That takes milliseconds for an RSA key, so all cores work.
+pub(super) fn count_matching(node: NodeId, shares: &[(KeyShare, CredentialRecord)]) -> usize {
+    let matches = |(share, record): &(KeyShare, CredentialRecord)| {
+        Some(match share {
+            KeyShare::Ed25519(own) => record.is_share_of(node, Some(own.verifying_share())),
+            KeyShare::Rsa(own) => {
+                Shares::read_back(&own.encode(), &record.key.as_ref()?.rsa()?).ok()?.1.site() == node.get()
+            }
+        })
+    };
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| {
+        let parts = shares.chunks(BATCH.div_ceil(cores));
+        let threads = Vec::from_iter(
+            parts.map(|part| scope.spawn(move || part.iter().filter(|one| matches(one) == Some(true)).count())),
+        );
+        threads.into_iter().map(|thread| thread.join().unwrap_or(0)).sum()
+    })
 }

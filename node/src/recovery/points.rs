@@ -55,7 +55,7 @@ pub enum BackupRequest {
     Pruned {
         generation: u64,
     },
-    /// The files of a stored point are gone.
+    /// The files of a stored point are gone or damaged.
     Missing {
         point: u64,
     },
@@ -212,11 +212,7 @@ impl BackupService {
                 tokio::spawn(async move { local.resume_rotation().await });
             }
             BackupRequest::Missing { point } => {
-                self.on_disk(move |this| {
-                    let local = &this.context.local;
-                    Ok(local.set_mark(Mark::JournalSince, local.mark(Mark::JournalSince)?.max(point))?)
-                })
-                .await?;
+                self.on_disk(move |this| this.note_missing(point)).await?;
                 self.log(BackupStep::Lost { point }).await?;
             }
             BackupRequest::Drilled { at } => self.log(BackupStep::Drilled { at }).await?,
@@ -266,7 +262,9 @@ impl BackupService {
             let shares = durable::write_with(&files.shares, |file| {
                 Ok(local.write_frozen(&frozen.shares, file, &files.shares)?)
             })?;
-            let held = files.count_shares(frozen.state.view(), self.context.identity.node(), &*local.kek()?)?;
+            // The node checked the commitments when it sealed the shares. Doing so again would take hours.
+            let held =
+                files.count_shares(frozen.state.view(), self.context.identity.node(), &*local.kek()?, <[_]>::len)?;
             ensure!(held == keys, "this node had the shares of only {held} of {keys} keys; wait for its repair");
             durable::write_with(&files.registry, |file| Ok(frozen.state.write_to(file)?))?;
             let (generation, journal_line) = (shares.oldest_generation(), frozen.journal_line);
@@ -288,6 +286,22 @@ impl BackupService {
             PointFiles::new(&this.data.join(POINT_DIRECTORY), this.context.local.meta().store, point).remove()
         })
         .await
+    }
+
+    /// Gives up a point. An older one that is complete still counts.
+    fn note_missing(&self, point: u64) -> anyhow::Result<()> {
+        let (local, mut stage) = (&self.context.local, self.slot.stage.lock());
+        if matches!(&*stage, Stage::Prepared(one) if one.index == point) {
+            *stage = Stage::Empty;
+        }
+        let complete = local.mark(Mark::CompletePoint)?;
+        if point <= complete {
+            return Ok(local.set_mark(Mark::JournalSince, local.mark(Mark::JournalSince)?.max(point))?);
+        }
+        Ok(local.set_marks([
+            (Mark::StoredPoint, complete),
+            (Mark::StoredGeneration, local.mark(Mark::CompleteGeneration)?),
+        ])?)
     }
 
     fn review(&self) -> anyhow::Result<Review> {

@@ -12,6 +12,7 @@ use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
 use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, UnixMillis, verify_roster_chain};
 
 use super::fence::Fence;
+use super::point_files::count_matching;
 use super::{PointFiles, SavedKeys, journal};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::manager::connect;
@@ -146,7 +147,9 @@ impl Site {
     }
 
     pub(super) fn kek_of(&self, point: &PointFiles) -> anyhow::Result<KekSource> {
-        SavedKeys::new(&self.keys, self.config.node.id, point.store).kek(&self.config)
+        let saved = SavedKeys::new(&self.keys, self.config.node.id, point.store);
+        ensure!(saved.0.exists(), "{} is missing: are --from and --keys-from both this site's?", saved.0.display());
+        saved.kek(&self.config)
     }
 
     /// Loads a point's registry into a new store in a new directory.
@@ -176,7 +179,8 @@ impl Site {
             has_consent_rule: consent_rule(&view)?.holds,
             ..Extract::default()
         };
-        Ok((OfferedPoint { point, shares: files.count_shares(&view, node, &*kek)?, is_journalled: false }, roster))
+        let shares = files.count_shares(&view, node, &*kek, |batch| count_matching(node, batch))?;
+        Ok((OfferedPoint { point, shares, is_journalled: false }, roster))
     }
 
     fn journals(&self, since: UnixMillis) -> anyhow::Result<Journals> {

@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use warifu_core::directory::answer_all;
 use warifu_core::registry::{Registry as _, StateStoreError, log_version};
-use warifu_protocol::facts::{Answers, FactQuery};
+use warifu_protocol::facts::{Answer, Answers, FactQuery, Question};
 use warifu_protocol::since::FACTS_SINCE;
 use warifu_protocol::{NodeSigned, Sha256, chain_hash};
 
@@ -39,7 +39,12 @@ impl FactSigner {
         else {
             return Ok(None);
         };
-        let answers = answers.ok_or("it is still building its search index")?;
+        let mut answers = answers.ok_or("it is still building its search index")?;
+        for pair in query.questions.iter().zip(&mut answers) {
+            if let (Question::Journalled(order), Answer::Journalled(Some(has))) = pair {
+                *has = context.local.has_journalled(*order);
+            }
+        }
         check_confirmed()?;
         Ok(Some(context.identity.sign(Answers { query: query.digest(), chain, answers })))
     }

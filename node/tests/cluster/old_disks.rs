@@ -86,6 +86,15 @@ async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_
 
     cluster.stop_node(victim).await?;
     std::fs::remove_dir_all(&config.node.data)?;
+    assert!(
+        offline_store::restore(&config, &backup).is_err_and(|error| format!("{error:#}").contains("has run before"))
+    );
+    // Somebody deletes the markers.
+    for entry in std::fs::read_dir(&config.node.keys)?.chain(std::fs::read_dir(config.kek_directory())?).flatten() {
+        if entry.file_name().to_string_lossy().starts_with("has-run") {
+            std::fs::remove_file(entry.path())?;
+        }
+    }
     assert!(offline_store::restore(&config, &backup.with_extension("typo")).is_err() && !config.node.data.exists());
     let restoring = config.clone();
     let restored = tokio::task::spawn_blocking(move || offline_store::restore(&restoring, &backup)).await??;

@@ -11,7 +11,7 @@ use warifu_api::{ApiClient, ApiError, FactsAnswer, ProblemCode};
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
-use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question};
+use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
 use warifu_protocol::{Challenge, ClusterRecord, ConsentsFile, NodeId, RosterChain, Sha256};
 
 use crate::error::{FactsError, Failure};
@@ -20,6 +20,8 @@ use crate::memory::Memory;
 /// Further rounds through all coordinators while nodes are merely behind. The error is returned after the last.
 const REPEATS_MAX: u32 = 3;
 const REPEAT_PAUSE: Duration = Duration::from_millis(300);
+/// The time for the journals' answer, which only comments on orders that are already in force.
+const JOURNALS_DEADLINE: Duration = Duration::from_secs(2);
 
 /// The sites of one cluster, as reached through its coordinators. Clones share what they have learnt.
 #[derive(Clone, Debug)]
@@ -131,6 +133,22 @@ impl Sites {
             // The coordinator could as well have served this one.
             Err(error) => trust.pinned().map(|cluster| Some(cluster.clone())).map_err(|_| error),
         }
+    }
+
+    /// Returns whether enough sites have journalled these recent orders for them to outlast any recovery. It is `None`
+    /// without backups, or without an answer in time.
+    pub async fn are_journalled(&self, orders: &[Sha256]) -> Option<bool> {
+        let trust = self.trust().filter(|_| !orders.is_empty())?;
+        for part in orders.chunks(QUESTIONS_MAX) {
+            let questions = Vec::from_iter(part.iter().copied().map(Question::Journalled));
+            let asked = self.ask_one(self.client.clone(), &trust, &questions);
+            match tokio::time::timeout(JOURNALS_DEADLINE, asked).await.ok()? {
+                Ok(answers) if answers.iter().all(|answer| *answer == Answer::Journalled(Some(true))) => {}
+                Err(Failure::Tally { error: TallyError::Disagreement { .. }, .. }) => return Some(false),
+                _ => return None,
+            }
+        }
+        Some(true)
     }
 
     /// Returns the answer that t nodes have signed for each question, or `None` after a fallback.

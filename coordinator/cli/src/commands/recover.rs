@@ -111,10 +111,11 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 },
             )?;
             let file = PlanFile { plan: plan.body.clone(), approvals: Vec::new(), consents: Vec::new() };
-            files::write_new(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            let write = if drill { files::replace } else { files::write_new };
+            write(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
             plan.describe().iter().for_each(|line| console.print(line));
             console.print(if drill {
-                "next: each site runs `warifu-node recover record-drill`"
+                "the drill has passed; next: each site runs `warifu-node recover record-drill`"
             } else {
                 "next: the security officers run `warifu recover approve`"
             });
@@ -127,6 +128,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 plan.describe().iter().for_each(|line| console.print(line));
                 console.confirm("Approve this plan?", yes)?;
                 let officer = passphrase.open_key(&key)?;
+                file.approvals.retain(|earlier| earlier.iter().all(|one| one.officer != officer.officer().id));
                 file.approvals.push(plan.replacements().map(|order| officer.approve(order)).collect::<Result<_, _>>()?);
             }
             let missing = missing_approvals(&plan, &file)?;

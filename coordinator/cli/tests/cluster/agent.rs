@@ -4,7 +4,7 @@ mod by_card;
 mod forged_fields;
 mod forged_links;
 mod gateway;
-mod hospital;
+pub(super) mod hospital;
 mod late;
 mod mistakes;
 mod web;

@@ -113,6 +113,12 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     desk.json(&[sources.as_slice(), &["--order-out", "both.json"]].concat())?;
     desk.ends(0, &[sources.as_slice(), approval.as_slice()].concat())?;
     ensure!(has("9")?, "number 9 is active");
+
+    // The CA stops publishing, and the timer must fail.
+    let now = warifu_client::clock::now();
+    *published.lock() = Some(run.cluster.jpki.crl(10, &[], now.minus(60_000), now.plus(10_000))?);
+    Ended::of(&mut desk.command(&fetch))?;
+    warifu_testkit::eventually(async || desk.ends(1, &fetch).map(drop)).await?;
     run.cluster.stop();
     Ok(())
 }

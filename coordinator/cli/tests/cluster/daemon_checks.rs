@@ -42,6 +42,10 @@ fn both_daemons_check_their_files_without_starting() -> anyhow::Result<()> {
         ensure!(passed.status.success(), "{passed:?}");
         ensure!(serde_json::from_slice::<Value>(&passed.stdout)?["cluster"] == trial["cluster"], "{passed:?}");
     }
+    let nameless = rcgen::generate_simple_self_signed([])?;
+    fs::write(directory.path().join("coordinator-1/https.crt"), nameless.cert.pem())?;
+    fs::write(directory.path().join("coordinator-1/https.key"), nameless.signing_key.serialize_pem())?;
+    ensure!(String::from_utf8(run(&coordinator)?.stderr)?.contains("no subjectAltName"));
     ensure!(!directory.path().join("site-1/data").exists());
     Ok(())
 }

@@ -51,6 +51,8 @@ pub fn answer_all(
                 let is_in = backups.recoverable(&cluster).zip(made).is_some_and(|(point, made)| made < point.index);
                 Answer::BackedUp(backups.complete.map(|_| is_in))
             }
+            // The node knows its journal, and corrects this.
+            Question::Journalled(_) => Answer::Journalled(crate::registry::backups(state)?.complete.map(|_| false)),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

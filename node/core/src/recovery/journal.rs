@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use warifu_pki::CrlNumber;
+use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{Consent, NodeSigned, Order, OrderCommand, Sha256, StopCommand, StopId, UnixMillis};
 
-use crate::registry::{Registry as _, StateStore, StateStoreError};
+use crate::registry::{CrlTally, Registry as _, StateStore, StateStoreError, crl_number, crl_tally, crls_after};
 
 /// One line of a journal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -40,6 +42,8 @@ pub enum JournalEntry {
     },
     /// Replacing a store needs the consent of t sites.
     ConsentRule,
+    /// These CRLs are active.
+    Crls(Vec<(CrlPlace, CrlNumber)>),
 }
 
 /// An order that takes something away, and that a recovery applies again.
@@ -67,7 +71,9 @@ pub struct LostOrder {
 pub(super) enum Fate {
     Applied,
     Lost,
-    /// The roster chain has it, or the recovery makes it needless.
+    /// The roster chain has it.
+    Chained,
+    /// The recovery makes it needless.
     Superseded,
 }
 
@@ -103,8 +109,8 @@ pub(super) const fn fate(command: &OrderCommand) -> Fate {
         | C::UpdateAnchors { .. }
         | C::UpdateRoster { .. }
         | C::ReplaceStore { .. }
-        | C::SetMinorityThreshold { .. }
-        | C::CloseSession { .. }
+        | C::SetMinorityThreshold { .. } => Fate::Chained,
+        C::CloseSession { .. }
         | C::Refresh { .. }
         | C::RefreshAll { .. }
         | C::UpdateCrl { .. }
@@ -115,8 +121,14 @@ pub(super) const fn fate(command: &OrderCommand) -> Fate {
 impl JournalEntry {
     /// Returns true if journals record orders of this kind.
     #[must_use]
-    pub fn records(command: &OrderCommand) -> bool {
-        fate(command) != Fate::Superseded
+    pub const fn records(command: &OrderCommand) -> bool {
+        matches!(fate(command), Fate::Applied | Fate::Lost)
+    }
+
+    /// Returns true if a recovery applies orders of this kind again.
+    #[must_use]
+    pub const fn outlasts_recovery(command: &OrderCommand) -> bool {
+        matches!(fate(command), Fate::Applied | Fate::Chained)
     }
 
     /// Returns the entry for such an order. Only a restriction is kept whole, so no card's certificate gets into a journal.
@@ -140,6 +152,32 @@ impl JournalEntry {
     }
 }
 
+/// The CRLs that a journal has.
+#[derive(Default)]
+pub struct CrlNumbers {
+    tally: Option<CrlTally>,
+    known: BTreeMap<CrlPlace, CrlNumber>,
+}
+
+impl CrlNumbers {
+    /// CRLs in one line.
+    const PER_ENTRY: usize = 256;
+
+    /// Returns the entries for the CRLs that have become active since the last call.
+    pub fn update<S: StateStore>(&mut self, state: &S) -> Result<Vec<JournalEntry>, StateStoreError> {
+        let (tally, mut new) = (crl_tally(state)?, Vec::new());
+        if tally != self.tally {
+            for (place, record) in crls_after(state, None, usize::MAX)? {
+                let number = crl_number(state, place.1, &record)?;
+                new.extend((self.known.get(&place) != Some(&number)).then_some((place, number)));
+            }
+        }
+        self.tally = tally;
+        self.known.extend(new.iter().copied());
+        Ok(new.chunks(Self::PER_ENTRY).map(|some| JournalEntry::Crls(some.to_vec())).collect())
+    }
+}
+
 /// The part of a site's journals that it offers.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Extract {
@@ -152,6 +190,8 @@ pub struct Extract {
     pub has_consent_rule: bool,
     pub restrictions: Vec<Restriction>,
     pub others: Vec<LostOrder>,
+    /// The highest number of each series of CRLs.
+    pub crls: Vec<(CrlPlace, CrlNumber)>,
 }
 
 /// Reads the journals of one site.
@@ -160,6 +200,7 @@ pub struct Journals {
     extract: Extract,
     restrictions: BTreeMap<StopId, Restriction>,
     covered: BTreeSet<u64>,
+    crls: BTreeMap<CrlPlace, CrlNumber>,
 }
 
 impl Journals {
@@ -203,6 +244,11 @@ impl Journals {
                 }
                 JournalEntry::Roster { .. } => {}
                 JournalEntry::ConsentRule => self.extract.has_consent_rule = true,
+                JournalEntry::Crls(crls) => {
+                    for (place, number) in crls {
+                        self.crls.entry(place).and_modify(|known| *known = number.max(*known)).or_insert(number);
+                    }
+                }
             }
         }
         if !ends_unreadable {
@@ -222,6 +268,10 @@ impl Journals {
     #[must_use]
     pub fn into_extract(self) -> Extract {
         let matters = |one: &Restriction| one.index.is_none() || one.order.body.not_after >= self.extract.since;
-        Extract { restrictions: self.restrictions.into_values().filter(matters).collect(), ..self.extract }
+        Extract {
+            restrictions: self.restrictions.into_values().filter(matters).collect(),
+            crls: Vec::from_iter(self.crls),
+            ..self.extract
+        }
     }
 }

@@ -14,9 +14,9 @@ mod restrictions;
 mod signatures;
 
 pub use error::RecoveryError;
-pub use journal::{Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
+pub use journal::{CrlNumbers, Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
 pub use offer::{Offer, OfferedPoint, PointSummary};
-pub use plan::{Plan, PlanBody, store_of};
+pub use plan::{Plan, PlanBody, begins_recovery, store_of};
 pub use restrictions::Restrictions;
 pub use signatures::PlanFile;
 

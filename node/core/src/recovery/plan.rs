@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use warifu_pki::CrlNumber;
 use warifu_protocol::canonical::{TAG_RECOVERY_PLAN, postcard_message, sha256};
 use warifu_protocol::cluster::revisions;
+use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{
     Blob, ClusterRecord, Genesis, NodeEntry, NodeId, NodeSigned, Order, OrderBody, OrderCommand, OrderId, PublicKey,
     RosterChain, Sha256, SpkiHash, StoreId, UnixMillis,
@@ -62,7 +64,7 @@ impl Plan {
             body.offers.iter().flat_map(|offer| &offer.body.journal.others).filter(|one| one.index > point.index);
         let lost = BTreeMap::from_iter(lost.map(|one| ((one.index, one.digest, one.not_after, &one.summary), one)));
         let lost = lost.into_values().cloned().collect();
-        let earlier = chain.orders().iter().filter(|order| order.body.id.as_bytes().starts_with(MARK)).count();
+        let earlier = chain.orders().iter().filter(|order| begins_recovery(order)).count();
         let number = u8::try_from(earlier + 1).map_err(|_| RecoveryError::TooOften)?;
         let digest = Sha256::new(derive(&body));
         let mut plan = Self { body, digest, chain, point, restrictions, lost, number, replacements: Vec::new() };
@@ -87,6 +89,21 @@ impl Plan {
     #[must_use]
     pub fn share_holders(&self) -> BTreeSet<NodeId> {
         self.body.offers.iter().filter(|offer| offer.body.has(&self.point)).map(|offer| offer.node).collect()
+    }
+
+    /// Returns for each series of CRLs the highest number that f + 1 journals reach, because the numbers are unsigned.
+    pub(crate) fn crl_numbers(&self) -> impl Iterator<Item = (CrlPlace, CrlNumber)> {
+        let mut offered = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for offer in &self.body.offers {
+            for (place, number) in &offer.body.journal.crls {
+                offered.entry(*place).or_default().insert(offer.node, *number);
+            }
+        }
+        offered.into_iter().filter_map(|(place, numbers)| {
+            let mut numbers = Vec::from_iter(numbers.into_values());
+            numbers.sort_unstable();
+            Some((place, numbers.into_iter().nth_back(self.chain.cluster().liars.into())?))
+        })
     }
 
     /// Returns the index at which the new log begins, which is above every index of the lost one.
@@ -118,6 +135,12 @@ impl Plan {
         }
         Ok(())
     }
+}
+
+/// Returns true for the first of the replacements by which a recovery retires every store.
+#[must_use]
+pub fn begins_recovery(order: &Order) -> bool {
+    order.body.id.as_bytes().starts_with(MARK)
 }
 
 /// Returns the identifier of the store that a recovery gives the node with this identity key.

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use warifu_protocol::wire::CredentialState;
+use warifu_pki::{Crl, CrlNumber};
+use warifu_protocol::wire::{CredentialState, CrlPlace};
 use warifu_protocol::{
     Command, CredentialId, Epoch, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, UnixMillis, chain_hash,
 };
@@ -120,6 +121,10 @@ pub fn recover<S: StateStore>(
     steps.edit(table::TERMINAL, |record: &mut TerminalRecord| record.version = version)?;
     steps.edit(table::SESSION, |record: &mut SessionRecord| record.closed = true)?;
     steps.edit(table::INBOX_REVISION, |revision: &mut u64| *revision = context.index)?;
+    steps.run(|state| {
+        plan.crl_numbers().for_each(|(place, number)| state.put(lost_crl_key(place), encode(&(number, now))));
+        Ok(())
+    })?;
     steps.edit(table::CRL, |record: &mut CrlRecord| {
         // Released desks send a CRL only if its date differs from the active one's.
         record.this_update = record.this_update.minus(1);
@@ -130,6 +135,16 @@ pub fn recover<S: StateStore>(
 /// Returns true if this credential, terminal or card was stopped, and a recovery has lost its record.
 pub(super) fn is_buried<S: StateStore>(state: &S, record: u8, id: &[u8]) -> Result<bool, StateStoreError> {
     Ok(state.get(&key(table::TOMBSTONE, &[&[record], id]))?.is_some())
+}
+
+/// Returns true if the log that a recovery has lost had a newer CRL.
+pub(super) fn had_newer_crl<S: StateStore>(state: &S, place: CrlPlace, crl: &Crl) -> Result<bool, StateStoreError> {
+    let lost: Option<(CrlNumber, UnixMillis)> = super::reader::read(state, &lost_crl_key(place))?;
+    Ok(lost.is_some_and(|(number, recovered)| crl.number() < number && crl.this_update() <= recovered))
+}
+
+fn lost_crl_key((issuer, series): CrlPlace) -> Vec<u8> {
+    key(table::TOMBSTONE, &[&[table::CRL], issuer.as_ref(), series.as_ref()])
 }
 
 fn end_ceremonies<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), ApplyAbort> {

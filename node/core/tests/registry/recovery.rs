@@ -1,9 +1,10 @@
 //! Recovery plans, and the state that follows from them.
 
+use serde_json::{Value, json};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary, RecoveryError,
-    Restriction,
+    CrlNumbers, JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
+    RecoveryError, Restriction,
 };
 use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
 use warifu_protocol::wire::CredentialState;
@@ -104,8 +105,12 @@ impl Disaster {
         (plan, PlanFile { consents, ..file })
     }
 
-    fn recover_from(&self, mut store: MemoryStore) -> Option<MemoryStore> {
-        let (plan, file) = self.signed(self.body(|_| {}));
+    fn recover_from(&self, store: MemoryStore) -> Option<MemoryStore> {
+        self.recover_by(self.body(|_| {}), store)
+    }
+
+    fn recover_by(&self, body: PlanBody, mut store: MemoryStore) -> Option<MemoryStore> {
+        let (plan, file) = self.signed(body);
         let chain = plan.signed_chain(&self.world.genesis, &file).unwrap();
         chain.check_pin(chain_hash(self.world.cluster(), &[])).unwrap();
         let write = |store: &mut MemoryStore, changes: &_| {
@@ -318,4 +323,59 @@ fn a_card_or_facility_that_came_and_went_after_the_point_stays_stopped() {
     world.must_order(binding);
     assert_eq!(world.credential(credential).state, CredentialState::Certified);
     assert!(registry::facility_ended_at(&world.store, &facility).unwrap().is_some());
+}
+
+#[test]
+fn a_crl_that_was_superseded_after_the_point_is_refused_and_one_site_cannot_block_the_newest() {
+    let mut disaster = Disaster::after(ready().0);
+    let [older, newest] = [2, 3].map(|number| disaster.world.card_ca.crl(number, disaster.world.now, &[]));
+    disaster.world.must_load_list(&newest, 3);
+    let mut numbers = CrlNumbers::default();
+    disaster.journal = numbers.update(&disaster.world.store).unwrap();
+    assert_eq!(numbers.update(&disaster.world.store).unwrap(), []);
+    let honest = read(lines(&disaster.journal)).into_extract().crls;
+    let lie = Vec::from_iter(honest.iter().map(|(place, _)| (*place, 99.into()))).repeat(2);
+
+    let body = disaster.body(|offer| offer.journal.crls.clone_from(&lie));
+    disaster.world.store = disaster.recover_by(body, disaster.point.clone()).unwrap();
+    assert!(format!("{:?}", disaster.world.load_list(&older, 2)).contains("CrlOlder"));
+    disaster.world.must_load_list(&newest, 3);
+}
+
+/// Returns the JSON pointers of all values.
+fn pointers(value: &Value, own: &str) -> Vec<String> {
+    let children: Vec<_> = match value {
+        Value::Array(items) => items.iter().enumerate().map(|(place, item)| (place.to_string(), item)).collect(),
+        Value::Object(fields) => fields.iter().map(|(name, field)| (name.clone(), field)).collect(),
+        _ => Vec::new(),
+    };
+    let below = children.into_iter().flat_map(|(name, child)| pointers(child, &format!("{own}/{name}")));
+    below.chain([own.to_owned()]).collect()
+}
+
+#[test]
+fn whatever_one_site_signs_as_its_offer_the_plan_is_refused_or_keeps_the_revocation() {
+    let (world, [Holder { credential, .. }, other]) = ready();
+    let mut disaster = Disaster::after(world);
+    disaster.order(OrderCommand::Revoke { credential });
+    disaster.order(OrderCommand::EnrolFacility { facility: name("late") });
+    let journal = read(lines(&disaster.journal)).into_extract();
+    let honest = json!(disaster.body(|offer| offer.journal = journal.clone()).offers[0].body);
+    let mut recovered = 0;
+    for pointer in pointers(&honest, "") {
+        let twice = honest.pointer(&pointer).and_then(Value::as_array).map(|items| [&items[..], items].concat());
+        for value in [json!(0), json!(u64::MAX), json!(true), json!(false), json!(""), json!([]), json!(twice)] {
+            let mut changed = honest.clone();
+            *changed.pointer_mut(&pointer).unwrap() = value;
+            let Ok(lie) = serde_json::from_value::<Offer>(changed) else { continue };
+            let body = disaster.body(|offer| *offer = lie.clone());
+            if Plan::of(&disaster.world.genesis, body.clone()).is_ok_and(|plan| !plan.describe().is_empty()) {
+                let store = disaster.recover_by(body, disaster.point.clone()).expect(&pointer);
+                let states = [credential, other.credential].map(|id| store.credential(id).unwrap().unwrap().state);
+                assert_eq!(states, [CredentialState::Revoked, CredentialState::Active], "{pointer}");
+                recovered += 1;
+            }
+        }
+    }
+    assert!(recovered > 20, "{recovered}");
 }

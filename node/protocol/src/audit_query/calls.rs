@@ -125,6 +125,8 @@ pub enum Gap {
     CopyEnds { at: UnixMillis },
     /// The log is a copy, and no cosigned checkpoint covers its entries from this position on.
     Unwitnessed { from: u64 },
+    /// The log is a copy that ends at `from`, and a recovery of the cluster retired its store at `to`.
+    LostInRecovery { from: UnixMillis, to: UnixMillis },
 }
 
 impl Gap {
@@ -253,6 +255,9 @@ impl fmt::Display for Gap {
                 f.write_str("it lacks the records of some logins or orders, which are found only by kind and time")
             }
             Self::CopyEnds { at } => write!(f, "its copy ends at {at}"),
+            Self::LostInRecovery { from, to } => {
+                write!(f, "whatever it recorded between {from} and the recovery at {to} is lost")
+            }
             Self::Unwitnessed { from } => write!(f, "no cosigned checkpoint covers its entries from {from} on"),
         }
     }

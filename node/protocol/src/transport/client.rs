@@ -533,3 +533,21 @@ fn backoff(failed: u32) -> Duration {
     let doublings = failed.saturating_sub(1).min(16);
     RECONNECT_BACKOFF_MIN.saturating_mul(1 << doublings).min(RECONNECT_BACKOFF_MAX)
 }
+
+#[cfg(test)]
+mod tests {
+    use quinn::{ConnectionClose, TransportErrorCode};
+
+    use super::*;
+
+    #[test]
+    fn only_a_tls_alert_means_that_access_was_denied() {
+        for (error_code, is_denied) in
+            [(TransportErrorCode::crypto(49), true), (TransportErrorCode::INTERNAL_ERROR, false)]
+        {
+            let close = ConnectionClose { error_code, frame_type: None, reason: Vec::new().into() };
+            let error = lost(NodeId::new(1).expect("an id"), Role::Raft, &ConnectionError::ConnectionClosed(close));
+            assert_eq!(matches!(error, CallError::NotAdmitted { .. }), is_denied, "{error}");
+        }
+    }
+}

@@ -10,6 +10,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::keys::{KeyKind, LocalKey, OfficerKey};
 use warifu_core::origin::verify_origin;
+use warifu_core::recovery::begins_recovery;
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Gap, Grant, KIND_SIGNATURE,
     LogState, OFFICER_GRANT_MILLIS_MAX, Proofs, SignedGrant, SiteFacts,
@@ -262,6 +263,11 @@ impl Auditor {
                 tally.add(LogState { log, checkpoint, first_at: None, gaps });
             }
             tally.heard.values_mut().for_each(|state| state.gaps.extend(copies.unwitnessed(state.log)));
+        }
+        for (order, before) in self.revisions.orders.iter().zip(&self.revisions.records) {
+            if begins_recovery(order) && from.is_none_or(|from| from < order.body.not_after) {
+                tally.note_recovery(before, order.body.not_after);
+            }
         }
         let is_outdated = self.remote().is_some_and(|remote| remote.is_roster_outdated(&self.cluster));
         tally.coverage(&self.cluster, &self.retired_by, from, is_outdated)

@@ -81,6 +81,18 @@ impl Tally {
         self.failed.insert(log, reason);
     }
 
+    /// Notes that a recovery retired all stores of `cluster` at once, so that no other log has what their copies lack.
+    pub(super) fn note_recovery(&mut self, cluster: &ClusterRecord, to: UnixMillis) {
+        let retired = self.heard.values_mut().filter(|state| cluster.log_of(state.log.node) == state.log);
+        for gap in retired.flat_map(|state| &mut state.gaps) {
+            if let Gap::CopyEnds { at: from } = *gap
+                && from < to
+            {
+                *gap = Gap::LostInRecovery { from, to };
+            }
+        }
+    }
+
     /// Computes the coverage of a period that starts at `from`. `retired_by` has, for each retired store, a time by
     /// which it had left the cluster; it may be empty.
     pub(super) fn coverage(

@@ -118,6 +118,8 @@ impl Batch {
             confirm_new_keys(sites, &mut lines).await;
         }
         conclude_repeats(sites, repeats, &mut lines).await;
+        done.retain(|order| !repeated.contains(&order.0.body.id));
+        crate::orders::report_journals(sites, &done, progress).await;
         Ok(Report { lines, receipts })
     }
 }

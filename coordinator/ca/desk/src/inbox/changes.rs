@@ -233,6 +233,9 @@ impl Inbox {
         }
         self.stop(&late_stops, wait, progress).await?;
         self.sites.confirm(&claims).await?;
+        let done = expected.iter().zip(&items).filter(|(_, item)| matches!(item.state, InboxState::Done { .. }));
+        let done = Vec::from_iter(done.filter_map(|(one, item)| item.order.as_ref().or(one.order.as_ref())));
+        crate::orders::report_journals(&self.sites, &done, progress).await;
         Ok(items)
     }
 

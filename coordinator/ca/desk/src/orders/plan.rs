@@ -106,6 +106,7 @@ impl Plan {
             applied.truncate(place);
             (self.orders[place].0.body.id, error.into())
         });
+        super::report_journals(sites, &Vec::from_iter(&self.orders[..applied.len()]), progress).await;
         match failure.or(unconfirmed) {
             None => Ok(applied),
             Some((order, error)) => Err(SubmitError { applied, order, error }),

@@ -15,7 +15,7 @@ pub(super) const FROM_EHR: &str = "referer: https://ehr.example/";
 pub(super) const FROM_RIVAL: &str = "referer: https://rival.example/";
 
 /// A `warifu … serve` that has started. It is killed when it is dropped.
-pub(super) struct Served {
+pub(crate) struct Served {
     pub(super) child: Child,
     pub(super) line: String,
 }
@@ -25,7 +25,7 @@ impl Served {
         Self::start_as(Command::new(env!("CARGO_BIN_EXE_warifu")), noun, config)
     }
 
-    pub(super) fn start_as(mut command: Command, noun: &str, config: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn start_as(mut command: Command, noun: &str, config: &Path) -> anyhow::Result<Self> {
         let log = config.with_extension("log");
         command.args([noun, "serve", "--config"]).arg(config).stdin(Stdio::null()).stdout(Stdio::piped());
         let child = command.stderr(File::options().create(true).append(true).open(&log)?).spawn()?;
@@ -49,8 +49,8 @@ impl Drop for Served {
     }
 }
 
-pub(super) struct Hospital {
-    pub(super) directory: PathBuf,
+pub(crate) struct Hospital {
+    pub(crate) directory: PathBuf,
     pub(super) url: String,
     pub(super) mutual_url: String,
     pub(super) agent_url: String,
@@ -60,7 +60,7 @@ pub(super) struct Hospital {
 
 impl Hospital {
     /// Writes the settings of a gateway that reaches the cluster at `coordinator`, and those of the clinic's machines.
-    pub(super) fn configure(run: &Running, name: &str, coordinator: &str) -> anyhow::Result<Self> {
+    pub(crate) fn configure(run: &Running, name: &str, coordinator: &str) -> anyhow::Result<Self> {
         let directory = run.directory.path().join(name);
         fs::create_dir_all(&directory)?;
         let [ca, certificate, key] = ["ca.pem", "https.crt", "https.key"].map(|name| directory.join(name));
@@ -154,7 +154,7 @@ impl Hospital {
         Ok((page.status, serde_json::from_str(&page.body).unwrap_or_default()))
     }
 
-    pub(super) fn sign(&self, application: &str, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
+    pub(crate) fn sign(&self, application: &str, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
         self.call(application, "POST /v1/sign", &[], &document(holder, id))
     }
 
@@ -172,7 +172,7 @@ impl Hospital {
         Ok((browser, page))
     }
 
-    pub(super) fn log_in(&self, name: &str, holder: &Holder) -> anyhow::Result<()> {
+    pub(crate) fn log_in(&self, name: &str, holder: &Holder) -> anyhow::Result<()> {
         let (pin, (mut browser, page)) = (self.insert(holder)?, self.pin_page(name)?);
         let finish = browser.submit(&page, &pin)?.next()?;
         browser.get(&finish)?.must_say("You are logged in.")

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::ensure;
 use serde_json::json;
 use warifu_protocol::OrderCommand;
-use warifu_testkit::until;
+use warifu_testkit::{eventually, until};
 use warifu_trial::cluster::LocalCluster;
 
 use super::sites::with_journals;
@@ -54,7 +54,12 @@ async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -
     // The journal's volume goes away, and comes back.
     let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), desk.path("away"));
     fs::rename(&journal, &away)?;
-    desk.by("operator-1", 0, "credential suspend dr-1 --no-wait --yes --approve-with")?;
+    let suspend = || desk.by("operator-1", 0, "credential suspend dr-1 --no-wait --yes --approve-with");
+    // A busy machine may not answer in time, and the command then says nothing about journals.
+    eventually(async || says(&suspend()?, "journalled: ")).await?;
+    fs::rename(desk.path("vault-2/journal"), desk.path("away-2"))?;
+    eventually(async || says(&suspend()?, "too few sites confirm")).await?;
+    fs::rename(desk.path("away-2"), desk.path("vault-2/journal"))?;
     ensure!(run.back_up(1)?.to_string().contains("DOES NOT COUNT"));
     fs::rename(&away, &journal)?;
     run.journalled(&[1], "credential-suspended: dr-1").await?;
@@ -63,11 +68,17 @@ async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -
     fs::write(&journal, "")?;
     fs::write(run.files("vault-3/journal", ".journal")?.remove(0), "")?;
     until("the point no longer counts", async || Ok(!is_recoverable()?)).await?;
-    says(&run.recover_at(1, 0, "offer --drill")?, "GAP")?;
+    says(&run.recover_at(1, 1, "offer --drill")?, "GAP")?;
     run.complete_point(&[1, 2]).await?;
     says(&run.recover_at(1, 0, "offer --drill")?, "1 of 1 keys\n")?;
 
-    run.files("vault-1/backup", ".registry")?.into_iter().try_for_each(fs::remove_file)?;
-    ensure!(run.back_up(1)?["recoverable_from"].is_null(), "the point's files are gone");
+    run.cluster.order(OrderCommand::EnrolFacility { facility: "1310000009".parse()? }, None).await?;
+    run.journalled(&[1], "1310000009").await?;
+    let newer = format!("-{}.shares", run.back_up(1)?["point"]);
+    fs::remove_file(run.files("vault-1/backup", &newer)?.remove(0))?;
+    let backup = run.back_up(1)?;
+    ensure!(backup["point"].is_null() && is_recoverable()?, "only the newer point is gone: {backup}");
+    run.files("vault-1/backup", ".registry")?.into_iter().try_for_each(|path| fs::write(path, "cut"))?;
+    ensure!(run.back_up(1)?["recoverable_from"].is_null(), "the point is damaged");
     Ok(())
 }

@@ -5,15 +5,16 @@ mod routine;
 mod sites;
 
 use std::fs;
+use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::json;
 use warifu_protocol::OrderCommand;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_testkit::{eventually, node, until};
-use warifu_trial::cluster::NODE_COMMAND;
 
 use self::sites::with_journals;
+use super::agent::hospital::{Hospital, Served};
 use super::agent::{Agent, configure, signed};
 use super::commands::{Ended, words};
 
@@ -31,8 +32,10 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.sign_as(&doctor, "before").await?;
     run.complete_point(&[1, 2, 3]).await?;
     run.certified("late", DOCTOR).await?;
+    run.sign_as(&doctor, "unrecorded").await?;
     run.cluster.order(OrderCommand::Revoke { credential: revoked }, None).await?;
     run.journalled(&[1, 2], "credential-revoked").await?;
+    run.journalled(&[1, 2], "crls").await?;
 
     let drills = run.collect(&[1, 2], "drill", "offer --drill")?;
     says(
@@ -87,7 +90,20 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     ensure!(run.desk().json(&words(&pinned))?["credential"]["state"] == "revoked");
     run.proves("before").await?;
     run.proves("after").await?;
-    run.complete_point(&[1, 2, 3]).await
+    says(&run.desk().by("security-1", 3, "audit search --holder doctor --officer")?, "and the recovery at")?;
+    run.desk().by("security-1", 3, "audit prove unrecorded --out nothing --officer")?;
+    run.complete_point(&[1, 2, 3]).await?;
+
+    // The next recovery goes without site 3.
+    run.lose(&[2, 3])?;
+    fs::rename(run.desk().path("final.json"), run.desk().path("earlier.json"))?;
+    run.approved_plan("third", &run.collect(&[1, 2], "offer", "offer")?)?;
+    run.finish(&[1, 2], "third")?;
+    says(&run.recover_at(1, 1, "apply --plan earlier.json")?, "an earlier recovery")?;
+    run.come_back(&[1, 2]).await?;
+    run.bring_back(3, &[1, 2]).await?;
+    run.cluster.stop_node(node(1));
+    eventually(async || run.desk().json(&words("credential csr doctor")).map(drop)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -119,11 +135,20 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
     let mut agents = Vec::new();
     for commit in ["49a755f", "87c1f2b"] {
         let (directory, config) = (tempfile::tempdir()?, configure(&run, commit, &run.clinic, &[(&holders[0], true)])?);
+        let mut settings: toml::Table = toml::from_str(&fs::read_to_string(&config)?)?;
+        settings.retain(|name, _| !["cards", "gateways", "holders_by_card", "log"].contains(&name));
+        fs::write(&config, toml::to_string(&settings)?)?;
         let agent = Agent::start_program(&crate::released::unpack(commit, &directory), &config, "state", None)?;
         agent.log_in("dr-1")?;
         signed(&agent.sign("dr-1", "before")?)?;
         agents.push((agent, directory));
     }
+    let (hospital, unpacked) = (Hospital::configure(&run, "hospital", &run.cluster.url())?, tempfile::tempdir()?);
+    let program = crate::released::unpack("87c1f2b", &unpacked);
+    let serve = |noun, config| Served::start_as(Command::new(&program), noun, &hospital.directory.join(config));
+    let _released = (serve("gateway", "gateway.toml")?, serve("terminal", "agent.toml")?);
+    hospital.log_in("dealt", &holders[1])?;
+    signed(&hospital.sign("ehr", "dealt", "before")?)?;
 
     run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
     run.complete_point(ALL).await?;
@@ -157,10 +182,14 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
         }
         for (agent, _) in &agents {
             let refused = agent.sign("dr-1", &format!("old-session-{round}"))?;
-            ensure!(refused.1["retry"] == "after-login", "{refused:?}");
+            ensure!(refused.1["retry"] == "login", "{refused:?}");
             agent.log_in("dr-1")?;
             signed(&agent.sign("dr-1", &format!("after-{round}"))?)?;
         }
+        let refused = hospital.sign("ehr", "dealt", &format!("old-session-{round}"))?;
+        ensure!(refused.1["retry"] == "login", "{refused:?}");
+        hospital.log_in("dealt", &holders[1])?;
+        signed(&hospital.sign("ehr", "dealt", &format!("after-{round}"))?)?;
         for (holder, state) in [("destroyed", "destroyed"), ("revoked", "revoked"), ("unbound", "certified")] {
             ensure!(run.desk().json(&["credential", "show", holder])?["credential"]["state"] == state, "{holder}");
         }
@@ -179,25 +208,8 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
         }
     }
 
-    // The absent sites return as after a lost disk.
     for site in [4, 5] {
-        let (address, place) =
-            (run.cluster.genesis().body().nodes[usize::from(site) - 1].address.clone(), format!("cluster/node-{site}"));
-        let init = format!(
-            "{NODE_COMMAND} init --replace {place}/data --genesis cluster/genesis.toml --dir {place}/keys --id {site} --address {address}"
-        );
-        let (desk, order) = (run.desk(), format!("replace-{site}.json"));
-        fs::write(desk.path("entry.toml"), desk.ends(0, &words(&init))?.out)?;
-        desk.json(&["roster", "replace-store", "entry.toml", "--order-out", &order])?;
-        desk.approve(&order, &[2, 3])?;
-        eventually(async || desk.consent(&order, &[1, 2, 3])).await?;
-        desk.json(&["officer", "submit", "--order", &order])?;
-        desk.json(&words("roster export --out roster.json"))?;
-        let path = desk.path(&format!("{place}/config.toml"));
-        fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", "[node]\nroster = '../../roster.json'\n"))?;
-        run.cluster.start_node(node(site))?;
-        run.cluster.wait_ready(super::READY).await?;
-        until("the site is repaired", async || Ok(run.admin(site, "work")?["work"]["shares_missing"] == 0)).await?;
+        run.bring_back(site, &[1, 2, 3]).await?;
     }
     run.complete_point(ALL).await?;
     [1, 2].into_iter().for_each(|site| run.cluster.stop_node(node(site)));

@@ -106,7 +106,7 @@ impl Running {
 
     pub(super) fn approved_plan(&self, name: &str, arguments: &str) -> anyhow::Result<Value> {
         let plan = self.desk().json(&words(&format!("recover plan {arguments} --out {name}")))?;
-        for officer in ["security-1", "security-2"] {
+        for officer in ["security-1", "security-1", "security-2"] {
             self.desk().by(officer, 0, &format!("recover approve {name} --yes --key"))?;
         }
         Ok(plan)
@@ -131,6 +131,29 @@ impl Running {
         self.cluster.start_coordinator(0)?;
         self.cluster.wait_ready(READY).await?;
         Ok(self.cluster.publish_crls(1).await?)
+    }
+
+    /// Brings an absent site back as after a lost disk.
+    pub(super) async fn bring_back(&mut self, site: u8, consenting: &[u8]) -> anyhow::Result<()> {
+        let (address, place) = (
+            self.cluster.genesis().body().nodes[usize::from(site) - 1].address.clone(),
+            format!("cluster/node-{site}"),
+        );
+        let init = format!(
+            "{NODE_COMMAND} init --replace {place}/data --genesis cluster/genesis.toml --dir {place}/keys --id {site} --address {address}"
+        );
+        let (desk, order) = (self.desk(), format!("replace-{site}.json"));
+        fs::write(desk.path("entry.toml"), desk.ends(0, &words(&init))?.out)?;
+        desk.json(&["roster", "replace-store", "entry.toml", "--order-out", &order])?;
+        desk.approve(&order, &[2, 3])?;
+        eventually(async || desk.consent(&order, consenting)).await?;
+        desk.json(&["officer", "submit", "--order", &order])?;
+        desk.json(&words("roster export --out roster.json"))?;
+        let path = desk.path(&format!("{place}/config.toml"));
+        fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", "[node]\nroster = '../../roster.json'\n"))?;
+        self.cluster.start_node(node(site))?;
+        self.cluster.wait_ready(READY).await?;
+        until("the site is repaired", async || Ok(self.admin(site, "work")?["work"]["shares_missing"] == 0)).await
     }
 
     /// Has a holder log in and sign, and saves the document under this name.

@@ -9,7 +9,7 @@ use super::{holds, lookup, serials};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
-use crate::registry::recovery::CRL_TO_RELOAD;
+use crate::registry::recovery::{CRL_TO_RELOAD, had_newer_crl};
 use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{bindings, cards, credentials, sessions};
 use warifu_protocol::printable::error_chain;
@@ -34,6 +34,9 @@ pub(in crate::registry) fn take<S: StateStore>(
         && let number = lookup::crl_number(state, place.1, &active)?
         && (crl.number() < number || (crl.number() == number && active.hash != CRL_TO_RELOAD))
     {
+        return Err(Refusal::CrlOlder.into());
+    }
+    if had_newer_crl(state, place, crl)? {
         return Err(Refusal::CrlOlder.into());
     }
     if let Some(Voucher { serial_digest, .. }) = voucher {
