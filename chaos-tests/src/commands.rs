@@ -89,7 +89,7 @@ impl Commands {
         self.warifu(&["officer", "submit", "--order", order]).await
     }
 
-    fn keys(&self, role: OfficerRole) -> impl Iterator<Item = &Path> {
+    pub(crate) fn keys(&self, role: OfficerRole) -> impl Iterator<Item = &Path> {
         self.officers.iter().filter(move |(of, _)| *of == role).map(|(_, key)| key.as_path())
     }
 

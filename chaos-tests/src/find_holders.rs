@@ -4,28 +4,22 @@
 //! the stopped nodes. The copies are revoked, so that the nodes do not try to repair their shares.
 
 use std::fmt;
-use std::fs::File;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::Parser;
 use serde::Serialize;
-use tokio::task::block_in_place;
 use warifu_api::ApiClient;
-use warifu_core::registry::{HolderNames, Registry as _, StateStore as _, encode, key, table};
+use warifu_core::registry::{CredentialRecord, HolderNames, encode, key, table};
 use warifu_desk::directory::{Search, find};
-use warifu_node::state::{PairWriter, StateDatabase};
-use warifu_node::store::DatabaseOptions;
-use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, SubjectFields, UnixMillis};
+use warifu_protocol::{SubjectFields, UnixMillis};
 use warifu_testkit::node;
 use warifu_trial::cluster::LocalCluster;
 
 use crate::command::{ClusterOptions, Outcome, Progress};
+use crate::copies::{Pairs, add_copies, copy_id};
 use crate::fixture::{Fixture, NODES};
-use crate::state_size::{copy_registry, stop_in_step};
 
 const PROGRESS: Progress = Progress("find-holders");
 /// The time for the nodes to start and index, on a busy machine.
@@ -117,9 +111,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 
 async fn measure(fixture: &mut Fixture, present: u32, holders: u32, rounds: u32) -> anyhow::Result<Measurement> {
     PROGRESS.tell(&format!("loading {holders} holders"))?;
-    let applied = fixture.cluster.node_status(node(1)).await.context("node 1 is down")?.applied;
-    stop_in_step(fixture).await?;
-    block_in_place(|| fill(fixture, present..holders, applied))?;
+    add_copies(fixture, |record| holders_like(record, present..holders)).await?;
     let started = Instant::now();
     for number in 1..=NODES {
         fixture.cluster.start_node(node(number))?;
@@ -165,16 +157,12 @@ async fn time(client: &ApiClient, name: &'static str, search: &Search, rounds: u
     })
 }
 
-/// Adds holders to the first node's registry, and copies it to the other nodes.
-fn fill(fixture: &Fixture, numbers: std::ops::Range<u32>, applied: u64) -> anyhow::Result<()> {
-    let (cluster, first) = (&fixture.cluster, fixture.cluster.node_directory(node(1)));
-    let options = DatabaseOptions { cache_bytes: 256 << 20 };
-    let database = StateDatabase::open(&first.join("data/state.redb"), options, Arc::new(cluster.genesis().clone()))?;
-    let mut pairs = database.view()?.scan(&[table::HASHED_FROM], &[u8::MAX], usize::MAX)?;
-    let mut record = database.view()?.credential(fixture.credential())?.context("the physician is not enrolled")?;
+/// Returns the pairs of the registry for these holders.
+fn holders_like(mut record: CredentialRecord, numbers: std::ops::Range<u32>) -> anyhow::Result<Pairs> {
+    let mut pairs = Vec::new();
     record.state = CredentialState::Revoked;
     for number in numbers {
-        let id = CredentialId::new(*sha256(&number.to_be_bytes()).first_chunk().context("a hash is longer")?);
+        let id = copy_id(number);
         let place = number as usize;
         let [first, second, given] = [FIRST[place % 8], SECOND[place / 8 % 8], GIVEN[place / 64 % 8]];
         let japanese = |script: usize| Some(format!("{}{} {}", first[script], second[script], given[script]));
@@ -187,14 +175,7 @@ fn fill(fixture: &Fixture, numbers: std::ops::Range<u32>, applied: u64) -> anyho
             (key(table::HOLDER_NAMES, &[id.as_ref()]), encode(&HolderNames { kanji: japanese(0), kana: japanese(1) })),
         ]);
     }
-    pairs.sort_unstable();
-    let file = first.join("holders");
-    let mut snapshot = PairWriter::new(File::create(&file)?)?;
-    pairs.into_iter().try_for_each(|(key, value)| snapshot.pair(&key, &value))?;
-    snapshot.finish()?;
-    database.install_snapshot(move || File::open(&file), applied, database.position()?)?;
-    drop(database);
-    (2..=NODES).try_for_each(|number| copy_registry(cluster.directory(), node(number)))
+    Ok(pairs)
 }
 
 impl Report {

@@ -3,6 +3,7 @@
 pub mod audit_scale;
 pub mod command;
 mod commands;
+mod copies;
 pub mod crl_lists;
 pub mod custody;
 pub mod disk_faults;
@@ -18,6 +19,7 @@ pub mod open_loop;
 mod plot;
 pub mod preload;
 pub mod raft_lines;
+pub mod recovery;
 mod rsa_refresh;
 pub mod runbooks;
 mod scenario;

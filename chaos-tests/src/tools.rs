@@ -12,7 +12,7 @@ use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::simulate::{ReplayError, ReplayOptions};
 use crate::{
     audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, mutants, raft_lines,
-    runbooks, sign_latency, simulate, state_size, torment, years,
+    recovery, runbooks, sign_latency, simulate, state_size, torment, years,
 };
 
 /// Simulate, disturb and measure Warifu clusters.
@@ -35,6 +35,7 @@ enum Tool {
     FindHolders(find_holders::Options),
     CrlLists(crl_lists::Options),
     AuditScale(audit_scale::Options),
+    Recovery(recovery::Options),
 }
 
 /// Runs the given tool, or else the one that the first argument names.
@@ -71,6 +72,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
         Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),
         Tool::FindHolders(options) => run_until_interrupted(&options.cluster.common, find_holders::run(&options)),
+        Tool::Recovery(options) => run_until_interrupted(&options.cluster.common, recovery::run(&options)),
         Tool::CrlLists(options) => run_until_interrupted(&options.cluster.common, crl_lists::run(&options)),
         Tool::AuditScale(options) => run_until_interrupted(&options.cluster.common, audit_scale::run(&options)),
     }

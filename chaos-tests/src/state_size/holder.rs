@@ -181,7 +181,7 @@ async fn deal(local: &LocalStore, keys: &DealtKeys, numbers: Range<u64>) -> anyh
     Ok(())
 }
 
-fn open_local(directory: &Path, node: NodeId) -> anyhow::Result<LocalStore> {
+pub(crate) fn open_local(directory: &Path, node: NodeId) -> anyhow::Result<LocalStore> {
     let (own, options) =
         (site(directory, node), DatabaseOptions { cache_bytes: StoreSection::default().local_cache_bytes });
     let kek = Arc::new(FileKek::open(&own.join(KEK)).context("the key-encryption key")?);
