@@ -16,6 +16,7 @@ use warifu_testkit::eventually;
 
 use crate::cluster::clinic::Clinic;
 use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::vouching::first_entry;
 
 async fn ask(cluster: &TestCluster, node: NodeId, request: ArchiveRequest) -> anyhow::Result<ArchiveStatus> {
     match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Archive(request)).await? {
@@ -59,10 +60,14 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     let session = clinic.session(&clinic.physician, 1);
     let opening = Command::SessionOpened(clinic.opening(&clinic.physician, &session));
     clinic.cluster.until_proposed(first, opening.clone()).await?.outcome?;
-    for id in 100..124 {
+    let missed = clinic.cluster.write(first, 100).await?;
+    for id in 101..124 {
         clinic.cluster.write(first, id).await?;
     }
     until(&clinic.cluster, first, |status| status.cosigned > 0).await?;
+    for node in [first, second] {
+        warifu_testkit::until("the login is purged", async || Ok(first_entry(&clinic.cluster, node)? > missed)).await?;
+    }
     clinic.cluster.start_node(third, false);
     clinic.cluster.until_confirmed(&[third]).await?;
     let cluster = &clinic.cluster;

@@ -116,7 +116,7 @@ async fn leave_behind(cluster: &mut TestCluster, away: NodeId, others: &[NodeId]
 }
 
 /// Returns the first index in a running node's Raft log, which it reads from a copy.
-fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
+pub(super) fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
     let copy = cluster.directory.path().join("log-copy");
     std::fs::copy(cluster.config(node).node.data.join("raft/raft.redb"), &copy)?;
     let database = redb::Database::open(copy)?;

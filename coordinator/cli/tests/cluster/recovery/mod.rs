@@ -158,7 +158,11 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
     )?;
     run.cluster.order(OrderCommand::UnbindAuthenticator { credential: unbound.credential, card }, None).await?;
     run.cluster.order(OrderCommand::Revoke { credential: revoked }, None).await?;
+    run.cluster.stop_node(node(5));
+    run.cluster.wait_ready(super::READY).await?;
     run.cluster.order(OrderCommand::Destroy { credential: destroyed }, None).await?;
+    run.cluster.start_node(node(5))?;
+    run.cluster.wait_ready(super::READY).await?;
     let key = run.desk().by("new", 0, "officer new-key --id new --role operator --out")?.json()?["key"].take();
     run.desk().change(
         "officer",
@@ -208,10 +212,30 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
         }
     }
 
-    for site in [4, 5] {
-        run.bring_back(site, &[1, 2, 3]).await?;
+    // Site 5 returns after the last complete point, and all disks are lost during a refresh and a rotation.
+    run.bring_back(4, &[1, 2, 3]).await?;
+    run.complete_point(&[1, 2, 3, 4]).await?;
+    run.bring_back(5, &[1, 2, 3]).await?;
+    run.back_up(5)?;
+    run.cluster.order(OrderCommand::Destroy { credential: revoked }, None).await?;
+    until("a rotation waits", async || Ok(run.admin(2, "kek")?["kek"]["kek"]["retired"] != json!([]))).await?;
+    run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
+    run.lose(ALL)?;
+    let point = run.approved_plan("plan-3", &run.collect(ALL, "offer", "offer")?)?["point"]["index"].take();
+    run.finish(ALL, "plan-3")?;
+    says(&run.recover_at(5, 1, "apply --plan final.json")?, "--registry")?;
+    let registry = run.files("vault-1/backup", &format!("-{point}.registry"))?.remove(0);
+    run.recover_at(5, 0, &format!("apply --plan final.json --registry {}", registry.display()))?;
+    run.come_back(ALL).await?;
+    for (place, holder) in holders.iter().enumerate() {
+        run.sign_as(holder, &format!("after-3-{place}")).await?;
     }
-    run.complete_point(ALL).await?;
+    run.proves("before").await?;
+    let removed = run.cluster.officers.keys[1].officer().key;
+    run.desk()
+        .change("return", &words(&format!("roster replace-officer new --id operator-2 --public-key {removed}")))?;
+    run.cluster.certify(holders[2].credential, &[DOCTOR]).await?;
+    until("site 5 is repaired", async || Ok(run.admin(5, "work")?["work"]["shares_missing"] == 0)).await?;
     [1, 2].into_iter().for_each(|site| run.cluster.stop_node(node(site)));
     eventually(async || run.desk().json(&words("credential csr dealt")).map(drop)).await
 }
