@@ -166,7 +166,7 @@ impl Node {
         let peers = PeerClient::new(&keys.tls, Arc::clone(&roster) as _).context("the QUIC client")?;
         let reader = Arc::clone(&local);
         let starts = crate::blocking::run(move || reader.starts()).await.context("reading the starts")??;
-        gate.note_shut_out(&crate::cluster::admission::check(id, gate.boot(), &current, &starts, &peers).await?);
+        gate.note_shut_out(&crate::cluster::admission::check(id, &gate, &current, &starts, &peers).await?);
         let rank = current.cluster().nodes.iter().filter(|node| node.id < id).count() as u64;
         let (reader, started) = (Arc::clone(&local), clock::boot_millis());
         let held = crate::blocking::run(move || reader.open_holds()).await.context("reading the holds")??;

@@ -4,22 +4,23 @@ use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use warifu_core::site::{ANSWER_MILLIS, Admission, AdmissionError};
+use warifu_protocol::NodeId;
 use warifu_protocol::transport::{CallError, PeerClient, Role};
-use warifu_protocol::{BootId, NodeId};
 
 use super::current::CurrentCluster;
+use crate::gate::Gate;
 use crate::local::StartRecord;
 
 /// Asks all others, and returns those that do not let this node call them, if they are so many. If all are down, the
 /// whole cluster is starting, and every start is checked again when it is logged.
 pub async fn check(
     node: NodeId,
-    boot: BootId,
+    gate: &Gate,
     current: &CurrentCluster,
     starts: &StartRecord,
     peers: &PeerClient,
 ) -> Result<Vec<NodeId>, AdmissionError> {
-    let call = Admission::call(current.log_version(), boot, starts.earlier());
+    let call = Admission::call(current.log_version(), gate.boot(), starts.earlier());
     let request = postcard::to_stdvec(&call).expect("a call of boot ids serializes");
     let mut admission = Admission::new(node, &current.cluster());
     let ask = |other: &NodeId| {
@@ -31,6 +32,7 @@ pub async fn check(
         match &answer {
             Err(error) if shuts_out(error) => admission.shut_out(from),
             Err(error @ CallError::OtherCluster { .. }) => tracing::warn!("{error}"),
+            Err(CallError::OtherKey { .. }) => gate.note_other_key(from),
             _ => {}
         }
         let reply = answer.ok().and_then(|reply| postcard::from_bytes(&reply).ok());

@@ -109,6 +109,7 @@ impl PeerCaller {
             | CallError::Unreachable { .. }
             | CallError::NotAdmitted { .. }
             | CallError::OtherCluster { .. }
+            | CallError::OtherKey { .. }
             | CallError::WrongVersion { .. } => Unreachable::new(error).into(),
             _ => NetworkError::new(error).into(),
         }

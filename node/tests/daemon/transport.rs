@@ -216,7 +216,7 @@ async fn a_server_must_hold_the_key_of_exactly_the_node_that_is_called() {
     world.set_address(2, world.server.local_addr().to_string());
     let client = world.client(&world.node);
     let answer = client.call(node(2), Role::Raft, b"hello", PATIENCE).await;
-    assert!(matches!(answer, Err(CallError::Unreachable { .. })), "{answer:?}");
+    assert_eq!(answer, Err(CallError::OtherKey { node: node(2) }));
     let answer = client.call(node(3), Role::Raft, b"hello", PATIENCE).await;
     assert_eq!(answer, Err(CallError::UnknownPeer { node: node(3) }));
     assert_eq!(world.asked(), 0);

@@ -26,6 +26,8 @@ struct Inner {
     outdated: Option<ProgramOutdated>,
     /// Nodes that did not let this one call them when it started.
     shut_out_by: Vec<NodeId>,
+    /// Nodes whose addresses then responded with other keys.
+    other_keys: Vec<NodeId>,
     stopping: bool,
 }
 
@@ -50,6 +52,7 @@ impl Gate {
             retired: None,
             outdated: None,
             shut_out_by: Vec::new(),
+            other_keys: Vec::new(),
             stopping: false,
         };
         Self { inner: RwLock::new(inner) }
@@ -130,6 +133,12 @@ impl Gate {
         self.inner.write().shut_out_by = by.to_vec();
     }
 
+    /// Notes that a node's address responded with another key when this node started.
+    pub fn note_other_key(&self, node: NodeId) {
+        tracing::warn!(%node, "a node's address responds with another TLS key than this store's roster has");
+        self.inner.write().other_keys.push(node);
+    }
+
     /// Closes for shutdown.
     pub fn stop(&self) {
         self.inner.write().stopping = true;
@@ -155,6 +164,10 @@ impl Gate {
                     "nodes {nodes} do not admit this node: its keys do not match their roster. If the node was replaced or removed by order, stop it and erase its disk and keys: see runbooks/lost-disk.md"
                 ),
             );
+        }
+        if inner.confirmed.is_none() && !inner.other_keys.is_empty() {
+            let nodes = inner.other_keys.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            reasons.insert("other keys", format!("nodes {nodes} respond with other keys than this store's roster has. Check their addresses, and ask the desk whether a recovery has replaced this store: see runbooks/recover.md"));
         }
         if let Some(alarm) = &inner.alarm {
             reasons.insert("alarm", format!("ALARM: {alarm}"));

@@ -62,6 +62,9 @@ pub enum CallError {
     /// keys are agreed on, so that nobody can be held to it.
     #[error("node {node} belongs to another cluster: compare this process's genesis file with the node's")]
     OtherCluster { node: NodeId },
+    /// The process at the node's address has another key than the roster names, so it may be anybody.
+    #[error("node {node} cannot be reached: its address responds with another TLS key than this process's roster has")]
+    OtherKey { node: NodeId },
     /// The connection was lost during the call.
     #[error("the connection to node {node} was lost during the request: {reason}")]
     Lost {

@@ -71,6 +71,9 @@ impl Dialer {
             Err(failed) if failed.iter().any(|(_, error)| matches!(error, NoHandshake::OtherCluster)) => {
                 Err(CallError::OtherCluster { node })
             }
+            Err(failed) if failed.iter().all(|(_, error)| matches!(error, NoHandshake::OtherKey)) => {
+                Err(CallError::OtherKey { node })
+            }
             Err(failed) => {
                 if failed.iter().any(|(_, error)| matches!(error, NoHandshake::Silent)) {
                     self.sockets.renew(node);
@@ -86,6 +89,8 @@ impl Dialer {
 enum NoHandshake {
     #[error("it belongs to another cluster")]
     OtherCluster,
+    #[error("it has another TLS key")]
+    OtherKey,
     #[error("no handshake within {:?}", HANDSHAKE_DEADLINE)]
     Silent,
     #[error("{0}")]
@@ -100,6 +105,9 @@ impl From<ConnectionError> for NoHandshake {
             {
                 Self::OtherCluster
             }
+            ConnectionError::TransportError(own) if own.code == TransportErrorCode::crypto(ALERT_UNKNOWN_CA) => {
+                Self::OtherKey
+            }
             error => Self::Failed(error.to_string()),
         }
     }
@@ -107,3 +115,5 @@ impl From<ConnectionError> for NoHandshake {
 
 /// TLS alert of a server that is not of the cluster whose name it was called by (RFC 8446, section 6).
 const ALERT_ACCESS_DENIED: u8 = 49;
+/// TLS alert with which this process refuses a key.
+const ALERT_UNKNOWN_CA: u8 = 48;
