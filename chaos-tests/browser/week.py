@@ -39,6 +39,9 @@ class Week:
         clients = self.cluster / "clients"
         self.connection = ["--api", api, "--ca", re.findall(r" --ca (\S+)", printed)[0], "--proxy", "none"]
         self.connection += ["--cert", f"{clients}/ca-desk.pem", "--key", f"{clients}/ca-desk.key"]
+        listen = re.findall(r'listen = "(\S+)"', (self.cluster / "registrar/registrar.toml").read_text())[0]
+        self.connection += ["--registrar", f"https://{listen}"]
+        self.connection += ["--registrar-ca", str(self.cluster / "registrar/https-ca.pem")]
         self.start_console(self.cluster / "officers/security-2.key")
 
     def start(self, *arguments: str) -> str:

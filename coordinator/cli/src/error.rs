@@ -129,6 +129,23 @@ pub(crate) enum CommandError {
     /// Orders in the inbox were signed, but the nodes do not apply them.
     #[error("{count} order(s) were not applied; the inbox shows the reasons")]
     NotApplied { count: usize },
+    #[error("{count} application(s) were left out for the reasons above; any others went on")]
+    LeftOut { count: usize, kind: ErrorKind },
+    #[error(
+        "{count} refusal(s) are recorded, but UNFINISHED; officers do their parts with `warifu registrar continue`"
+    )]
+    RefusalsUnfinished { count: usize },
+    #[error(
+        "{count} order(s) were left out, because their applications are refused or held; run `warifu registrar continue`"
+    )]
+    HeldBack { count: usize },
+    #[error("the register has withdrawn the licences of {withdrawn} holder(s), and {doubtful} more need a person")]
+    LicencesWithdrawn { withdrawn: usize, doubtful: usize },
+    #[error("the licences of {count} holder(s) could not be checked; `--unconfirmed` lists them")]
+    LicencesUnchecked { count: usize },
+    #[cfg(feature = "embedded")]
+    #[error("the backup is written, but these records are damaged, so keep the earlier backups: {}", .0.join(", "))]
+    RecordsDamaged(Vec<String>),
     #[error("order {reference} cannot be submitted ({status})")]
     NotSubmittable { reference: warifu_protocol::Reference, status: String },
     #[error("{count} active CRLs are stale and no source has newer ones (`warifu crl list --stale`): {named}")]
@@ -208,7 +225,8 @@ impl CommandError {
             Self::Directory(error) => error.kind(),
             Self::Batch(error) => error.kind(),
             Self::Facts(error) => error.kind(),
-            Self::LinesNotDone { kind, .. } => *kind,
+            Self::LinesNotDone { kind, .. } | Self::LeftOut { kind, .. } => *kind,
+            Self::LicencesUnchecked { .. } => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),
             #[cfg(feature = "embedded")]

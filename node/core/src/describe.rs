@@ -95,7 +95,7 @@ fn card_certificate(what: &str, kind: Option<AuthenticatorKind>, der: &Blob) -> 
     let mut lines = Vec::new();
     match kind {
         Some(AuthenticatorKind::MyNumberCard) => lines.push(
-            "  a My Number Card's authentication certificate carries no name: compare the photo on the card with the person in front of you"
+            "  a My Number Card's authentication certificate carries no name: check the holder's signed application, or compare her with the photo on the card"
                 .to_owned(),
         ),
         Some(AuthenticatorKind::HpkiCard) => {

@@ -11,8 +11,15 @@ use super::name::text_of;
 /// only, so an unreadable certificate or extension has none.
 #[must_use]
 pub fn alternative_names(certificate: &[u8]) -> Vec<String> {
-    let certificate = x509_cert::Certificate::from_der(certificate).ok();
-    let extension = certificate.and_then(|certificate| certificate.tbs_certificate.get::<SubjectAltName>().ok()?);
+    names_and_serial(certificate).0
+}
+
+/// As [`alternative_names`], with the serial number in hexadecimal digits without leading zeros.
+#[must_use]
+pub fn names_and_serial(certificate: &[u8]) -> (Vec<String>, String) {
+    let Ok(certificate) = x509_cert::Certificate::from_der(certificate) else { return Default::default() };
+    let serial = certificate.tbs_certificate.serial_number.to_string().replace(':', "");
+    let extension = certificate.tbs_certificate.get::<SubjectAltName>().ok().flatten();
     let mut found = Vec::new();
     for name in extension.map(|(_, names)| names.0).unwrap_or_default() {
         if let GeneralName::DirectoryName(name) = name {
@@ -20,5 +27,5 @@ pub fn alternative_names(certificate: &[u8]) -> Vec<String> {
             found.extend(attributes.filter(|one| one.oid == CN).filter_map(|one| text_of(&one.value)));
         }
     }
-    found
+    (found, serial.trim_start_matches('0').to_ascii_lowercase())
 }

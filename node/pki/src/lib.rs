@@ -26,7 +26,7 @@ pub mod signing_certificate;
 #[cfg(test)]
 mod tests;
 
-pub use alternative_name::alternative_names;
+pub use alternative_name::{alternative_names, names_and_serial};
 pub use card::{CardAlgorithm, CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signature};
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};

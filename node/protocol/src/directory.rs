@@ -38,6 +38,9 @@ pub enum DirectoryQuery {
     FacilitiesById(Vec<Name>),
     /// Returns those of at most 256 terminals that exist.
     TerminalsById(Vec<TerminalId>),
+    /// Lists the cards that are revoked or may end before this time, unless a later card of their kind has replaced them.
+    /// Since version 4.
+    EndingCards { before: UnixMillis, after: Option<Blob> },
 }
 
 impl DirectoryQuery {
@@ -55,9 +58,11 @@ impl DirectoryQuery {
             }
             Self::FacilitiesById(ids) => ids.len() <= LOOKUP_KEYS_MAX,
             Self::TerminalsById(ids) => ids.len() <= LOOKUP_KEYS_MAX,
-            Self::Sessions { .. } | Self::Facilities { .. } | Self::Terminals { .. } | Self::PendingBindings { .. } => {
-                true
-            }
+            Self::Sessions { .. }
+            | Self::Facilities { .. }
+            | Self::Terminals { .. }
+            | Self::PendingBindings { .. }
+            | Self::EndingCards { .. } => true,
         }
     }
 }
@@ -114,6 +119,8 @@ pub enum DirectoryAnswer {
     Terminals { rows: Vec<TerminalRow>, next: Option<Blob> },
     /// Pending bindings, the earliest first.
     PendingBindings { rows: Vec<PendingRow>, next: Option<Blob> },
+    /// Cards.
+    EndingCards { rows: Vec<CardRow>, next: Option<Blob> },
 }
 
 /// A page of a search, in ascending order of the holders' identifiers.
@@ -222,6 +229,41 @@ pub struct PendingRow {
     pub kind: AuthenticatorKind,
     pub effective_at: UnixMillis,
     pub order: OrderId,
+}
+
+/// A holder and her desk are warned this long before a card ends. A My Number Card can be renewed in its last three months.
+pub const CARD_NOTICE_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
+
+/// The validity of a bound or pending card.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CardStatus {
+    pub card: CertificateHash,
+    pub kind: AuthenticatorKind,
+    /// The end of its certificate. Absent for a card that was bound before version 4, until its next login.
+    pub ends: Option<UnixMillis>,
+    /// True if an active CRL lists it.
+    pub is_revoked: bool,
+    /// The time at which its CRL goes stale. Absent if none is known, and `is_revoked` is then false.
+    pub crl_fresh_until: Option<UnixMillis>,
+}
+
+impl CardStatus {
+    /// Returns true if the card is revoked, or is known to end before this time.
+    #[must_use]
+    pub fn has_ended(&self, at: UnixMillis) -> bool {
+        self.is_revoked || self.ends.is_some_and(|end| end < at)
+    }
+}
+
+/// A card that its holder must replace.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CardRow {
+    pub person: Person,
+    pub status: CardStatus,
+    /// True if she has a bound card that lasts longer, and so can approve the new one.
+    pub has_spare: bool,
 }
 
 /// A name that officers record for searches and lists. It enters no certificate and authorizes nothing.

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_FACT_QUERY, TAG_FACTS, postcard_message, sha256};
-use crate::directory::{Annotation, FacilityRow, HolderRow, Lookup, SEARCH_BYTES_MAX, TerminalRow};
+use crate::directory::{Annotation, CardStatus, FacilityRow, HolderRow, Lookup, SEARCH_BYTES_MAX, TerminalRow};
 use crate::wire::ObjectRef;
 use crate::{
     Challenge, ClusterRecord, CredentialId, Name, NodeId, NodeSigned, NodeStatement, ObjectVersion, Sha256, TerminalId,
@@ -60,6 +60,10 @@ pub enum Question {
     BackedUp(CredentialId),
     /// Has the site just journalled the order with this digest?
     Journalled(Sha256),
+    /// Are this credential's cards valid?
+    Cards(CredentialId),
+    /// Which credential has the card with this digest of issuer and serial number?
+    CardOwner(Sha256),
 }
 
 /// A node's answer to a question.
@@ -89,6 +93,20 @@ pub enum Answer {
     BackedUp(Option<bool>),
     /// Absent as for `backed-up`. Only true makes a fact, and only from as many nodes as a stop needs.
     Journalled(Option<bool>),
+    /// Empty if there is no such credential.
+    Cards(Cards),
+    /// Absent if the card is neither bound nor pending.
+    CardOwner(Option<CredentialId>),
+}
+
+/// The cards of one credential.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Cards {
+    /// The time at which the credential was enrolled.
+    pub enrolled_at: Option<UnixMillis>,
+    /// Those that are bound, suspended or pending.
+    pub cards: Vec<CardStatus>,
 }
 
 /// The progress of an order.

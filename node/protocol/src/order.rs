@@ -268,6 +268,13 @@ impl Binding {
     pub fn message(&self) -> Vec<u8> {
         json_message(TAG_BINDING, self)
     }
+
+    /// Returns the note that voids this binding. Nodes refuse the binding while its credential's history has the note.
+    #[must_use]
+    pub fn void_note(&self) -> Annotation {
+        let text = format!("an application was refused, and its binding {} is void", self.nonce);
+        Annotation { credential: self.credential, note: text.parse().expect("one short line is a note") }
+    }
 }
 
 /// The part of an order that is signed.

@@ -51,6 +51,10 @@ pub const REPLACEMENT_CONSENTS_SINCE: u16 = 4;
 /// Version of log entries from whose use on sites can open [backup points](crate::backup).
 pub const BACKUP_POINTS_SINCE: u16 = 4;
 
+/// Version of log entries from whose use on nodes refuse a [void binding](crate::Binding::void_note). It goes by the version
+/// in use.
+pub const VOID_BINDINGS_SINCE: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {
@@ -77,6 +81,8 @@ pub enum FeatureGate {
     StepDeadlines,
     /// A credential can be resumed after its CA has released the hold on its certificate.
     HoldsReleased,
+    /// The end and the CRL location of a card are kept from its binding or login on.
+    CardValidity,
 }
 
 impl FeatureGate {
@@ -97,6 +103,7 @@ impl FeatureGate {
             | Self::LoginRemembered
             | Self::MoreInCertificates => 2,
             Self::RsaRefresh | Self::StepDeadlines | Self::HoldsReleased => 3,
+            Self::CardValidity => 4,
         }
     }
 }
@@ -185,6 +192,7 @@ impl Read {
             | Self::ConsentRule
             | Self::Backups
             | Self::Generation
+            | Self::Directory(crate::directory::DirectoryQuery::EndingCards { .. })
             | Self::OriginProofs(_) => 4,
             Self::Revocations(_) | Self::Inbox(_) | Self::Directory(_) => 3,
             Self::OpenSessions(_) | Self::Dealing(_) | Self::RsaKeys | Self::CrlsAfter(_) | Self::CredentialOf(_) => 2,

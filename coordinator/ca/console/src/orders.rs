@@ -126,7 +126,8 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
                         ": " a href={ "/holders/" (credential) } { (plain(row.name())) } " "
                         span.quiet {
                             // One operator can record a name in kanji, whereas the subject needs two.
-                            (row.subject.common_name()) " · " (row.holder) " · " (row.subject.serial_number()) " · "
+                            @if row.kanji.is_some() { (row.subject.common_name()) " · " }
+                            (row.holder) " · " (row.subject.serial_number()) " · "
                             @if *is_signed { (page.t("氏名は拠点の署名で確認済みです", "name signed by the sites")) }
                         }
                         @if !is_signed {
@@ -250,7 +251,7 @@ pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
         InboxState::Submitting => (Tone::Info, "適用中", "Being applied"),
         InboxState::NeedsFiles => (Tone::Info, "ファイル待ち", "Needs its files"),
         InboxState::Dealing { .. } => (Tone::Info, "鍵の配布待ち", "Keys to deal"),
-        InboxState::Blocked { .. } => (Tone::Bad, "ノードが拒否", "Refused by the nodes"),
+        InboxState::Blocked { .. } => (Tone::Bad, "適用できません", "Blocked"),
         InboxState::Outdated { .. } => (Tone::Warning, "対象が変更済み", "Outdated"),
         InboxState::Done { .. } => (Tone::Good, "完了", "Done"),
         InboxState::Declined { .. } => (Tone::Neutral, "却下", "Declined"),

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use maud::{Markup, html};
-use warifu_pages::Language;
+use warifu_pages::{Language, Text};
 use warifu_protocol::{UnixMillis, printable};
 use warifu_report::japan_time;
 
@@ -89,6 +89,22 @@ pub(crate) fn subtabs(links: impl IntoIterator<Item = (String, String, bool)>) -
 /// Renders a labelled input with its value from a query.
 pub(crate) fn input(label: &str, kind: &str, name: &str, query: &Fields) -> Markup {
     html! { label.field { (label) input type=(kind) name=(name) value=(query.text(name)); } }
+}
+
+/// Renders a search for the field `q`, which keeps the field `kept` of the query.
+pub(crate) fn search(language: Language, query: &Fields, kept: &str) -> Markup {
+    html! {
+        form.actions.spaced.narrow role="search" {
+            input type="hidden" name=(kept) value=(query.text(kept));
+            (input(language.pick("氏名、番号、ID", "Name, number or identifier"), "search", "q", query))
+            button.secondary { (language.pick("検索", "Search")) }
+        }
+    }
+}
+
+/// Renders one banner with a line for each text, or nothing.
+pub(crate) fn remarks(tone: Tone, language: Language, texts: &[Text]) -> Markup {
+    html! { @if !texts.is_empty() { (banner(tone, &html! { @for text in texts { div { (plain(text.get(language))) } } })) } }
 }
 
 /// Renders a labelled choice of values and their names.

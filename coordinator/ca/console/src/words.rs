@@ -1,12 +1,13 @@
 //! The console's phrases, built from the glossary.
 
-use maud::Markup;
+use maud::{Markup, html};
+use warifu_desk::directory::{CardState, CardStatus};
 pub(crate) use warifu_pages::glossary::{KINDS, card, kind, role, state};
-use warifu_pages::{Language, Text};
-use warifu_protocol::ApprovalRule;
+use warifu_pages::{Language, Localize as _, Text};
 use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{ApprovalRule, UnixMillis};
 
-use crate::widgets::{Tone, badge};
+use crate::widgets::{Tone, badge, day};
 
 /// Names the officers and sites that must agree, such as "2 security officers, 3 sites".
 pub(crate) fn needs(language: Language, rules: &[ApprovalRule], sites: u8) -> String {
@@ -28,6 +29,20 @@ pub(crate) fn state_badge(language: Language, of: CredentialState) -> Markup {
         CredentialState::Destroyed => Tone::Neutral,
     };
     badge(tone, state(language, of))
+}
+
+/// Renders the validity of a card, with its last day.
+pub(crate) fn card_validity(language: Language, status: Option<&CardStatus>, now: UnixMillis) -> Markup {
+    let state = CardState::of(status, now);
+    let tone = match state {
+        CardState::Revoked | CardState::Expired => Tone::Bad,
+        CardState::EndsSoon | CardState::Unknown => Tone::Warning,
+        CardState::Valid => Tone::Good,
+    };
+    html! {
+        (badge(tone, &state.localize(language)))
+        @if let Some(ends) = status.and_then(|status| status.ends) { div.quiet { (language.pick("期限 ", "until ")) (day(ends)) } }
+    }
 }
 
 /// Returns the consequence of an order that an officer must not overlook.

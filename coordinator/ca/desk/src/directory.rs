@@ -1,7 +1,7 @@
 //! Searches and lists, with their columns for tables and CSV files.
 
 pub use warifu_facts::directory::*;
-use warifu_protocol::AuthenticatorKind;
+use warifu_protocol::{AuthenticatorKind, UnixMillis};
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
 
@@ -128,6 +128,48 @@ impl Tabular for PendingRow {
             self.card.to_string(),
             self.order.to_string(),
         ]
+    }
+}
+
+impl Tabular for CardRow {
+    const HEADER: &'static [&'static str] =
+        &["holder", "kanji", "common_name", "kind", "ends_jst", "state", "spare_card", "card"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            self.person.holder.to_string(),
+            text(self.person.kanji.as_ref()),
+            self.person.common_name.clone(),
+            card_kind(self.status.kind).to_owned(),
+            self.status.ends.map(japan_time).unwrap_or_default(),
+            CardState::of(Some(&self.status), warifu_client::clock::now()).to_string(),
+            if self.has_spare { "yes" } else { "no" }.to_owned(),
+            self.status.card.to_string(),
+        ]
+    }
+}
+
+warifu_pages::messages! {
+    /// The validity of a card's certificate.
+    pub enum CardState {
+        Revoked => "失効", "revoked";
+        Expired => "期限切れ", "expired";
+        Unknown => "有効性は未確認", "validity unknown";
+        EndsSoon => "要更新", "ends soon";
+        Valid => "有効", "valid";
+    }
+}
+
+impl CardState {
+    #[must_use]
+    pub fn of(status: Option<&CardStatus>, now: UnixMillis) -> Self {
+        match status {
+            Some(card) if card.is_revoked => Self::Revoked,
+            Some(card) if card.has_ended(now) => Self::Expired,
+            Some(card) if card.has_ended(now.plus(CARD_NOTICE_MILLIS)) => Self::EndsSoon,
+            Some(card) if card.ends.is_some() && card.crl_fresh_until >= Some(now) => Self::Valid,
+            Some(_) | None => Self::Unknown,
+        }
     }
 }
 

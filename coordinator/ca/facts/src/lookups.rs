@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
-use warifu_protocol::directory::{FacilityRow, HolderRow, Lookup, TerminalRow};
+use warifu_protocol::directory::{CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
@@ -15,11 +15,13 @@ use crate::sites::Sites;
 
 /// The time for the names that are shown beside a stop. The stop goes on without them.
 const NAMES_DEADLINE: Duration = Duration::from_millis(750);
+/// The time for the validity of cards. The page then says that it is unknown.
+const CARDS_DEADLINE: Duration = Duration::from_secs(5);
 
 /// A value that t nodes have signed. Only [`Sites`] makes one. It holds a coordinator's answer only after a fallback,
 /// of which the user has been warned.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Fact<T>(T);
+pub struct Fact<T>(pub(crate) T);
 
 impl<T> Deref for Fact<T> {
     type Target = T;
@@ -92,6 +94,23 @@ impl Sites {
     pub async fn backed_up(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Option<bool>>>>, FactsError> {
         let is_in = |answer| if let Answer::BackedUp(is_in) = answer { Some(Fact(is_in)) } else { None };
         self.typed(ids, Question::BackedUp, is_in).await
+    }
+
+    /// Returns the validity of a credential's cards. It is empty after a fallback.
+    pub async fn cards(&self, id: CredentialId) -> Result<Vec<CardStatus>, FactsError> {
+        let cards = |answer| if let Answer::Cards(found) = answer { Some(found.cards) } else { None };
+        Ok(self.typed(&[id], Question::Cards, cards).await?.unwrap_or_default().concat())
+    }
+
+    /// As [`Self::cards`], for a page that shows them: it is also empty without a prompt answer.
+    pub async fn cards_to_show(&self, id: CredentialId) -> Vec<CardStatus> {
+        tokio::time::timeout(CARDS_DEADLINE, self.cards(id)).await.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Returns the credential of each card, which is given by the digest of its issuer and serial number.
+    pub async fn card_owners(&self, cards: &[Sha256]) -> Result<Vec<Option<CredentialId>>, FactsError> {
+        let owner = |answer| if let Answer::CardOwner(owner) = answer { Some(owner) } else { None };
+        Ok(self.typed(cards, Question::CardOwner, owner).await?.ok_or(DirectoryError::Unsupported)?)
     }
 
     /// Returns the sites that have consented to each of these replacements of a store, or `None` after a fallback.

@@ -77,6 +77,16 @@ impl Exchange {
             .map_err(|reason| format!("`{}` is refused: {reason}; replace or delete it", self.certificate.display()))
     }
 
+    /// Returns the certificate in the file, unchecked.
+    pub(crate) fn unrecorded(&self) -> Option<Issued> {
+        let found = block_in_place(|| files::read_certificates(&self.certificate)).ok()?;
+        let certificate = found.iter().find(|one| !one.is_ca())?.der().into();
+        Some(Issued {
+            certificate,
+            intermediates: found.iter().filter(|one| one.is_ca()).map(|one| one.der().into()).collect(),
+        })
+    }
+
     /// Removes both files. A file that stays does no harm, because no other application has its name.
     pub(crate) fn clear(&self) {
         let _ = block_in_place(|| (files::remove(&self.csr), files::remove(&self.certificate)));
@@ -90,6 +100,8 @@ impl Exchange {
                 .replace("{application}", &dossier.id().to_string())
                 .replace("{csr}", &self.csr.to_string_lossy())
                 .replace("{certificate}", &self.certificate.to_string_lossy())
+                // Last, so that nothing in the name is replaced.
+                .replace("{name}", dossier.application.name.as_str().trim_start_matches('-'))
         };
         words.iter().map(fill).collect()
     }

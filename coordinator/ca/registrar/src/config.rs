@@ -46,6 +46,13 @@ pub struct Config {
     #[serde(default)]
     pub(crate) keys: KeyTerms,
     pub(crate) ca: CaSettings,
+    pub(crate) notices: Option<NoticeSettings>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NoticeSettings {
+    pub(crate) command: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
@@ -186,6 +193,7 @@ impl Config {
                 "[licences] may have `register` or `command`, not both",
             ),
             (self.licences.command.as_ref().is_some_and(Vec::is_empty), "`licences.command` is empty"),
+            (self.notices.as_ref().is_some_and(|notices| notices.command.is_empty()), "`notices.command` is empty"),
             (
                 self.ca
                     .command

@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use warifu_api::ProblemCode;
-use warifu_application::{Reason, Refusal};
+use warifu_application::{Hold, Reason, Refusal, Stage};
 use warifu_client::cluster::ClusterFileError;
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
+use warifu_facts::applications::Rejection;
 
 /// The registrar cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +29,13 @@ pub enum StartError {
     Running { data: PathBuf },
     #[error("the store `{}` cannot be opened: {reason}", path.display())]
     Store { path: PathBuf, reason: String },
+    #[error(
+        "the store `{}` is missing or empty, but its sealing key exists: restore the store from a backup. If this \
+         registrar never had one, or no backup is left, run `warifu registrar new-store`", path.display()
+    )]
+    StoreLost { path: PathBuf },
+    #[error("no backup was written to `{}`: {reason}", path.display())]
+    Backup { path: PathBuf, reason: String },
     #[error("cannot listen on {address}")]
     Listen {
         address: SocketAddr,
@@ -37,7 +45,7 @@ pub enum StartError {
 }
 
 /// A request failed.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
     #[error(transparent)]
     Refused(#[from] Refusal),
@@ -68,5 +76,32 @@ impl From<Reason> for Failure {
 impl From<rusqlite::Error> for Failure {
     fn from(error: rusqlite::Error) -> Self {
         Self::Unavailable(format!("the registrar's store failed: {error}"))
+    }
+}
+
+impl From<Rejection> for Failure {
+    fn from(rejection: Rejection) -> Self {
+        let closed = |detail| Self::request(409, ProblemCode::ApplicationClosed, detail);
+        match rejection {
+            Rejection::Closed(Stage::Done) => closed("the application is done already"),
+            Rejection::Closed(_) => closed("the application is refused already"),
+            Rejection::CheckNeeded => Self::request(
+                422,
+                ProblemCode::CheckNeeded,
+                "a person must check this application; read it again, and state what was checked",
+            ),
+            Rejection::Failed(refusal) => Self::Refused(refusal),
+            Rejection::Unchecked(reason) => Self::Unavailable(reason),
+        }
+    }
+}
+
+impl From<Failure> for Hold {
+    fn from(failure: Failure) -> Self {
+        if let Failure::Refused(refusal) = failure {
+            Self::Failed(refusal)
+        } else {
+            Self::Unchecked(failure.to_string())
+        }
     }
 }

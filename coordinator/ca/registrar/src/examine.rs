@@ -1,11 +1,11 @@
 //! The checks of an application that need no network.
 
 use warifu_application::{
-    Application, Dossier, Doubt, LicenceAnswer, LicenceSource, LicenceVerdict, Reason, Refusal, SignerKind, Stage,
-    Standing, Task, cms,
+    Application, Dossier, Doubt, Findings, LicenceAnswer, LicenceSource, LicenceVerdict, Reason, Refusal, SignerKind,
+    Stage, Standing, Task, cms,
 };
 use warifu_client::error::chain;
-use warifu_pki::{Certificate, TrustAnchor, verify_card_signature, verify_path};
+use warifu_pki::{Certificate, TrustAnchor, serial_digest, verify_card_signature, verify_path};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash, UnixMillis};
 
@@ -20,14 +20,14 @@ pub(crate) fn authenticate(
     portal: &Name,
     now: UnixMillis,
 ) -> Result<Dossier, Failure> {
-    let signer = issuers.check(&verified.signer, now)?;
+    let signer = issuers.check(&verified.signer, now, now)?;
     let application = Application::parse(&verified.content)?;
     if signer.kind == SignerKind::Hpki && application.birth_date.is_none() {
         return Err(Reason::BirthDateMissing.into());
     }
     let (id, credential) = (Sha256::new(sha256(&verified.content)), application.binding.credential);
     Ok(Dossier {
-        standing: Standing { id, stage: Stage::Review, received_at: now, credential, refusal: None },
+        standing: Standing { id, stage: Stage::Review, received_at: now, credential, refusal: None, hindrance: None },
         portal: portal.clone(),
         holder: application.holder(),
         application,
@@ -38,17 +38,18 @@ pub(crate) fn authenticate(
         decisions: Vec::new(),
         issued: None,
         problem: None,
+        findings: Findings::default(),
     })
 }
 
-/// Checks the cluster, the age, and the cards' signatures. Returns the key hash of the card's CA, whose CRLs the cluster
-/// has.
+/// Checks the cluster, the age, and the cards' signatures. Returns the key hash of the card's CA, and the digest by
+/// which the cluster knows the card.
 pub(crate) fn check_terms(
     application: &Application,
     cluster: &ClusterRecord,
     days_max: u16,
     now: UnixMillis,
-) -> Result<SpkiHash, Refusal> {
+) -> Result<(SpkiHash, Sha256), Refusal> {
     let Application { created_at, binding, .. } = application;
     if application.cluster != cluster.cluster {
         return Err(Reason::WrongCluster.into());
@@ -74,10 +75,11 @@ pub(crate) fn check_terms(
     }
     let anchors = anchors(cluster);
     let path = verify_path(&card, &intermediates, &anchors, binding.kind.anchor_kind(), now);
-    Ok(path.map_err(|error| refused(&error))?.issuer().spki_hash())
+    let issuer = path.map_err(|error| refused(&error))?.issuer().spki_hash();
+    Ok((issuer, serial_digest(issuer, card.serial())))
 }
 
-pub(crate) fn anchors(cluster: &ClusterRecord) -> Vec<TrustAnchor> {
+fn anchors(cluster: &ClusterRecord) -> Vec<TrustAnchor> {
     cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect()
 }
 

@@ -60,9 +60,10 @@ impl Health {
 
     fn check_store(&self) -> Result<(), Failure> {
         self.registrar.store(|store| {
-            for stage in Stage::RUNNING.into_iter().chain([Stage::Review]) {
+            for stage in Stage::OPEN {
                 self.registrar.metrics.open_applications.with_label_values(&[stage.word()]).set(store.count(stage)?);
             }
+            self.registrar.metrics.undelivered_notices.set(store.undelivered()?);
             store.check_writable()
         })
     }

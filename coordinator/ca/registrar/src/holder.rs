@@ -1,100 +1,48 @@
-//! The rule that a holder has one key: a second application is a renewal or an additional card, or it is refused.
+//! The holder who has an applicant's number already.
 
 use std::collections::BTreeMap;
 
-use warifu_application::{Dossier, Doubt, Licence, Reason, Refusal, RegistrationNumber};
+use warifu_application::{Licence, RegistrationNumber};
 use warifu_facts::Sites;
-use warifu_facts::applications::{has_card, has_licence, has_number, placement};
-use warifu_facts::directory::{HolderRow, Lookup};
-use warifu_protocol::canonical::sha256;
-use warifu_protocol::limits::AUTHENTICATORS_MAX;
+use warifu_facts::applications::{Existing, Match, has_licence, has_number};
+use warifu_facts::directory::Lookup;
+use warifu_protocol::CredentialId;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, UnixMillis};
 
 use crate::error::Failure;
 
-/// The credential that the holder of a licence has already.
-pub(crate) struct Existing {
-    pub(crate) row: HolderRow,
-    /// False if only the number matches, which a holder of another licence may have too.
-    pub(crate) is_certain: bool,
-}
-
 /// Finds a holder's credential by the identifier that the registrar gives, or else by the number in its subject and the
-/// licence in its certificate. The second way finds holders whom the desk enrolled.
+/// licence in its certificate. The second way finds holders whom the desk enrolled. Officers have found the credentials
+/// of `others` to be another person's. `card_number` is the serialNumber of the applicant's HPKI card.
 pub(crate) async fn existing(
     sites: &Sites,
-    licence: Licence,
-    number: &RegistrationNumber,
+    (licence, number): (Licence, &RegistrationNumber),
+    card_number: Option<String>,
+    others: &[CredentialId],
 ) -> Result<Option<Existing>, Failure> {
     let holder = licence.holder(number);
-    let keys = [
-        Lookup::Holder(holder.clone()),
-        Lookup::SerialNumber(number.to_string()),
-        // Licences print their numbers with six digits.
-        Lookup::SerialNumber(format!("{number:0>6}")),
-    ];
+    // Licences print their numbers with six digits.
+    let numbers = [number.to_string(), format!("{number:0>6}")].into_iter().chain(card_number);
+    let keys = Vec::from_iter(numbers.map(Lookup::SerialNumber).chain([Lookup::Holder(holder.clone())]));
     let rows = sites.look_up(&keys).await.map_err(Failure::unavailable)?.into_iter().flatten();
     let rows: BTreeMap<_, _> =
         rows.filter(|row| row.state != CredentialState::Destroyed).map(|row| (row.credential, row)).collect();
-    let mut uncertain = None;
+    let mut found = Vec::new();
     for row in rows.into_values() {
-        let is_hers = if row.holder == holder {
-            Some(true)
+        let how = if row.holder == holder {
+            Some(Match::Licence)
+        } else if others.contains(&row.credential) {
+            Some(Match::AnotherPerson)
         } else if has_number(&row, licence, number) {
-            has_licence(sites.client(), &row, licence).await.map_err(Failure::unavailable)?
+            let is_hers = has_licence(sites.client(), &row, licence).await.map_err(Failure::unavailable)?;
+            is_hers.map_or(Some(Match::Number), |is_hers| is_hers.then_some(Match::Licence))
         } else {
-            Some(false)
+            (row.subject.serial_number().parse().as_ref() != Ok(number)).then_some(Match::Number)
         };
-        match is_hers {
-            Some(true) => return Ok(Some(Existing { row: row.into_inner(), is_certain: true })),
-            Some(false) => {}
-            None => uncertain = Some(Existing { row: row.into_inner(), is_certain: false }),
-        }
+        found.extend(how.map(|how| (row.into_inner(), how)));
     }
-    Ok(uncertain)
-}
-
-/// Decides what an application asks for. `is_id_used` says whether the credential that it names exists.
-pub(crate) fn place(
-    dossier: &mut Dossier,
-    existing: Option<Existing>,
-    is_id_used: bool,
-    now: UnixMillis,
-) -> Result<(), Refusal> {
-    let application = &dossier.application;
-    let (named, card) = (application.binding.credential, application.binding.card);
-    let row = match existing {
-        Some(Existing { row, is_certain: true }) if row.state == CredentialState::Revoked => {
-            return Err(Reason::CredentialRevoked.into());
-        }
-        Some(Existing { row, is_certain }) if row.credential == named => {
-            dossier.doubts.extend((!is_certain).then_some(Doubt::HolderUncertain));
-            row
-        }
-        _ if is_id_used => return Err(Reason::CredentialInUse.into()),
-        Some(Existing { row, is_certain: true }) => {
-            return Err(Reason::HolderHasCredential.because(row.credential.to_string()));
-        }
-        _ if application.bound_card.is_some() => {
-            return Err(Reason::CardRefused.because("the holder has no bound card"));
-        }
-        uncertain => {
-            dossier.doubts.extend(uncertain.map(|_| Doubt::HolderUncertain));
-            return Ok(());
-        }
+    let Some((row, how)) = found.into_iter().max_by_key(|(row, how)| (row.holder == holder, *how)) else {
+        return Ok(None);
     };
-    let approver =
-        application.bound_card.as_ref().map(|bound| CertificateHash::new(sha256(bound.certificate.as_slice())));
-    if approver.is_some_and(|approver| !row.cards.contains(&approver)) {
-        return Err(Reason::CardRefused.because("the approving card is not bound, or is suspended"));
-    }
-    let is_bound = has_card(&row, card);
-    if !is_bound && row.cards.len() + row.suspended_cards.len() + row.pending_cards.len() >= AUTHENTICATORS_MAX {
-        return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
-    }
-    let (task, doubts) = placement(application, &row, now);
-    dossier.add_doubts(doubts);
-    (dossier.task, dossier.holder) = (task, row.holder);
-    Ok(())
+    Ok(Some(Existing { cards: sites.cards(row.credential).await.map_err(Failure::unavailable)?, row, how }))
 }

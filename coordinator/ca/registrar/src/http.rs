@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
@@ -10,9 +10,9 @@ use axum::extract::{FromRequestParts, Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use axum_server::tls::TlsInfo;
+use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt as _;
 use rustls::pki_types::CertificateDer;
 use serde::de::DeserializeOwned;
@@ -23,16 +23,18 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use warifu_api::{API_VERSION_HEADER, InterfaceVersion, PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
-    Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, ORIGINALS_MAX, Originals, OriginalsQuery,
-    Reason, Refusal, SignedDecision, Stage, Standing, Submission,
+    CHECKS_MAX, Dossier, DossierPage, Doubt, ErasurePage, HolderAnswer, KeyTerms, Leftover, Licence, LicencePage,
+    ORIGINALS_MAX, Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Standing, Submission, Verdict,
 };
+use warifu_facts::applications::Match;
 use warifu_protocol::transport::spki_hash;
-use warifu_protocol::{Fault, Name, Sha256};
+use warifu_protocol::{Blob, Fault, Name, Sha256};
 
 use crate::config::Role;
 use crate::error::Failure;
-use crate::holder;
 use crate::service::Registrar;
+use crate::store::ID_DIGITS_MIN;
+use crate::sweep;
 
 type App = State<Arc<Registrar>>;
 type Reply<T> = Result<Json<T>, Failure>;
@@ -42,8 +44,10 @@ const BODY_BYTES_MAX: usize = 128 * 1024;
 /// Time for a request's body. A body that is too large is still read and discarded, so that its sender gets the response.
 const BODY_DEADLINE: Duration = Duration::from_secs(30);
 const RETRY_SECONDS: u32 = 30;
-/// Fewer digits would select an application by accident.
-const PREFIX_DIGITS_MIN: usize = 8;
+/// The time for which one request searches. The client continues from `next`.
+const SEARCH_TIME: Duration = Duration::from_secs(3);
+/// A search also ends with this many applications.
+const FOUND_ENOUGH: usize = 50;
 
 #[derive(OpenApi)]
 #[openapi(
@@ -65,6 +69,8 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
         .routes(routes!(dossier))
         .routes(routes!(original))
         .routes(routes!(originals))
+        .routes(routes!(checks))
+        .routes(routes!(licences))
         .routes(routes!(decide))
         .routes(routes!(key_terms))
         .routes(routes!(erasures))
@@ -89,26 +95,32 @@ pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
 async fn submit(
     State(registrar): App,
     Caller(portal, _): Caller,
-    headers: HeaderMap,
+    version: Version,
     body: Body,
 ) -> Result<Json<Standing>, Response> {
-    let outcome = async { registrar.submit(&portal, &read_json(body).await?).await }.await;
+    let outcome =
+        async { present(&registrar, registrar.submit(&portal, &read_json(body).await?).await?.id).await }.await;
     registrar.metrics.count_submission(outcome.as_ref().err());
     if let Err(Failure::Refused(refusal)) = &outcome {
         // The particulars may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
     }
-    let version = headers.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for).unwrap_or(InterfaceVersion::V1);
-    outcome.map(Json).map_err(|failure| failure.response(version))
+    outcome.map(|standing| version.standing(standing)).map_err(|failure| failure.response(version.0))
+}
+
+async fn present(registrar: &Registrar, id: Sha256) -> Result<Standing, Failure> {
+    let mut dossier = registrar.store(|store| store.find(&id.to_string()))?;
+    registrar.bring_up_to_date(std::slice::from_mut(&mut dossier)).await;
+    Ok(dossier.standing)
 }
 
 /// Returns the state of an application.
 #[utoipa::path(get, path = "/v1/applications/{id}", tag = "portal", params(("id" = String, Path)),
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn standing(State(registrar): App, _: Caller, Path(id): Path<String>) -> Reply<Standing> {
+async fn standing(State(registrar): App, _: Caller, version: Version, Path(id): Path<String>) -> Reply<Standing> {
     let id: Sha256 = id.parse().map_err(malformed)?;
     registrar.work.notify_one();
-    Ok(Json(registrar.store(|store| store.find(&id.to_string()))?.standing))
+    Ok(version.standing(present(&registrar, id).await?))
 }
 
 /// Returns the credential that the holder of a licence has already, which her application must name.
@@ -121,8 +133,10 @@ async fn credential_of(
     Path((licence, number)): Path<(String, String)>,
 ) -> Reply<HolderAnswer> {
     let (licence, number) = (licence.parse::<Licence>().map_err(malformed)?, number.parse().map_err(malformed)?);
-    let existing = holder::existing(&registrar.sites, licence, &number).await?;
-    Ok(Json(HolderAnswer { credential: existing.filter(|one| one.is_certain).map(|one| one.row.credential) }))
+    let existing = registrar.existing(licence, &number, None).await?;
+    Ok(Json(HolderAnswer {
+        credential: existing.filter(|one| one.how == Match::Licence).map(|one| one.row.credential),
+    }))
 }
 
 #[derive(Deserialize)]
@@ -131,37 +145,83 @@ struct PageQuery {
     after: i64,
     #[serde(default)]
     stages: String,
+    #[serde(default)]
+    text: String,
 }
 
 /// Lists applications, oldest first.
 #[utoipa::path(get, path = "/v1/dossiers", tag = "desk",
     params(("after" = Option<i64>, Query, description = "`next` of the previous page."),
-        ("stages" = Option<String>, Query, description = "Stages, separated by commas. The default is all.")),
+        ("stages" = Option<String>, Query, description = "Stages, separated by commas. The default is all."),
+        ("text" = Option<String>, Query, description = "Words of a name, a number, or an identifier.")),
     responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
 async fn dossiers(
     State(registrar): App,
     _: Desk,
+    version: Version,
     page: Result<Query<PageQuery>, QueryRejection>,
 ) -> Reply<DossierPage> {
-    let Query(PageQuery { after, stages }) = page.map_err(malformed)?;
+    let Query(PageQuery { after, stages, text }) = page.map_err(malformed)?;
     let stages = stages.split_terminator(',').map(|word| serde_json::from_value::<Stage>(word.into()));
     let stages = stages.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
     registrar.work.notify_one();
-    let mut page = registrar.store(|store| store.page(&stages, after))?;
-    page.applications.iter_mut().for_each(|dossier| registrar.explain(dossier));
+    let (mut page, began) = (registrar.store(|store| store.search(&stages, text.trim(), after))?, Instant::now());
+    while let Some(after) =
+        page.next.filter(|_| page.applications.len() < FOUND_ENOUGH && began.elapsed() < SEARCH_TIME)
+    {
+        page.append(registrar.store(|store| store.search(&stages, text.trim(), after))?);
+    }
+    registrar.bring_up_to_date(&mut page.applications).await;
+    if version.is_released() {
+        // Such a desk asks for the running ones in order to carry them out, and knows of no hold.
+        page.applications.retain(|one| stages != Stage::RUNNING || one.findings.hold.is_none());
+        page.damaged_credentials.clear();
+        page.applications.iter_mut().for_each(Dossier::for_released_client);
+        page.damaged.clear();
+    }
     Ok(Json(page))
+}
+
+/// Repeats the checks of applications, stores their results, and returns the applications in the given sequence.
+#[utoipa::path(post, path = "/v1/checks", tag = "desk", request_body = OriginalsQuery,
+    responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
+async fn checks(State(registrar): App, _: Desk, body: Body) -> Reply<DossierPage> {
+    let OriginalsQuery { applications } = read_json(body).await?;
+    if applications.len() > CHECKS_MAX {
+        return Err(malformed(format!("ask for at most {CHECKS_MAX} applications at a time")));
+    }
+    let stored =
+        registrar.store(|store| applications.iter().map(|id| store.find(&id.to_string())).collect::<Result<_, _>>())?;
+    let applications = registrar.refresh(stored).await?.into_iter().map(|(dossier, _)| dossier).collect();
+    Ok(Json(DossierPage { applications, ..DossierPage::default() }))
+}
+
+/// Compares one page of the cluster's holders with the licence register.
+#[utoipa::path(get, path = "/v1/licences", tag = "desk",
+    params(("after" = Option<String>, Query, description = "`next` of the previous page.")),
+    responses((status = 200, description = "The request succeeded.", body = LicencePage), Failure))]
+async fn licences(
+    State(registrar): App,
+    _: Desk,
+    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
+) -> Reply<LicencePage> {
+    let after = hex::decode(query.map_err(malformed)?.0.remove("after").unwrap_or_default()).map_err(malformed)?;
+    sweep::page(&registrar, (!after.is_empty()).then_some(Blob(after))).await.map(Json)
 }
 
 /// Returns the application whose identifier begins with these digits, at least eight.
 #[utoipa::path(get, path = "/v1/dossiers/{id}", tag = "desk", params(("id" = String, Path)),
     responses((status = 200, description = "The request succeeded.", body = Dossier), Failure))]
-async fn dossier(State(registrar): App, _: Desk, Path(id): Path<String>) -> Reply<Dossier> {
-    if id.len() < PREFIX_DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err(malformed(format!("name an application by at least {PREFIX_DIGITS_MIN} hexadecimal digits")));
+async fn dossier(State(registrar): App, _: Desk, version: Version, Path(id): Path<String>) -> Reply<Dossier> {
+    if id.len() < ID_DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Err(malformed(format!("name an application by at least {ID_DIGITS_MIN} hexadecimal digits")));
     }
     registrar.work.notify_one();
     let mut dossier = registrar.store(|store| store.find(&id))?;
-    registrar.explain(&mut dossier);
+    registrar.bring_up_to_date(std::slice::from_mut(&mut dossier)).await;
+    if version.is_released() {
+        dossier.for_released_client();
+    }
     Ok(Json(dossier))
 }
 
@@ -194,8 +254,22 @@ async fn originals(State(registrar): App, Desk(client): Desk, body: Body) -> Rep
 /// Records an officer's signed decision.
 #[utoipa::path(post, path = "/v1/decisions", tag = "desk", request_body = SignedDecision,
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<Standing> {
-    registrar.decide(read_json(body).await?).await.map(Json)
+async fn decide(State(registrar): App, _: Desk, version: Version, body: Body) -> Reply<Standing> {
+    let signed: SignedDecision = read_json(body).await?;
+    if version.is_released() && matches!(signed.decision.verdict, Verdict::Accept { checked: Some(_) }) {
+        let waiting = registrar.store(|store| store.find(&signed.decision.application.to_string()))?;
+        if waiting.doubts.contains(&Doubt::NewName) || !waiting.new_doubts().is_empty() {
+            let detail = "this desk cannot show a holder's new name, or a doubt since the acceptance; use `warifu` 0.4.0 or later";
+            return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
+        }
+    }
+    let dossier = registrar.decide(signed).await?;
+    // Such a desk declines waiting orders, and would call the refusal done whatever else is left.
+    if version.is_released() && dossier.findings.leftovers.iter().any(|left| *left != Leftover::Order) {
+        let detail = format!("{}; use `warifu` 0.4.0 or later for that", dossier.problem.unwrap_or_default());
+        return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
+    }
+    Ok(version.standing(dossier.standing))
 }
 
 /// Returns the suite and the dealer of new keys.
@@ -238,6 +312,33 @@ async fn read_json<T: DeserializeOwned>(mut body: Body) -> Result<T, Failure> {
 
 fn malformed(error: impl std::fmt::Display) -> Failure {
     Failure::request(400, ProblemCode::Malformed, format!("the request is invalid: {error}"))
+}
+
+/// The version of the interface that a client asks for.
+#[derive(Clone, Copy)]
+struct Version(InterfaceVersion);
+
+impl Version {
+    fn is_released(self) -> bool {
+        self.0 < InterfaceVersion::V4
+    }
+
+    fn standing(self, mut standing: Standing) -> Json<Standing> {
+        if self.is_released() {
+            standing.for_released_client();
+        }
+        Json(standing)
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Version {
+    type Rejection = std::convert::Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
+        Ok(Self(
+            parts.headers.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for).unwrap_or(InterfaceVersion::V1),
+        ))
+    }
 }
 
 /// A configured client of any role.

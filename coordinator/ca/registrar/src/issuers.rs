@@ -40,9 +40,15 @@ impl Issuers {
     }
 
     /// Checks the usage, path, validity and revocation of a signature certificate. Without a fresh CRL it fails closed.
-    pub(crate) fn check(&self, certificate: &Certificate, now: UnixMillis) -> Result<Signer, Failure> {
+    /// The certificate must be valid at the time `valid_at`.
+    pub(crate) fn check(
+        &self,
+        certificate: &Certificate,
+        valid_at: UnixMillis,
+        now: UnixMillis,
+    ) -> Result<Signer, Failure> {
         let anchors = self.issuers.iter().map(|issuer| &issuer.anchor);
-        let issuer = &self.issuers[SignerAnchor::find(anchors, certificate, now)?];
+        let issuer = &self.issuers[SignerAnchor::find(anchors, certificate, valid_at)?];
         let crls = issuer.crls().map_err(Failure::Unavailable)?;
         let covering: Vec<&Crl> = crls.iter().filter(|crl| crl.covers(certificate).is_ok()).collect();
         if covering.iter().any(|crl| crl.is_revoked(certificate.serial()).is_some()) {

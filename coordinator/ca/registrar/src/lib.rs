@@ -6,14 +6,18 @@
 //!
 //! Read the modules in this order:
 //!
-//! 1. Building blocks: `error`, `config`, `watched` (files that are read again), `command`, `seal`, `store`, `metrics`.
+//! 1. Building blocks: `error`, `config`, `watched` (files that are read again), `command`, `seal`, `notice`, `store`,
+//!    `metrics`.
 //! 2. Checks: `issuers` (path and revocation), `register` (the file), `licences`, `examine`, `holder`.
-//! 3. The service: `authority` (the CA), `service` (submissions and decisions), `worker`, `http`, `health`, `serve`.
+//! 3. The service: `authority` (the CA), `service` (submissions and decisions), `events` (what feeds the state machine of
+//!    [`warifu_facts::applications`]), `sweep` (the register against the holders), `worker`, `notifier`, `http`, `health`,
+//!    `serve`.
 
 mod authority;
 mod command;
 mod config;
 mod error;
+mod events;
 mod examine;
 mod health;
 mod holder;
@@ -21,11 +25,14 @@ mod http;
 mod issuers;
 mod licences;
 mod metrics;
+mod notice;
+mod notifier;
 mod register;
 mod seal;
 mod serve;
 mod service;
 mod store;
+mod sweep;
 mod watched;
 mod worker;
 
@@ -34,4 +41,5 @@ mod tests;
 
 pub use config::Config;
 pub use error::StartError;
-pub use serve::{Serving, check, start};
+pub use serve::{Serving, back_up, check, create_store, start};
+pub use store::Backup;

@@ -25,6 +25,8 @@ struct CommandAnswer {
     verdict: LicenceVerdict,
     name: Option<String>,
     registration_date: Option<Date>,
+    #[serde(default)]
+    has_namesake: bool,
 }
 
 /// Shorter than a client waits for its response. A slower answer counts as unclear.
@@ -68,7 +70,7 @@ impl Licences {
 
 fn look_up(register: &Register, application: &Application, birth_date: Option<Date>) -> LicenceAnswer {
     let (source, file) = (LicenceSource::Register, format!("register file {}", register.hash));
-    let Some(entry) = register.entries.get(&(application.licence, application.registration_number.clone())) else {
+    let Some(entry) = register.get(application.licence, &application.registration_number) else {
         return bare(source, LicenceVerdict::Unknown, file);
     };
     let evidence = format!("{file}, line {}", entry.line);
@@ -82,7 +84,8 @@ fn look_up(register: &Register, application: &Application, birth_date: Option<Da
     LicenceAnswer {
         source,
         verdict,
-        name: Some(entry.name.clone()),
+        name: Some(entry.name.to_string()),
+        has_namesake: entry.has_namesake,
         registration_date: Some(entry.registration_date),
         evidence,
     }
@@ -106,13 +109,13 @@ async fn ask_command(
     let output = command::run(words, directory, question.to_string().as_bytes(), COMMAND_DEADLINE).await;
     let answer = output.as_ref().ok().and_then(|output| serde_json::from_str(output).ok());
     let (Ok(evidence) | Err(evidence)) = output;
-    let Some(CommandAnswer { verdict, name, registration_date }) = answer else {
+    let Some(CommandAnswer { verdict, name, registration_date, has_namesake }) = answer else {
         tracing::warn!("the licence command gave no valid answer; its output is kept with the application");
         return bare(source, LicenceVerdict::Unclear, evidence);
     };
-    LicenceAnswer { source, verdict, name, registration_date, evidence }
+    LicenceAnswer { source, verdict, name, registration_date, evidence, has_namesake }
 }
 
 pub(crate) const fn bare(source: LicenceSource, verdict: LicenceVerdict, evidence: String) -> LicenceAnswer {
-    LicenceAnswer { source, verdict, name: None, registration_date: None, evidence }
+    LicenceAnswer { source, verdict, name: None, registration_date: None, evidence, has_namesake: false }
 }

@@ -25,7 +25,8 @@ use crate::health::Health;
 use crate::issuers::Issuers;
 use crate::licences::Licences;
 use crate::service::Registrar;
-use crate::{http, worker};
+use crate::store::{Backup, Store};
+use crate::{http, notifier, worker};
 
 /// Connections of portals and desks, below the usual limit on open files. Further ones are closed at once.
 const CONNECTIONS_MAX: u32 = 512;
@@ -77,6 +78,10 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
     let [advancing, keeping] = [(); 2].map(|()| Arc::clone(&registrar));
     tasks.spawn(async move { worker::advance(&advancing).await });
     tasks.spawn(async move { worker::upkeep(&keeping).await });
+    if let Some(notices) = registrar.config.notices.clone() {
+        let registrar = Arc::clone(&registrar);
+        tasks.spawn(async move { notifier::deliver(&registrar, &notices.command).await });
+    }
     Ok(Serving { address, registrar, health, tls, handle, server, tasks })
 }
 
@@ -113,13 +118,25 @@ impl Serving {
     }
 }
 
-/// Reads every file that the configuration names, except the store and its key. Returns warnings.
+/// Reads every file that the configuration names, except the store and its key, of which it checks the presence.
+/// Returns warnings.
 pub fn check(config: &Config) -> Result<Vec<String>, StartError> {
     server_tls(config, None)?;
     load_genesis(&config.genesis)?;
     config.connection().client()?;
+    Store::check_not_lost(&config.data, &config.sealing_key)?;
     Licences::load(&config.licences, &config.directory)?;
     Ok(Issuers::load(&config.issuers, config.crl_hours)?.warnings(now()))
+}
+
+/// Creates an empty store for a registrar that has none.
+pub fn create_store(config: &Config) -> Result<(), StartError> {
+    Store::create(&config.data, &config.sealing_key, load_genesis(&config.genesis)?.cluster()).map(drop)
+}
+
+/// Copies the store into a new file. The registrar may be running.
+pub fn back_up(config: &Config, out: &Path) -> Result<Backup, StartError> {
+    Store::back_up(&config.data, &config.sealing_key, load_genesis(&config.genesis)?.cluster(), out)
 }
 
 fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {

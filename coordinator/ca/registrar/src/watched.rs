@@ -39,6 +39,8 @@ impl<T> Watched<T> {
         if let Some(last) = last.as_ref().filter(stands) {
             return last.content.clone();
         }
+        // Two registers do not fit the memory of one.
+        *last = None;
         let content = read(&self.path).map(Arc::new);
         *last = Some(Reading { stamps, at: Instant::now(), content: content.clone() });
         content

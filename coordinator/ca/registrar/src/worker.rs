@@ -1,7 +1,4 @@
 //! Background work: it follows accepted applications, gets their certificates, and erases old ones.
-//!
-//! Each pass derives an application's stage from signed facts and from the stored certificate, so the work continues
-//! after a crash at any point, and also when officers carry out a step by other commands.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,16 +7,14 @@ use tokio::task::block_in_place;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
-use warifu_facts::applications::{Changes, Need, needs};
+use warifu_facts::applications::{Event, Need, Rules};
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{Fact, FactsError};
-use warifu_pki::TrustAnchor;
-use warifu_protocol::Sha256;
+use warifu_protocol::{ClusterRecord, Sha256};
 use warifu_threshold::Suite;
 
 use crate::authority::Exchange;
 use crate::error::Failure;
-use crate::examine;
 use crate::service::Registrar;
 
 /// The longest pause between passes. A decision or a question about an application ends it.
@@ -28,14 +23,20 @@ const IDLE_PAUSE: Duration = Duration::from_secs(10);
 const BUSY_PAUSE: Duration = Duration::from_millis(500);
 /// The wait before the CA's command runs again for an application for which it failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// The interval of the checks of accepted applications between their steps: with a register file, and with a command.
+const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(10 * 60)];
 const UPKEEP_PAUSE: Duration = Duration::from_secs(60 * 60);
 
 /// Advances accepted applications, forever.
 pub(crate) async fn advance(registrar: &Registrar) {
-    let (mut failed, mut last_error) = (BTreeMap::new(), None);
+    let (mut failed, mut last_error, mut next_check) = (BTreeMap::new(), None, Instant::now());
     loop {
         failed.retain(|_, at: &mut Instant| at.elapsed() < RETRY_PAUSE);
-        let error = pass(registrar, &mut failed).await.err();
+        let checks = Instant::now() >= next_check;
+        let error = pass(registrar, checks, &mut failed).await.err();
+        if checks && error.is_none() {
+            next_check = Instant::now() + CHECK_PAUSES[usize::from(registrar.config.licences.command.is_some())];
+        }
         if let Some(error) = error.as_ref().filter(|_| error != last_error) {
             tracing::warn!(%error, "accepted applications cannot advance");
         }
@@ -47,79 +48,66 @@ pub(crate) async fn advance(registrar: &Registrar) {
     }
 }
 
-async fn pass(registrar: &Registrar, failed: &mut BTreeMap<Sha256, Instant>) -> Result<(), Failure> {
+async fn pass(registrar: &Registrar, checks: bool, failed: &mut BTreeMap<Sha256, Instant>) -> Result<(), Failure> {
     let mut next = Some(0);
     while let Some(after) = next {
-        let page = registrar.store(|store| store.page(&Stage::RUNNING, after))?;
+        let page = registrar.store(|store| store.page(&Stage::DECIDED, after))?;
+        next = page.next;
         if page.applications.is_empty() {
-            break;
+            continue;
         }
         let cluster = registrar.cluster().await?;
-        let (anchors, suite) = (examine::anchors(&cluster), registrar.config.suite());
-        let needs = needs(&registrar.sites, &cluster, suite, &page.applications).await.map_err(Failure::unavailable)?;
-        for (dossier, need) in page.applications.iter().zip(needs) {
-            if !failed.contains_key(&dossier.id()) && !step(registrar, dossier, need, &anchors).await? {
-                failed.insert(dossier.id(), Instant::now());
+        let dossiers = if checks { registrar.check(page.applications, &cluster).await? } else { page.applications };
+        for (dossier, need) in registrar.follow(&dossiers, &cluster).await? {
+            let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, &dossier));
+            match need {
+                Need::Certificate(_) if failed.contains_key(&id) => {}
+                Need::Certificate(row) => {
+                    if !certify(registrar, dossier, &row, &cluster).await? {
+                        failed.insert(id, Instant::now());
+                    }
+                }
+                Need::Orders(_) => exchange.clear(),
+                _ => exchange.withdraw_csr(),
             }
         }
-        next = page.next;
     }
     Ok(())
 }
 
-/// Brings one application up to date. Returns false if its next step should wait.
-async fn step(registrar: &Registrar, dossier: &Dossier, need: Need, anchors: &[TrustAnchor]) -> Result<bool, Failure> {
-    let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, dossier));
-    let (mut issued, mut problem, mut has_failed) = (None, None, false);
-    if !matches!(need, Need::Certificate(_)) {
+/// Gets one application's certificate. Returns false if the CA's command failed.
+async fn certify(
+    registrar: &Registrar,
+    mut dossier: Dossier,
+    row: &Fact<HolderRow>,
+    cluster: &ClusterRecord,
+) -> Result<bool, Failure> {
+    let (config, exchange) = (&registrar.config, Exchange::of(&registrar.config, &dossier));
+    // A pass can take minutes, so the checks are repeated just before a CSR leaves.
+    if config.ca.command.is_some() || !exchange.has_csr_of(row) {
+        dossier = registrar.check(vec![dossier], cluster).await?.remove(0);
+    }
+    if dossier.standing.stage != Stage::Certificate || dossier.findings.hold.is_some() {
+        registrar.follow(&[dossier], cluster).await?;
+        return Ok(true);
+    }
+    let (outcome, was_asked) = match write_csr(registrar, &dossier, row, &exchange).await {
+        Ok(false) => return Ok(true),
+        Ok(true) => (
+            exchange.certificate(config, &dossier, &Rules::new(cluster, config.suite()).anchors).await,
+            config.ca.command.is_some(),
+        ),
+        Err(reason) => (Err(reason), false),
+    };
+    let (has_failed, after) =
+        (was_asked && outcome.is_err(), registrar.apply(dossier.id(), Event::Certified(outcome))?);
+    if after.standing.stage != Stage::Certificate {
         exchange.withdraw_csr();
-    }
-    let stage = match need {
-        Need::Key | Need::Generation => Stage::Key,
-        Need::Certificate(row) => {
-            // A pass can take minutes, in which an officer may have refused the application.
-            if registrar.store(|store| store.find(&id.to_string()))?.standing.stage == Stage::Refused {
-                return Ok(true);
-            }
-            match write_csr(registrar, dossier, &row, &exchange).await {
-                Ok(false) => return Ok(true),
-                Ok(true) => match exchange.certificate(&registrar.config, dossier, anchors).await {
-                    Ok(certificate) => issued = Some(certificate),
-                    Err(reason) => (problem, has_failed) = (Some(reason), registrar.config.ca.command.is_some()),
-                },
-                Err(reason) => problem = Some(reason),
-            }
-            if issued.is_some() { Stage::Installation } else { Stage::Certificate }
-        }
-        Need::Orders(Changes { annotate: false, install: false, bind: false, row }) => {
-            if row.pending_cards.contains(&dossier.application.binding.card) { Stage::Notice } else { Stage::Done }
-        }
-        Need::Orders(_) => Stage::Installation,
-        Need::Blocked(reason) => {
-            problem = Some(reason.to_string());
-            dossier.standing.stage
-        }
-    };
-    if stage == dossier.standing.stage && problem == dossier.problem && issued.is_none() {
-        return Ok(!has_failed);
-    }
-    let has_problem = problem.is_some();
-    let change = |stored: &mut Dossier| {
-        // A certificate is recorded even if an officer refused meanwhile, because the CA must revoke it.
-        stored.issued = issued.or_else(|| stored.issued.take());
-        if stored.standing.stage != Stage::Refused {
-            (stored.standing.stage, stored.problem) = (stage, problem);
-        }
-        Ok(())
-    };
-    registrar.store(|store| store.update(id, now(), change))?;
-    if stage > Stage::Certificate {
+    } else if after.issued.is_some() {
         exchange.clear();
     }
-    if has_problem {
-        tracing::warn!(application = %id, stage = stage.word(), "an application needs a person; its dossier says why");
-    } else {
-        tracing::info!(application = %id, stage = stage.word(), "an application advanced");
+    if after != dossier {
+        registrar.follow(&[after], cluster).await?;
     }
     Ok(!has_failed)
 }
@@ -162,6 +150,9 @@ pub(crate) async fn upkeep(registrar: &Registrar) {
     loop {
         for warning in block_in_place(|| registrar.issuers.warnings(now())) {
             tracing::warn!("{warning}");
+        }
+        if let Ok(count @ 1..) = registrar.store(|store| store.forget_notices(now())) {
+            tracing::error!(count, "gave up notices that were never delivered");
         }
         match registrar.store(|store| store.erase_due(now(), registrar.config.keep_years)) {
             Ok(erasures) if !erasures.is_empty() => {

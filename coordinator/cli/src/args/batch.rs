@@ -7,6 +7,7 @@ use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_desk::batch::{BatchError, BatchRequest, Line, List, Report, Status};
 use warifu_desk::directory::csv;
 use warifu_desk::inbox::Inbox;
+use warifu_desk::orders::OrderError;
 use warifu_desk::receipts::ReceiptsFile;
 use warifu_protocol::StopCommand;
 
@@ -87,7 +88,11 @@ impl BatchArgs {
         console.confirm(&format!("Approve these {} change(s)?", planned.count(Status::Planned)), order.yes)?;
         let mut last_officer = None;
         for path in &order.approve_with {
-            batch.approve(desk, last_officer.insert(order.passphrase.open_key(path)?))?;
+            let key = last_officer.insert(order.passphrase.open_key(path)?);
+            match batch.approve(desk, key) {
+                Err(OrderError::OfficerRole { .. }) if order.inbox => inbox.check_member(key)?,
+                approved => approved?,
+            }
         }
         batch.check_approvals(desk)?;
         if let Some(officer) = last_officer {

@@ -14,11 +14,11 @@ use crate::error::CommandError;
 #[command(next_help_heading = "Registrar options")]
 pub(crate) struct RegistrarArgs {
     /// Registrar URL, such as https://registrar:8444
-    #[arg(long, value_name = "URL", env = "WARIFU_REGISTRAR")]
+    #[arg(long, value_name = "URL", env = "WARIFU_REGISTRAR", global = true)]
     registrar: Option<String>,
 
     /// CA certificate that verifies the registrar (PEM); the default is that of --ca
-    #[arg(long, value_name = "FILE", env = "WARIFU_REGISTRAR_CA")]
+    #[arg(long, value_name = "FILE", env = "WARIFU_REGISTRAR_CA", global = true)]
     registrar_ca: Option<PathBuf>,
 }
 

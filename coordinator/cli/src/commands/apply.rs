@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{Blob, CredentialId, Sha256};
+use warifu_protocol::{Blob, CredentialId, Note, Sha256};
 
 use crate::args::{CardArgs, ConnectionArgs, RegistrarArgs, prompt_pin};
 use crate::console::Console;
@@ -27,6 +27,12 @@ pub(crate) struct ApplyArgs {
     /// Name as on the licence
     #[arg(long)]
     name: String,
+    /// Reading of the name in kana, by which the desk can search
+    #[arg(long, value_name = "NAME")]
+    kana: Option<Note>,
+    /// Address for notices, such as an e-mail address; it stays at the registrar
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "out")]
+    contact: Option<Note>,
     /// Name in Latin letters, for the certificate
     #[arg(long, value_name = "NAME")]
     latin_name: String,
@@ -115,6 +121,7 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
     let mut card = selected.open()?;
     let (pin, kind) = (selected.pin(card.as_ref())?, kind_of_card(&args.card, card.as_ref()));
     let mut application = applicant.fill_in(cluster, credential, kind, card.as_mut(), &pin, now())?;
+    application.kana = args.kana.clone();
     application.intermediates = intermediates.into_iter().map(Blob).collect();
     if let Some(name) = &args.bound_card {
         let selected = CardArgs::for_trial_card(name.clone(), args.bound_pin_file.clone());
@@ -131,7 +138,10 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
         let written = Written { id, credential: application.binding.credential, file: out };
         console.data(&written, || format!("application {id} written to {}", out.display()));
     } else if let Some(registrar) = registrar {
-        print_standing(console, &registrar.submit(&Submission { cms: Blob(output), application: None }).await?);
+        print_standing(
+            console,
+            &registrar.submit(&Submission { contact: args.contact, ..Submission::attached(output) }).await?,
+        );
     }
     Ok(())
 }
@@ -147,8 +157,8 @@ fn sign(args: &ApplyArgs, file: &[u8]) -> Result<Vec<u8>, CardError> {
 /// Prints the state of an application for its applicant, in English and in Japanese.
 pub(crate) fn print_standing(console: Console, standing: &Standing) {
     console.data(standing, || {
-        let (id, (japanese, english)) = (standing.id, standing.stage.texts());
+        let (id, state) = (standing.id, standing.text());
         let refusal = standing.refusal.as_ref().map(|refusal| format!("\n{refusal}")).unwrap_or_default();
-        format!("application {id}: {english} / {japanese}{refusal}")
+        format!("application {id}: {} / {}{refusal}", state.en, state.ja)
     });
 }

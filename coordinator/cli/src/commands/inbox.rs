@@ -3,15 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use warifu_client::error::chain;
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
+use warifu_desk::applications::hold_back;
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
 use warifu_desk::orders::{Attachment, OrderError, OrderFile};
 use warifu_desk::{Plan, StopWait};
 use warifu_protocol::{Note, OfficerEntry};
 
 use crate::args::{
-    OfficerConnectionArgs, PassphraseArgs, RosterPinArg, approval_question, conclude, post_to_inbox, print_items,
-    print_review, required_genesis, reviews,
+    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RegistrarArgs, RosterPinArg, approval_question, conclude,
+    post_to_inbox, print_items, print_review, required_genesis, reviews,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -36,6 +38,8 @@ pub(crate) struct InboxArgs {
     pin: RosterPinArg,
     #[command(flatten)]
     connection: OfficerConnectionArgs,
+    #[command(flatten)]
+    registrar: RegistrarArgs,
 }
 
 #[derive(clap::Subcommand, Debug)]
@@ -91,16 +95,18 @@ enum InboxAction {
 }
 
 pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), CommandError> {
-    let InboxArgs { action, all, key, genesis, roster, pin, connection } = args;
+    let InboxArgs { action, all, key, genesis, roster, pin, connection, registrar } = args;
     let officer = key.as_deref().map(OfficerKeyFile::read).transpose()?.map(|file| file.officer);
     let signer = key.as_deref().zip(officer.as_ref());
     let signer = || signer.ok_or_else(|| CommandError::Usage("pass the officer's key file with --key".to_owned()));
     let desk = pin.desk(required_genesis(genesis.as_deref())?, roster.as_deref(), &connection.connection())?;
     let inbox = Inbox::open(&desk).await?;
+    let mut applications = Applications { registrar, connection: connection.connection(), held: 0 };
     match action {
         None => print_items(&inbox.list(if all { Scope::All } else { Scope::Open }).await?, officer.as_ref(), console),
         Some(InboxAction::Show { reference }) => {
-            let items = inbox.select(&reference).await?;
+            let mut items = inbox.select(&reference).await?;
+            applications.check(&mut items, true, console).await;
             review(&inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
             print_items(&items, officer.as_ref(), console);
             // A coordinator could hide an order now, and return it for `approve --yes`.
@@ -112,8 +118,12 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         }
         Some(InboxAction::Approve { reference, yes, no_wait, passphrase }) => {
             let (path, officer) = signer()?;
-            let items = to_approve(&inbox, &reference, yes, officer).await?;
-            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else { return Ok(()) };
+            let mut items = to_approve(&inbox, &reference, yes, officer).await?;
+            applications.sift(&mut items, true, console).await;
+            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else {
+                return applications.result();
+            };
+            applications.sift(&mut items, false, console).await;
             let wait = if no_wait { StopWait::No } else { StopWait::UntilDone };
             let items = inbox.approve(&items, &key, wait, &console).await?;
             conclude(&inbox, items, &[key], console).await?;
@@ -138,7 +148,11 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             let (path, officer) = signer()?;
             let mut items = inbox.list(Scope::Open).await?;
             items.retain(|item| item.may_deal(officer));
-            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else { return Ok(()) };
+            applications.sift(&mut items, true, console).await;
+            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else {
+                return applications.result();
+            };
+            applications.sift(&mut items, false, console).await;
             conclude(&inbox, items, &[key], console).await?;
         }
         Some(InboxAction::Post { order, yes, passphrase }) => {
@@ -150,7 +164,48 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             post_to_inbox(&inbox, &plan, &[passphrase.open_key(path)?], console).await?;
         }
     }
-    Ok(())
+    applications.result()
+}
+
+/// The applications behind orders, if a registrar is named.
+struct Applications {
+    registrar: RegistrarArgs,
+    connection: ConnectionArgs,
+    /// The number of orders that were left out.
+    held: usize,
+}
+
+impl Applications {
+    async fn check(&self, items: &mut [Item], shows: bool, console: Console) {
+        let ask = async {
+            let Some(registrar) = self.registrar.optional(&self.connection)? else { return Ok(Vec::new()) };
+            Ok::<_, CommandError>(hold_back(&registrar, items).await?)
+        };
+        match ask.await {
+            Ok(dossiers) if shows && !dossiers.is_empty() => console.print_lines(format!(
+                "these orders are for applications:\n{}",
+                super::registrar::view::list(&dossiers)
+            )),
+            Ok(_) => {}
+            Err(error) => console.warn(format!(
+                "UNCHECKED: an application behind these orders may be refused or held: {}",
+                chain(&error)
+            )),
+        }
+    }
+
+    /// Removes the orders of applications that are refused or held.
+    async fn sift(&mut self, items: &mut Vec<Item>, shows: bool, console: Console) {
+        self.check(items, shows, console).await;
+        for item in items.extract_if(.., |item| matches!(item.state, InboxState::Blocked { .. })) {
+            console.warn(format!("order {}: {}", Reference::of(item.digest), item.status()));
+            self.held += 1;
+        }
+    }
+
+    const fn result(&self) -> Result<(), CommandError> {
+        if self.held == 0 { Ok(()) } else { Err(CommandError::HeldBack { count: self.held }) }
+    }
 }
 
 /// Returns the orders for `warifu officer submit`. Those that were applied are included, so that an upload resumes.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_pki::CertificateSerial;
 use warifu_trial::pki::{
     JPKI_SIGNATURE_POLICY, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, create_https, list_times,
     signing_validity,
@@ -55,7 +56,7 @@ pub(crate) enum TrialCaCommand {
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
-    /// Issue an empty CRL
+    /// Issue a CRL
     #[command(after_help = "Example:\n  warifu trial-ca crl --kind hpki --dir trial-hpki --number 1 --out hpki.crl")]
     Crl {
         /// Type of the trial CA
@@ -67,6 +68,9 @@ pub(crate) enum TrialCaCommand {
         /// CRL number; must be higher than that of the previous CRL
         #[arg(long)]
         number: u64,
+        /// Serial number of a revoked certificate, in hexadecimal (repeatable)
+        #[arg(long, value_name = "SERIAL", value_parser = serial)]
+        revoke: Vec<CertificateSerial>,
         /// Limit the CRL to certificates with this distribution point
         #[arg(long, value_name = "URL")]
         point: Option<String>,
@@ -137,15 +141,17 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             create_https(&names, &ca, &dir.join("https.crt"), &dir.join("https.key"))?;
             Created { written: ca, policy: None }
         }
-        TrialCaCommand::Crl { kind, dir, number, point, out } => {
+        TrialCaCommand::Crl { kind, dir, number, revoke, point, out } => {
             let ((from, until), point) = (list_times(now()), point.as_deref());
             let list = match kind {
-                TrialKind::Hpki => TrialHpki::load(&dir)?.crl_at(point, number, &[], from, until)?,
+                TrialKind::Hpki => TrialHpki::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
                 TrialKind::HpkiAuthentication => {
-                    TrialHpkiAuthentication::load(&dir)?.crl_at(point, number, &[], from, until)?
+                    TrialHpkiAuthentication::load(&dir)?.crl_at(point, number, &revoke, from, until)?
                 }
-                TrialKind::JpkiSignature => TrialJpkiSignature::load(&dir)?.crl_at(point, number, &[], from, until)?,
-                TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &[], from, until)?,
+                TrialKind::JpkiSignature => {
+                    TrialJpkiSignature::load(&dir)?.crl_at(point, number, &revoke, from, until)?
+                }
+                TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
             };
             write_pem(&out, "X509 CRL", list)?;
             Created { written: out, policy: None }
@@ -156,6 +162,11 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
         format!("TRIAL ONLY: {} written{policy}", output.written.display())
     });
     Ok(())
+}
+
+fn serial(text: &str) -> Result<CertificateSerial, Box<dyn std::error::Error + Send + Sync>> {
+    let digits = text.trim_start_matches(['0', ':']).replace(':', "");
+    Ok(CertificateSerial::new(&hex::decode("0".repeat(digits.len() % 2) + &digits)?)?)
 }
 
 fn write_pem(path: &std::path::Path, label: &str, der: Vec<u8>) -> Result<(), FileError> {

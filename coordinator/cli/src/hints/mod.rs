@@ -33,8 +33,8 @@ impl Hint for CommandError {
             Self::Application(ApplicationError::CheckNeeded { .. }) => {
                 Some("read it with `warifu registrar show`, then say what you checked with `--checked TEXT`")
             }
-            Self::Application(ApplicationError::NotRecorded { .. }) => {
-                Some("order the keys of the accepted applications with `warifu registrar continue`")
+            Self::Application(ApplicationError::Closed { stage: warifu_application::Stage::Done, .. }) => {
+                Some("to stop its applicant, use `warifu credential suspend-card`, `suspend` or `revoke`")
             }
             Self::Application(ApplicationError::Facts(error)) => error.hint(),
             Self::Registrar(RegistrarError::Connection(error)) => error.hint(),

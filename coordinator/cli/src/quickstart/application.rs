@@ -11,7 +11,7 @@ use warifu_client::keys::TerminalKey;
 use warifu_desk::Silent;
 use warifu_desk::applications::{Anchors, ApplicationError, Registrar, Sitting};
 use warifu_desk::inbox::Inbox;
-use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, OfficerRole};
+use warifu_protocol::{AuthenticatorKind, CredentialId, OfficerRole};
 use warifu_registrar::{Config, Serving, start};
 use warifu_trial::card::add_signature_key;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, TrialRegistrar};
@@ -79,7 +79,7 @@ pub(super) async fn apply(
     let signed =
         cms::sign(&application.to_bytes(), open_signature_card(&dentist.card_file, &password)?.as_mut(), &password)?;
     let portal = RegistrarClient::new(&registry.files.connection(cluster, client))?;
-    let standing = portal.submit(&Submission { cms: Blob(signed), application: None }).await?;
+    let standing = portal.submit(&Submission::attached(signed)).await?;
     Ok((dentist, registry.desk.client.dossier(&standing.id.to_string()).await?))
 }
 

@@ -1,5 +1,7 @@
 //! Applications, from the applicant's card to her first prescription, with the registrar as a process.
 
+mod month;
+
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -13,13 +15,12 @@ use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_agent::{AgentConfig, HolderConfig, RegistrarConfig};
 use warifu_application::{Applicant, Licence, RegistrarClient, Stage, Submission, cms};
-use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin, SoftwareCard};
+use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_desk::applications::Anchors;
-use warifu_desk::crl::crl_command;
-use warifu_pki::{Certificate, CertificateSerial};
+use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
 use warifu_registrar::Config;
 use warifu_testkit::{eventually, http, until};
@@ -35,6 +36,11 @@ const NAME: &str = "高橋花子";
 /// The places of the trial officers' keys.
 const OPERATORS: [usize; 2] = [0, 1];
 const SECURITY_OFFICERS: [usize; 2] = [2, 3];
+
+/// The birth date of the dentist with this number. They all have one name, and the first was born on [`BORN`].
+pub(crate) fn born(number: usize) -> String {
+    format!("{}-04-{}", 1985 - (number - 1) % 60, 12 + (number - 1) / 60)
+}
 
 /// A cluster with a registrar, which is killed on drop.
 struct Office {
@@ -55,7 +61,7 @@ impl Office {
     async fn open(count: usize) -> anyhow::Result<Self> {
         let run = running().await?;
         let register: String =
-            (1..=count).map(|number| format!("dentist,{number},{NAME},{BORN},2010-04-20,valid\n")).collect();
+            (1..=count).map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number))).collect();
         let files = TrialRegistrar::create(&run.cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), &register)?;
         let desk = RegistrarClient::new(&files.connection(&run.cluster, LocalCluster::CLIENT_CA))?;
         let mut office = Self { run, files, desk, process: None };
@@ -115,7 +121,7 @@ impl Office {
     }
 
     /// Makes a trial card with a signature certificate in the directory `who`.
-    fn card(&self, who: &str, name: &str) -> anyhow::Result<Holder> {
+    fn card(&self, who: &str, name: &str, number: usize) -> anyhow::Result<Holder> {
         let (cluster, terminal) = (&self.run.cluster, TerminalKey::load(&self.run.clinic)?);
         let (facility, client, algorithm) =
             (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::EcdsaP384Sha384);
@@ -124,9 +130,21 @@ impl Office {
         files::write_new(&self.path(who).join("password"), b"SIGN1234", MODE_SECRET)?;
         self.json(&format!(
             "card add-signature {who}/card.json --trial-ca cluster/registrar/trial-jpki-signature --name {name} \
-             --born {BORN} --address {ADDRESS} --password-file {who}/password"
+             --born {} --address {ADDRESS} --password-file {who}/password",
+            born(number)
         ))?;
         Ok(holder)
+    }
+
+    /// Has the register withdraw a dentist's licence.
+    fn withdraw(&self, number: usize) -> anyhow::Result<()> {
+        let (register, start) = (fs::read_to_string(&self.files.register_file)?, format!("dentist,{number},"));
+        let line = register.lines().find(|line| line.starts_with(&start)).context("her line")?;
+        self.replace_register(&register.replace(line, &line.replace("valid", "withdrawn")))
+    }
+
+    fn replace_register(&self, text: &str) -> anyhow::Result<()> {
+        Ok(files::replace(&self.files.register_file, text.as_bytes(), MODE_SECRET)?)
     }
 
     async fn all_are_done(&self) -> anyhow::Result<()> {
@@ -136,7 +154,7 @@ impl Office {
 }
 
 /// The command with which `who` applies as the dentist with this number.
-fn apply(who: &str, number: u32, more: &str) -> String {
+fn apply(who: &str, number: usize, more: &str) -> String {
     let password = if more.contains("--unsigned") { String::new() } else { format!("--password-file {who}/password") };
     format!(
         "apply --name {NAME} --latin-name Hanako --licence dentist --number {number} --registered H22.4.20 \
@@ -147,7 +165,7 @@ fn apply(who: &str, number: u32, more: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
-    office.card("dentist", NAME)?;
+    office.card("dentist", NAME, 1)?;
     office.json(&apply("dentist", 1, ""))?;
     office.signs(SECURITY_OFFICERS[0], "accept --all")?;
     for file in [&office.files.config_file, &office.files.anchors_file] {
@@ -181,7 +199,7 @@ async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::R
 #[tokio::test(flavor = "multi_thread")]
 async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
-    office.card("dentist", NAME)?;
+    office.card("dentist", NAME, 1)?;
     office.json(&apply("dentist", 1, ""))?;
     office.signs(SECURITY_OFFICERS[0], "accept --all")?;
     let settings = fs::read_to_string(&office.files.config_file)?;
@@ -216,7 +234,7 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
         .await
     };
     shows("/readyz", 200, "ready").await?;
-    office.card("a", NAME)?;
+    office.card("a", NAME, 1)?;
     office.json(&apply("a", 1, ""))?;
     shows("/metrics", 200, r#"warifu_registrar_submissions_total{outcome="received"} 1"#).await?;
     shows("/metrics", 200, r#"warifu_registrar_open_applications{stage="review"} 1"#).await?;
@@ -258,12 +276,12 @@ fn text(value: &Value, field: &str) -> anyhow::Result<String> {
 async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_learns_their_address()
 -> anyhow::Result<()> {
     let mut office = Office::open(4).await?;
-    let mut first = office.card("a", NAME)?;
+    let mut first = office.card("a", NAME, 1)?;
     let applied = office.json(&apply("a", 1, ""))?;
     let id = text(&applied, "id")?;
     first.credential = text(&applied, "credential")?.parse()?;
 
-    office.card("b", NAME)?;
+    office.card("b", NAME, 2)?;
     office.json(&apply("b", 2, "--unsigned --out b/application.json"))?;
     office.json("card export b/card.signature.json --pin-file b/password --out b/signature.pem")?;
     let sign =
@@ -275,12 +293,6 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     let doubtful = apply_at_the_agent(&office).await?;
     refusals(&office).await?;
 
-    // A licence is withdrawn during the review.
-    let register = fs::read_to_string(&office.files.register_file)?;
-    fs::write(&office.files.register_file, register.replace(",valid", ",withdrawn"))?;
-    office.refused(&office.by(SECURITY_OFFICERS[0], &format!("accept {id}")), &["licence-withdrawn"])?;
-    fs::write(&office.files.register_file, register)?;
-
     office.crash().await?;
     ensure!(office.signs(SECURITY_OFFICERS[0], "accept --all")? == 1);
     office.refused(
@@ -289,7 +301,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     )?;
     ensure!(office.signs(SECURITY_OFFICERS[0], &format!("accept {doubtful} --checked seen"))? == 1);
     let refuse = |officer| office.json(&office.by(officer, &format!("refuse {doubtful} --reason not-hers")));
-    ensure!(refuse(OPERATORS[0])?["waiting"].to_string().contains("must repeat the refusal"));
+    ensure!(refuse(OPERATORS[0]).is_err_and(|error| error.to_string().contains("an order for it is in the inbox")));
     let refused = refuse(SECURITY_OFFICERS[1])?;
     ensure!(refused["orders"][0]["state"].to_string().contains("declined"), "{refused}");
     ensure!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")? == "not-hers");
@@ -304,7 +316,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
         bare.err,
         shown.err
     );
-    for (officer, orders) in [(SECURITY_OFFICERS[1], 1), (OPERATORS[0], 6), (OPERATORS[1], 2)] {
+    for (officer, orders) in [(SECURITY_OFFICERS[1], 1), (OPERATORS[0], 8), (OPERATORS[1], 2)] {
         office.crash().await?;
         ensure!(office.signs(officer, "continue")? == orders, "officer {officer}");
     }
@@ -320,8 +332,9 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     ensure!(client.credentials(None, 100).await?.credentials.len() == 2, "no refused application has a key");
 
     // One holder adds a card, and the other renews.
-    office.card("d", NAME)?;
-    office.refused(&apply("d", 4, &format!("--credential {}", first.credential)), &["credential-in-use"])?;
+    office.card("d", NAME, 1)?;
+    office.card("e", NAME, 4)?;
+    office.refused(&apply("e", 4, &format!("--credential {}", first.credential)), &["credential-in-use"])?;
     office.refused(&apply("d", 1, &format!("--credential {}", "7".repeat(32))), &["holder-has-credential"])?;
     office.json(&apply("d", 1, "--bound-card a/card.json --bound-pin-file a/pin"))?;
     let renewed: CredentialId = text(&office.json(&apply("b", 2, ""))?, "credential")?.parse()?;
@@ -339,7 +352,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
 
 /// Applies on the agent's page with a name that differs, and returns the application's identifier.
 async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
-    let (cluster, holder) = (&office.run.cluster, office.card("c", "髙橋花子")?);
+    let (cluster, holder) = (&office.run.cluster, office.card("c", "髙橋花子", 3)?);
     let holders = vec![HolderConfig { trial_pin_file: None, ..holder.at_agent("dr-3", None) }];
     let registrar = Some(RegistrarConfig { url: office.files.url.clone(), ca: office.files.ca_file.clone() });
     let config = cluster.agent_config(&cluster.directory().join("agent"), &office.run.clinic, holders);
@@ -392,23 +405,10 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Revokes the authentication certificate of card `c`, and for a moment the signature certificates and the licences of
-/// the applications that wait for review.
+/// Revokes the authentication certificate of card `c`.
 async fn revocations(office: &Office) -> anyhow::Result<()> {
-    let serial = |file: &str| {
-        let der = SoftwareCard::open(&office.path(file))?.certificate()?;
-        anyhow::Ok(*Certificate::parse(&der)?.serial())
-    };
-    let (cluster, (from, until)) = (&office.run.cluster, list_times(now()));
-    let crl = cluster.jpki.crl(2, &[serial("c/card.json")?], from, until)?;
-    cluster.order(crl_command(&crl, None)?, Some(&crl)).await?;
-    office.files.publish_crl(2, &[serial("b/card.signature.json")?, serial("d/card.signature.json")?])?;
-    office.refused(&office.by(OPERATORS[0], "accept --all"), &["2 decision(s)", "certificate-revoked"])?;
-    office.files.publish_crl(3, &[])?;
-    let register = fs::read_to_string(&office.files.register_file)?;
-    fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
-    office.refused(&office.by(OPERATORS[0], "accept --all"), &["2 decision(s)", "licence-withdrawn"])?;
-    fs::write(&office.files.register_file, register)?;
+    let (from, until) = list_times(now());
+    office.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("c/card.json")?], from, until)?).await?;
     office.refused(&apply("c", 4, ""), &["card-refused", "revoked"])
 }
 
@@ -473,7 +473,7 @@ impl Card for Held<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn two_hundred_applications_are_decided_with_each_officer_asked_once() -> anyhow::Result<()> {
+async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> anyhow::Result<()> {
     const COUNT: usize = 200;
     let mut office = Office::open(COUNT).await?;
     let (key, pin, validity) =
@@ -490,6 +490,7 @@ async fn two_hundred_applications_are_decided_with_each_officer_asked_once() -> 
     };
     for number in 1..=COUNT {
         let (cluster, spki) = (&office.run.cluster, key.subject_public_key_info());
+        let resident = Resident { birth_date: born(number).parse()?, ..resident.clone() };
         let serial = CertificateSerial::new(format!("{number}").as_bytes())?;
         let mut card = Held(&key, cluster.jpki.issue_card_certificate(&spki, &serial, validity)?);
         let applicant =
@@ -507,14 +508,19 @@ async fn two_hundred_applications_are_decided_with_each_officer_asked_once() -> 
             &mut Held(&key, office.files.issuer.issue(&spki, &resident, validity)?),
             &pin,
         )?;
-        office.desk.submit(&Submission { cms: Blob(signed), application: None }).await?;
+        office.desk.submit(&Submission::attached(signed)).await?;
     }
     report("applications")?;
+    office.withdraw(77)?;
+    office.refused(
+        &office.by(SECURITY_OFFICERS[0], "accept --all"),
+        &["licence-withdrawn", "1 application(s) were left out"],
+    )?;
+    report("acceptance")?;
     let sittings = [
-        (SECURITY_OFFICERS[0], "accept --all", COUNT.div_ceil(64)),
         (SECURITY_OFFICERS[1], "continue", COUNT.div_ceil(64)),
-        (OPERATORS[0], "continue", 3 * COUNT),
-        (OPERATORS[1], "continue", COUNT),
+        (OPERATORS[0], "continue", 4 * (COUNT - 1)),
+        (OPERATORS[1], "continue", COUNT - 1),
     ];
     for (officer, line, orders) in sittings {
         let signed = office.signs(officer, line)?;
@@ -523,6 +529,6 @@ async fn two_hundred_applications_are_decided_with_each_officer_asked_once() -> 
         office.crash().await?;
     }
     office.all_are_done().await?;
-    ensure!(office.desk.dossiers(&[Stage::Done]).await?.len() == COUNT);
+    ensure!(office.desk.dossiers(&[Stage::Done]).await?.len() == COUNT - 1);
     Ok(report("done")?)
 }

@@ -29,6 +29,9 @@ pub struct Application {
     pub format: String,
     /// The name as the licence register has it.
     pub name: Note,
+    /// Its reading, for searches. Since version 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kana: Option<Note>,
     /// The name in Latin letters, for the certificate's subject.
     pub latin_name: String,
     pub licence: Licence,
@@ -121,6 +124,7 @@ impl Applicant {
         Ok(Application {
             format: FORMAT.to_owned(),
             name,
+            kana: None,
             latin_name,
             licence,
             registration_number,
@@ -172,12 +176,12 @@ impl Application {
         self.licence.holder(&self.registration_number)
     }
 
-    /// Returns true if this is the stated name. Only spaces and the width of Latin letters are ignored: whether 髙 and
-    /// 高 name the same person is for a person to say.
+    /// Returns true if this is the stated name. See [`name_forms`]: whether 髙 and 高 name the same person is for a
+    /// person to say.
     #[must_use]
     pub fn has_name(&self, name: &str) -> bool {
-        let letters = |name: &str| name.chars().filter(|one| !one.is_whitespace()).map(half_width).collect::<String>();
-        letters(name) == letters(self.name.as_str())
+        let stated = name_forms(self.name.as_str());
+        name_forms(name).iter().any(|form| stated.contains(form))
     }
 
     /// Has a bound card approve the application's card as an additional one.
@@ -188,7 +192,7 @@ impl Application {
     }
 
     /// Returns the subject of a new holder's certificate. Nodes bind an HPKI card only to its own subject, so that one
-    /// is used, provided that it has the stated name and number.
+    /// is used, provided that it has the stated name.
     pub fn subject(&self) -> Result<SubjectFields, Refusal> {
         let stated = subject(&self.latin_name, &self.registration_number)
             .map_err(|error| Reason::ApplicationMalformed.because(error.to_string()))?;
@@ -196,12 +200,22 @@ impl Application {
             return Ok(stated);
         }
         let card = Certificate::parse(self.card_certificate.as_slice()).ok();
-        let fits = |own: &SubjectFields| {
-            own.common_name().eq_ignore_ascii_case(&self.latin_name)
-                && own.serial_number().parse().as_ref() == Ok(&self.registration_number)
-        };
+        let fits = |own: &SubjectFields| own.common_name().eq_ignore_ascii_case(&self.latin_name);
         let own = card.and_then(|card| card.subject().to_subject_fields().ok()).filter(fits);
-        own.ok_or_else(|| Reason::CardRefused.because("the HPKI card has another Latin name or number"))
+        own.ok_or_else(|| Reason::CardRefused.because("the HPKI card has another Latin name"))
+    }
+}
+
+/// Returns a name without spaces, and with Latin letters in half width. If it has a former surname in brackets, as in
+/// 山田［佐藤］花子, it returns the name under each surname.
+#[must_use]
+pub fn name_forms(name: &str) -> Vec<String> {
+    let name: String = name.chars().filter(|one| !one.is_whitespace()).map(half_width).collect();
+    match name.split(['[', ']', '(', ')', '〔', '〕']).collect::<Vec<_>>()[..] {
+        [present, former, given] if ![present, former, given].contains(&"") => {
+            [present, former].map(|surname| format!("{surname}{given}")).into()
+        }
+        _ => vec![name],
     }
 }
 

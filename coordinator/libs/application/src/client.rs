@@ -10,10 +10,11 @@ use warifu_protocol::{CredentialId, Sha256};
 use crate::application::APPLICATION_BYTES_MAX;
 use crate::cms::CMS_BYTES_MAX;
 use crate::dossier::{Dossier, DossierPage};
+use crate::findings::Hold;
 use crate::licence::{Licence, RegistrationNumber};
 use crate::messages::{
-    Erasure, ErasurePage, HolderAnswer, KeyTerms, ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision, Stage,
-    Standing, Submission, Verdict,
+    CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, ORIGINALS_MAX, Originals, OriginalsQuery,
+    SignedDecision, Stage, Standing, Submission, Verdict,
 };
 use crate::refusal::{Reason, Refusal};
 
@@ -124,19 +125,81 @@ impl RegistrarClient {
 
     /// Returns one page of the applications in these stages; without stages, of all applications.
     pub async fn page(&self, stages: &[Stage], after: i64) -> Result<DossierPage, RegistrarError> {
-        let stages: Vec<&str> = stages.iter().map(|stage| stage.word()).collect();
-        Ok(self.0.get(&format!("/v1/dossiers?after={after}&stages={}", stages.join(","))).await?)
+        self.search(stages, "", after).await
+    }
+
+    /// As [`Self::page`], for the applications that have these words. A page that is not the last may be empty.
+    async fn search(&self, stages: &[Stage], text: &str, after: i64) -> Result<DossierPage, RegistrarError> {
+        let text: String = text.bytes().flat_map(|byte| ["%".to_owned(), format!("{byte:02x}")]).collect();
+        let path = |without: Option<Stage>| {
+            let stages =
+                Vec::from_iter(stages.iter().filter(|stage| Some(**stage) != without).map(|stage| stage.word()));
+            format!("/v1/dossiers?after={after}&stages={}&text={text}", stages.join(","))
+        };
+        Ok(match self.0.get(&path(None)).await {
+            // A registrar of version 0.3.0 lacks that stage.
+            Err(error) if error.is(ProblemCode::Malformed) => self.0.get(&path(Some(Stage::Withdrawal))).await?,
+            page => page?,
+        })
     }
 
     /// As [`Self::page`], for all pages.
-    pub async fn dossiers(&self, stages: &[Stage]) -> Result<Vec<Dossier>, RegistrarError> {
-        let (mut all, mut next) = (Vec::new(), Some(0));
-        while let Some(after) = next {
-            let page = self.page(stages, after).await?;
-            all.extend(page.applications);
-            next = page.next.filter(|next| *next > after);
+    pub async fn all(&self, stages: &[Stage]) -> Result<DossierPage, RegistrarError> {
+        self.search_all(stages, "", 0, usize::MAX).await
+    }
+
+    /// Reads the applications that have these words, until it has `enough` of them or there are no more.
+    pub async fn search_all(
+        &self,
+        stages: &[Stage],
+        text: &str,
+        after: i64,
+        enough: usize,
+    ) -> Result<DossierPage, RegistrarError> {
+        let mut all = DossierPage { next: Some(after), ..DossierPage::default() };
+        while let Some(after) = all.next.filter(|_| all.applications.len() < enough) {
+            all.append(self.search(stages, text, after).await?);
+            all.next.take_if(|next| *next <= after);
         }
         Ok(all)
+    }
+
+    /// As [`Self::all`], without the damaged records.
+    pub async fn dossiers(&self, stages: &[Stage]) -> Result<Vec<Dossier>, RegistrarError> {
+        Ok(self.all(stages).await?.applications)
+    }
+
+    /// Has the registrar repeat its checks of these applications, and returns them as they are then.
+    pub async fn check(&self, dossiers: &[Dossier]) -> Result<Vec<Dossier>, RegistrarError> {
+        let mut all = Vec::with_capacity(dossiers.len());
+        for part in dossiers.chunks(CHECKS_MAX) {
+            let ids = || part.iter().map(Dossier::id);
+            match self.0.post("/v1/checks", &OriginalsQuery { applications: ids().collect() }).await {
+                Ok(DossierPage { applications, .. }) if applications.iter().map(Dossier::id).eq(ids()) => {
+                    all.extend(applications)
+                }
+                Ok(_) => return Err(self.false_answer("it checked other applications than those that were named")),
+                // A registrar of version 0.3.0 checks only when it records an acceptance.
+                Err(error) if error.is(ProblemCode::NotFound) => {
+                    for id in ids() {
+                        all.push(self.dossier(&id.to_string()).await?);
+                    }
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Compares one page of the cluster's holders with the licence register. `after` is empty at first.
+    pub async fn licences(&self, after: &str) -> Result<LicencePage, RegistrarError> {
+        let page: LicencePage = self.0.get(&format!("/v1/licences?after={after}")).await?;
+        let is_false = |next: &str| next == after || !next.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if page.next.as_deref().is_some_and(is_false) {
+            Err(self.false_answer("its pages do not advance"))
+        } else {
+            Ok(page)
+        }
     }
 
     /// Returns the one application whose identifier begins with these hexadecimal digits.
@@ -148,6 +211,21 @@ impl RegistrarClient {
             return Err(self.false_answer(format!("it returned application {} for {prefix}", dossier.short_id())));
         }
         Ok(dossier)
+    }
+
+    /// As [`Self::dossier`], after fresh checks. If they cannot be made, the dossier says so.
+    pub async fn fresh_dossier(&self, prefix: &str) -> Result<Dossier, RegistrarError> {
+        let mut stored = self.dossier(prefix).await?;
+        if stored.standing.stage < Stage::Done {
+            match self.check(std::slice::from_ref(&stored)).await {
+                Ok(mut fresh) => stored = fresh.remove(0),
+                Err(error) => {
+                    let problem = stored.findings.hold.get_or_insert_with(|| Hold::Unchecked(error.to_string())).text();
+                    stored.set_problem(Some(problem));
+                }
+            }
+        }
+        Ok(stored)
     }
 
     /// Returns an application as it was handed in. Its certificate has the applicant's address.
@@ -178,8 +256,8 @@ impl RegistrarClient {
     pub async fn decide(&self, signed: &SignedDecision) -> Result<Standing, RegistrarError> {
         let standing: Standing = self.0.post("/v1/decisions", signed).await?;
         let follows = match signed.decision.verdict {
-            Verdict::Accept { .. } => !matches!(standing.stage, Stage::Review | Stage::Refused),
-            Verdict::Refuse { .. } => standing.stage == Stage::Refused,
+            Verdict::Accept { .. } => !matches!(standing.stage, Stage::Review | Stage::Withdrawal | Stage::Refused),
+            Verdict::Refuse { .. } => matches!(standing.stage, Stage::Withdrawal | Stage::Refused),
         };
         if !follows || standing.id != signed.decision.application {
             return Err(self.false_answer("its response does not show the decision"));

@@ -1,5 +1,7 @@
 //! CMS SignedData (RFC 5652) with one signer, as `openssl cms` and `myna jpki cms sign` write it.
 
+use std::collections::BTreeSet;
+
 use ::cms::cert::{CertificateChoices, IssuerAndSerialNumber};
 use ::cms::content_info::{CmsVersion, ContentInfo};
 use ::cms::signed_data::{
@@ -9,7 +11,7 @@ use aws_lc_rs::digest;
 use const_oid::ObjectIdentifier;
 use const_oid::db::{rfc5911, rfc5912};
 use der::asn1::{OctetString, OctetStringRef, SetOfVec, UintRef};
-use der::{Any, Decode as _, Encode as _};
+use der::{Any, Decode as _, Encode as _, Tag, TagNumber, Tagged as _};
 use spki::AlgorithmIdentifierOwned;
 use warifu_client::card::{Card, CardAlgorithm, CardError, Pin};
 use warifu_client::error::chain;
@@ -133,7 +135,19 @@ fn decode(cms: &[u8]) -> Result<SignedData, Refusal> {
     if info.content_type != rfc5911::ID_SIGNED_DATA {
         return Err(Reason::CmsMalformed.because("it is not SignedData"));
     }
-    info.content.decode_as().map_err(malformed)
+    without_repeated_certificates(&info.content).map_err(malformed)
+}
+
+/// A SET OF may repeat an element, as `openssl smime -certfile` does with the signer's certificate. The decoder refuses that.
+fn without_repeated_certificates(signed_data: &Any) -> der::Result<SignedData> {
+    let tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N0 };
+    let mut fields: Vec<Any> = signed_data.decode_as()?;
+    for field in fields.iter_mut().filter(|field| field.tag() == tag) {
+        let all: Vec<Any> = Any::new(Tag::Sequence, field.value())?.decode_as()?;
+        let distinct = all.iter().map(Any::to_der).collect::<der::Result<BTreeSet<_>>>()?;
+        *field = Any::new(tag, Vec::from_iter(distinct).concat())?;
+    }
+    SignedData::from_der(&fields.to_der()?)
 }
 
 /// Returns the bytes that the signature may cover.

@@ -3,10 +3,14 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_client::time::Date;
-use warifu_protocol::{Blob, CertificateHash, Name, Note, Sha256};
+use warifu_pages::{Text, text};
+use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Name, Note, Sha256};
 
-use crate::application::Application;
-use crate::messages::{Decision, SignedDecision, Standing, Verdict};
+use crate::application::{Application, name_forms};
+use crate::doubt::Doubt;
+use crate::findings::{Findings, Hindrance, Hold};
+use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};
+use crate::refusal::Reason;
 use crate::signer::{Signer, SignerKind};
 
 /// An application with everything that the registrar found out. It has the applicant's birth date, but not her address.
@@ -28,14 +32,41 @@ pub struct Dossier {
     pub issued: Option<Issued>,
     /// The reason why the application does not advance.
     pub problem: Option<String>,
+    /// Since version 4.
+    #[serde(default, skip_serializing_if = "Findings::is_empty")]
+    pub findings: Findings,
 }
 
 /// A page of applications, oldest first.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct DossierPage {
     pub applications: Vec<Dossier>,
     /// The value of `after` for the next page.
     pub next: Option<i64>,
+    /// The identifiers of records that cannot be read. Since version 4.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<String>,
+    /// The credentials that those records name. Since version 4.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged_credentials: Vec<CredentialId>,
+}
+
+impl DossierPage {
+    /// Adds the page that follows.
+    pub fn append(&mut self, later: Self) {
+        self.applications.extend(later.applications);
+        self.damaged.extend(later.damaged);
+        self.damaged_credentials.extend(later.damaged_credentials);
+        self.next = later.next;
+    }
+
+    /// Names each damaged record.
+    pub fn warnings(&self) -> impl Iterator<Item = Text> {
+        self.damaged.iter().map(|id| text!(
+            "申請 {id} の記録が壊れています。バックアップから復元するか、申請し直してもらってください。",
+            "the record of application {id} is damaged; restore the registrar's store, or have the applicant apply again"
+        ))
+    }
 }
 
 /// The change that an application asks for.
@@ -71,6 +102,9 @@ pub struct LicenceAnswer {
     pub registration_date: Option<Date>,
     /// The register file's hash and line, or the command's output.
     pub evidence: String,
+    /// True if the register has another holder of this licence with the same name and birth date. Since version 4.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_namesake: bool,
 }
 
 /// The source of a licence answer.
@@ -92,22 +126,6 @@ pub enum LicenceVerdict {
     Withdrawn,
     AnotherPerson,
     Unclear,
-}
-
-/// A point that a person must check before the application is accepted.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Doubt {
-    SubstituteCharacters,
-    NameDiffers,
-    LatinNameDiffers,
-    BirthDateStated,
-    BirthDateDiffers,
-    RegistrationDateDiffers,
-    RoleDiffers,
-    LicenceUnclear,
-    HolderUncertain,
-    CredentialSuspended,
 }
 
 impl Dossier {
@@ -136,10 +154,17 @@ impl Dossier {
     pub fn evident_doubts(&self) -> Vec<Doubt> {
         let Self { application, licence, signer: Signer { kind, identity, .. }, .. } = self;
         let is_stated = |name: &String| application.has_name(name);
+        // Otherwise she could join her own surname with a doctor's.
+        let is_certified =
+            |name: &String| name_forms(application.name.as_str()).iter().all(|form| name_forms(name).contains(form));
         let is_hpki = *kind == SignerKind::Hpki;
+        let is_hers = |number: &str| number.parse().as_ref() == Ok(&application.registration_number);
         let found = [
             (Doubt::SubstituteCharacters, identity.has_substitutes),
-            (Doubt::NameDiffers, !identity.name.as_ref().is_some_and(is_stated) || !licence.name.iter().all(is_stated)),
+            (
+                Doubt::NameDiffers,
+                !identity.name.as_ref().is_some_and(is_certified) || !licence.name.iter().all(is_stated),
+            ),
             (
                 Doubt::LatinNameDiffers,
                 identity.latin_name.as_ref().is_some_and(|name| !name.eq_ignore_ascii_case(&application.latin_name)),
@@ -155,8 +180,130 @@ impl Dossier {
             ),
             (Doubt::RoleDiffers, is_hpki && !identity.roles.iter().any(|role| role == application.licence.role())),
             (Doubt::LicenceUnclear, licence.verdict != LicenceVerdict::Match),
+            (
+                Doubt::NumberDiffers,
+                (is_hpki && !identity.number.as_deref().is_some_and(is_hers))
+                    || !self.card_number().as_deref().is_none_or(is_hers),
+            ),
+            (Doubt::Namesake, licence.has_namesake),
         ];
         found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect()
+    }
+
+    /// Returns the serialNumber of the card, if it is an HPKI card.
+    #[must_use]
+    pub fn card_number(&self) -> Option<String> {
+        let is_hpki = self.application.binding.kind == AuthenticatorKind::HpkiCard;
+        is_hpki.then(|| Some(self.application.subject().ok()?.serial_number().to_owned())).flatten()
+    }
+
+    /// Compares the applicant with the holder who has her number: each field, then their two values.
+    #[must_use]
+    pub fn both_people(&self) -> Option<[(Text, [Option<String>; 2]); 5]> {
+        let (own, other) = (&self.application, self.findings.existing.as_ref()?);
+        let both = |own: &dyn ToString, other: &str| [Some(own.to_string()), Some(other.to_owned())];
+        Some([
+            (text!("氏名", "Name"), [Some(own.name.to_string()), other.kanji.clone()]),
+            (text!("ふりがな", "Reading"), [own.kana.as_ref().map(Note::to_string), other.kana.clone()]),
+            (text!("ローマ字氏名", "Latin name"), both(&own.latin_name, other.subject.common_name())),
+            (text!("番号", "Number"), both(&own.registration_number, other.subject.serial_number())),
+            (text!("ID", "Identifier"), both(&own.holder(), other.holder.as_str())),
+        ])
+    }
+
+    /// Returns true if a holder has the applicant's number, but not the identifier that a key of her own would need.
+    #[must_use]
+    pub fn may_be_another_person(&self) -> bool {
+        self.findings.existing.as_ref().is_some_and(|row| row.holder != self.application.holder())
+    }
+
+    /// Returns true if its latest checks could not be made.
+    #[must_use]
+    pub const fn is_unchecked(&self) -> bool {
+        matches!(self.findings.hold, Some(Hold::Unchecked(_)))
+    }
+
+    /// Returns true if it waits for a decision, and its latest checks left nothing open.
+    #[must_use]
+    pub fn has_passed(&self) -> bool {
+        self.standing.stage == Stage::Review && self.doubts.is_empty() && self.findings.hold.is_none()
+    }
+
+    /// Returns the reason of the check that failed, before or after the acceptance.
+    #[must_use]
+    pub fn failed_check(&self) -> Option<Reason> {
+        match &self.findings.hold {
+            Some(Hold::Failed(refusal)) => Some(refusal.reason),
+            _ => self.standing.refusal.as_ref().map(|refusal| refusal.reason),
+        }
+    }
+
+    /// Returns the register's latest clear verdict. [`Self::licence`] stays as the accepting officer saw it.
+    #[must_use]
+    pub fn licence_verdict(&self) -> LicenceVerdict {
+        match &self.findings.hold {
+            _ if self.failed_check() == Some(Reason::LicenceWithdrawn) => LicenceVerdict::Withdrawn,
+            Some(Hold::Doubts(doubts)) if doubts.contains(&Doubt::LicenceUnclear) => LicenceVerdict::Unclear,
+            _ => self.licence.verdict,
+        }
+    }
+
+    /// Returns true if a later check has found the signature certificate revoked or expired.
+    #[must_use]
+    pub fn is_signer_invalid(&self) -> bool {
+        self.doubts.iter().chain(self.new_doubts()).any(|doubt| *doubt == Doubt::SignerRevoked)
+            || matches!(
+                self.failed_check(),
+                Some(Reason::CertificateRevoked | Reason::CertificateExpired | Reason::CertificateForeign)
+            )
+    }
+
+    /// Returns true if a later check has found the card revoked or expired.
+    #[must_use]
+    pub fn is_card_invalid(&self) -> bool {
+        self.failed_check() == Some(Reason::CardRefused) || self.standing.hindrance == Some(Hindrance::CardEnded)
+    }
+
+    /// Returns the doubts that have arisen since the acceptance.
+    #[must_use]
+    pub fn new_doubts(&self) -> &[Doubt] {
+        if let Some(Hold::Doubts(doubts)) = &self.findings.hold { doubts } else { &[] }
+    }
+
+    /// Returns true if it has a doubt that an officer who read it `earlier` has not seen.
+    #[must_use]
+    pub fn has_more_doubts_than(&self, earlier: &Self) -> bool {
+        self.doubts
+            .iter()
+            .chain(self.new_doubts())
+            .any(|doubt| !earlier.doubts.contains(doubt) && !earlier.new_doubts().contains(doubt))
+    }
+
+    /// Returns [`Self::problem`] in both languages.
+    #[must_use]
+    pub fn problem_text(&self) -> Option<Text> {
+        self.problem.as_ref().map(|english| Text::new(self.findings.problem_ja.as_ref().unwrap_or(english), english))
+    }
+
+    pub fn set_problem(&mut self, problem: Option<Text>) {
+        (self.findings.problem_ja, self.problem) = problem.map(|text| (text.ja, text.en)).unzip();
+    }
+
+    /// Removes what a client before version 4 does not know. A doubt stays a doubt.
+    pub fn for_released_client(&mut self) {
+        let unchecked = self.findings.hold.is_some() || self.standing.stage == Stage::Withdrawal;
+        let doubts = std::mem::take(&mut self.doubts).into_iter().map(|doubt| match doubt {
+            Doubt::NewName => Doubt::NameDiffers,
+            Doubt::SubjectTaken => Doubt::HolderUncertain,
+            Doubt::NumberDiffers | Doubt::Namesake | Doubt::SignerRevoked | Doubt::LicenceDenied => {
+                Doubt::LicenceUnclear
+            }
+            released => released,
+        });
+        self.add_doubts(doubts.chain(unchecked.then_some(Doubt::LicenceUnclear)));
+        self.standing.for_released_client();
+        (self.application.kana, self.signer.identity.number) = (None, None);
+        (self.licence.has_namesake, self.findings) = (false, Findings::default());
     }
 
     /// Adds those of the doubts that it does not have yet.
@@ -216,41 +363,6 @@ impl LicenceVerdict {
             Self::Withdrawn => ("取消または停止", "withdrawn or suspended"),
             Self::AnotherPerson => ("別人の登録番号", "another person's number"),
             Self::Unclear => ("未確認", "not confirmed"),
-        }
-    }
-}
-
-impl Doubt {
-    /// Describes the point in Japanese and in English.
-    #[must_use]
-    pub const fn texts(self) -> (&'static str, &'static str) {
-        match self {
-            Self::SubstituteCharacters => {
-                ("証明書の氏名に代替文字があります", "the certificate's name has substitute characters")
-            }
-            Self::NameDiffers => (
-                "申請書・証明書・名簿の氏名が一致しません",
-                "the names in application, certificate and register differ",
-            ),
-            Self::LatinNameDiffers => {
-                ("ローマ字氏名が既存の証明書と異なります", "the Latin name differs from the holder's HPKI certificate")
-            }
-            Self::BirthDateStated => ("生年月日は本人の申告です", "the birth date is only the applicant's statement"),
-            Self::BirthDateDiffers => {
-                ("申告された生年月日が証明書と異なります", "the stated birth date differs from the certificate")
-            }
-            Self::RegistrationDateDiffers => {
-                ("登録年月日が名簿と異なります", "the registration date differs from the register")
-            }
-            Self::RoleDiffers => ("HPKI 証明書にこの資格がありません", "the HPKI certificate lacks this licence"),
-            Self::LicenceUnclear => ("名簿で資格を確認できていません", "no register has confirmed the licence"),
-            Self::HolderUncertain => (
-                "同じ番号の既存の鍵が本人のものか確認できません",
-                "the credential with this number has no certificate that shows its licence, or no name in kanji",
-            ),
-            Self::CredentialSuspended => {
-                ("既存の鍵またはカードは停止中です", "the credential or this card is suspended")
-            }
         }
     }
 }

@@ -9,6 +9,8 @@ mod application;
 mod client;
 pub mod cms;
 mod dossier;
+mod doubt;
+mod findings;
 mod licence;
 mod messages;
 mod refusal;
@@ -18,13 +20,15 @@ mod signer;
 mod tests;
 
 pub use anchor::SignerAnchor;
-pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError};
+pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError, name_forms};
 pub use client::{RegistrarClient, RegistrarError};
-pub use dossier::{Dossier, DossierPage, Doubt, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
+pub use dossier::{Dossier, DossierPage, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
+pub use doubt::Doubt;
+pub use findings::{Findings, Hindrance, Hold, Leftover};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
-    Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision,
-    Stage, Standing, Submission, Verdict,
+    CHECKS_MAX, Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicenceFinding, LicencePage, LicenceRow,
+    ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision, Stage, Standing, Submission, Verdict,
 };
 pub use refusal::{Reason, Refusal};
 pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};

@@ -62,6 +62,14 @@ impl Licence {
     pub fn holder(self, number: &RegistrationNumber) -> Name {
         format!("{self}-{number}").parse().expect("letters, a hyphen and digits are a name")
     }
+
+    /// Reverses [`Self::holder`].
+    #[must_use]
+    pub fn of_holder(holder: &Name) -> Option<(Self, RegistrationNumber)> {
+        let (licence, number) = holder.as_str().split_once('-')?;
+        Some((licence.parse::<Self>().ok()?, number.parse().ok()?))
+            .filter(|(licence, number)| licence.holder(number) == *holder)
+    }
 }
 
 impl FromStr for Licence {
@@ -80,6 +88,13 @@ impl FromStr for Licence {
 impl fmt::Display for Licence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.texts().1)
+    }
+}
+
+impl RegistrationNumber {
+    #[must_use]
+    pub fn value(&self) -> u64 {
+        self.0.parse().expect("ten digits fit")
     }
 }
 

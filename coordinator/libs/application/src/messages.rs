@@ -3,8 +3,11 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_client::keys::{LocalKeyError, OfficerKey, decision_message};
+use warifu_pages::{Explain, Text};
+use warifu_protocol::directory::HolderRow;
 use warifu_protocol::{Blob, ClusterId, ClusterRecord, CredentialId, Name, Note, OfficerRole, Sha256, UnixMillis};
 
+use crate::findings::Hindrance;
 use crate::refusal::Refusal;
 
 /// A signed application, as a portal hands it in.
@@ -16,16 +19,30 @@ pub struct Submission {
     /// The application file, if the signature is detached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application: Option<Blob>,
+    /// The applicant's address for notices, such as an e-mail address. The registrar never returns it. Since version 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contact: Option<Note>,
 }
+
+impl Submission {
+    /// A submission with an attached signature and no contact.
+    #[must_use]
+    pub const fn attached(cms: Vec<u8>) -> Self {
+        Self { cms: Blob(cms), application: None, contact: None }
+    }
+}
+
+/// Applications in one request for fresh checks. The registrar runs their licence commands at the same time.
+pub const CHECKS_MAX: usize = 8;
 
 /// Applications in one [`OriginalsQuery`], so that the response stays under 24 MiB. A larger query is refused.
 pub const ORIGINALS_MAX: usize = 256;
 
-/// A request for applications as they were handed in.
+/// A request that names applications.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OriginalsQuery {
-    /// At most 256 identifiers.
+    /// At most 256 identifiers for their files, or 8 for fresh checks.
     pub applications: Vec<Sha256>,
 }
 
@@ -50,16 +67,21 @@ pub enum Stage {
     Installation,
     /// The end of the notice period of an additional card.
     Notice,
-    /// Nothing: the holder can log in and sign.
+    /// Nothing: it was carried out, and a login would then have worked.
     Done,
     Refused,
+    /// The withdrawal of what it began before an officer refused it. Clients before version 4 see `review`.
+    Withdrawal,
 }
 
 impl Stage {
     /// The stages of an accepted application that is not done.
     pub const RUNNING: [Self; 4] = [Self::Key, Self::Certificate, Self::Installation, Self::Notice];
     /// The stages of an application that is neither done nor refused.
-    pub const OPEN: [Self; 5] = [Self::Review, Self::Key, Self::Certificate, Self::Installation, Self::Notice];
+    pub const OPEN: [Self; 6] =
+        [Self::Review, Self::Key, Self::Certificate, Self::Installation, Self::Notice, Self::Withdrawal];
+    /// The stages of a decided application that is neither done nor refused.
+    pub const DECIDED: [Self; 5] = [Self::Key, Self::Certificate, Self::Installation, Self::Notice, Self::Withdrawal];
 
     #[must_use]
     pub const fn word(self) -> &'static str {
@@ -71,6 +93,7 @@ impl Stage {
             Self::Notice => "notice",
             Self::Done => "done",
             Self::Refused => "refused",
+            Self::Withdrawal => "withdrawal",
         }
     }
 
@@ -85,6 +108,7 @@ impl Stage {
             Self::Notice => ("カードの予告期間中", "waiting for the card's notice period"),
             Self::Done => ("完了（署名できます）", "ready to sign"),
             Self::Refused => ("却下", "refused"),
+            Self::Withdrawal => ("却下の手続き中", "its refusal is unfinished"),
         }
     }
 }
@@ -100,6 +124,60 @@ pub struct Standing {
     pub credential: CredentialId,
     /// Present in the stage `refused`.
     pub refusal: Option<Refusal>,
+    /// The reason why a login would fail now, also in the stage `done`. Since version 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hindrance: Option<Hindrance>,
+}
+
+impl Standing {
+    /// Describes the hindrance, or else the stage.
+    #[must_use]
+    pub fn text(&self) -> Text {
+        let (japanese, english) = self.stage.texts();
+        self.hindrance.as_ref().map_or_else(|| Text::new(japanese, english), Explain::text)
+    }
+
+    /// Removes what a client before version 4 does not know.
+    pub fn for_released_client(&mut self) {
+        self.hindrance = None;
+        if self.stage == Stage::Withdrawal {
+            self.stage = Stage::Review;
+        }
+    }
+}
+
+/// The holders of one page whose licence the register does not confirm.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct LicencePage {
+    pub rows: Vec<LicenceRow>,
+    /// The number of holders who were compared with the register.
+    pub compared: usize,
+    /// The value of `after` for the next page.
+    pub next: Option<String>,
+}
+
+/// A holder whose licence the register does not confirm.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct LicenceRow {
+    #[serde(flatten)]
+    pub holder: HolderRow,
+    pub finding: LicenceFinding,
+    /// The line of the register file.
+    pub line: Option<u32>,
+}
+
+/// The register's answer about a holder.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum LicenceFinding {
+    /// Her licence is withdrawn or suspended.
+    Withdrawn,
+    /// A licence with her number is, but nothing shows that it is hers.
+    NumberWithdrawn,
+    /// The register does not have her.
+    Absent,
+    /// The licence command gave no answer, or too little is known of her for a comparison.
+    Unchecked,
 }
 
 /// The credential that an application of this holder must name.
@@ -161,6 +239,17 @@ pub enum Verdict {
         /// The reason, which the applicant sees.
         reason: Note,
     },
+}
+
+impl Verdict {
+    /// Returns the reason of a refusal that says that the holder with the applicant's number is another person. The
+    /// registrar then lets the applicant apply for a key of her own.
+    #[must_use]
+    pub fn another_person() -> Note {
+        "同じ番号の別の加入者がいました。もう一度申請してください。 Another holder has the same number. Apply again."
+            .parse()
+            .expect("one short line is a note")
+    }
 }
 
 /// The statement that an officer signs.

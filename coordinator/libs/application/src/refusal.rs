@@ -121,8 +121,8 @@ reasons! {
         "カードの利用者証明用（認証用）証明書またはその署名を受け付けられません。カードを確認してください。",
         "The card's authentication certificate or its signature is not accepted. Check the card, and apply again.";
     CardInUse = "card-in-use",
-        "このカードは別の方の申請に使われています。ご本人のカードで申請してください。",
-        "The card belongs to another holder's application. Apply with your own card.";
+        "このカードは、別の鍵か処理中の別の申請に使われています。1 枚のカードで使える鍵は 1 つです。2 つ目の資格は、HPKI カードなど別のカードで申請してください。お心当たりがなければ、登録局にご連絡ください。",
+        "The card is used for another key, or in another open application. A card serves one key, so apply for a second licence with another card, such as an HPKI card. Otherwise ask the registration authority.";
     LicenceUnknown = "licence-unknown",
         "この登録番号は資格の名簿にありません。資格と登録番号を確認してください。",
         "The licence register does not have this number. Check the licence and the registration number.";

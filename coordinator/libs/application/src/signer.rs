@@ -37,6 +37,9 @@ pub struct Identity {
     pub latin_name: Option<String>,
     /// HPKI only: the licences.
     pub roles: Vec<String>,
+    /// HPKI only: the subject's serialNumber. Since version 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<String>,
 }
 
 /// A verified signer, and the evidence that the registrar relied on.
@@ -81,6 +84,11 @@ impl Identity {
                 name: names.iter().find_map(common_name),
                 latin_name: certificate.subject().common_name().map(str::to_owned),
                 roles: certificate.hc_roles().unwrap_or_default(),
+                number: certificate
+                    .subject()
+                    .to_subject_fields()
+                    .ok()
+                    .map(|subject| subject.serial_number().to_owned()),
                 ..Self::default()
             },
         }

@@ -2,7 +2,7 @@
 
 use crate::cell::plain;
 use crate::error::ListError;
-use crate::table::Row;
+use crate::table::{HEADER_ROWS_MAX, Row};
 
 /// The indices of the columns in a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,7 +25,8 @@ pub const HOLDER: Column = Column {
     is_required: true,
     is_identifier: true,
 };
-const COMMON_NAME: Column = Column {
+/// The name in a certificate's subject.
+pub const COMMON_NAME: Column = Column {
     plain: &[
         "common_name",
         "cn",
@@ -50,7 +51,8 @@ const COMMON_NAME: Column = Column {
     is_required: true,
     is_identifier: false,
 };
-const SERIAL_NUMBER: Column = Column {
+/// The number in a certificate's subject.
+pub const SERIAL_NUMBER: Column = Column {
     plain: &["serial_number", "serial", "serial no.", "シリアル番号", "シリアルナンバー", "固有番号"],
     vague: &[
         "number",
@@ -154,7 +156,7 @@ pub(crate) fn position_of(column: &Column, title: &Row) -> Result<Option<usize>,
         [] => Ok(None),
         [place] => Ok(Some(place)),
         ref several => {
-            let cells = several.iter().filter_map(|place| title.cells.get(*place).cloned()).collect();
+            let cells = several.iter().filter_map(|place| title.cells.get(*place)).collect();
             let found = quoted_cells(&Row { line: title.line, cells });
             Err(ListError::ColumnsAlike { line: title.line, field: column.name(), found })
         }
@@ -162,13 +164,21 @@ pub(crate) fn position_of(column: &Column, title: &Row) -> Result<Option<usize>,
 }
 
 impl Column {
-    pub(crate) fn name(&self) -> &'static str {
+    #[must_use]
+    pub fn name(&self) -> &'static str {
         self.plain.first().copied().unwrap_or_default()
+    }
+
+    /// Returns true if a header's cell has any name of this column, except one that a row counter may have.
+    pub(crate) fn is_named(&self, cell: &str) -> bool {
+        let name = key(cell);
+        !["number", "番号"].contains(&name.as_str())
+            && self.plain.iter().chain(self.vague).any(|word| key(word) == name)
     }
 
     /// Returns the indices of the cells that have a plain name of this column, or else of those that have a vague one.
     fn places(&self, row: &Row) -> Vec<usize> {
-        let names: Vec<String> = row.cells.iter().map(|cell| key(cell)).collect();
+        let names: Vec<String> = row.cells.iter().map(key).collect();
         let named = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|word| key(word)).collect();
             names
@@ -185,7 +195,7 @@ impl Column {
 
 /// Returns true if the name of the serial number column could also be that of a row counter.
 pub(crate) fn may_count_lines(header: &Row, columns: &Columns) -> bool {
-    let name = header.cells.get(columns.serial_number).map(|cell| key(cell)).unwrap_or_default();
+    let name = header.cells.get(columns.serial_number).map(key).unwrap_or_default();
     SERIAL_NUMBER.plain.iter().all(|word| key(word) != name)
 }
 
@@ -198,7 +208,7 @@ pub(crate) fn has_header_word(row: &Row) -> bool {
 pub(crate) fn quoted_cells(row: &Row) -> String {
     row.cells
         .iter()
-        .map(|cell| plain(cell))
+        .map(plain)
         .filter(|cell| !cell.is_empty())
         .map(|cell| format!("`{cell}`"))
         .collect::<Vec<_>>()
@@ -210,15 +220,12 @@ fn key(cell: &str) -> String {
     plain(cell).chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-/// Rows among which the header is looked for: titles, dates and remarks take a few.
-const HEADER_ROWS_MAX: usize = 20;
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn header(text: &str) -> Result<Option<(usize, Columns)>, ListError> {
-        find_holder_header(&crate::table::rows(text, ',').expect("well-formed"))
+        find_holder_header(&crate::table::rows(text, ',', HEADER_ROWS_MAX).expect("well-formed"))
     }
 
     fn places(text: &str) -> Option<(usize, [usize; 3])> {

@@ -18,6 +18,12 @@ messages! {
         Quotation { line: usize } =>
             "{line} 行目の引用符が閉じていないため、後続の行を読めません。",
             "line {line} has an unmatched quotation mark, so the following lines would be lost";
+        TooLong { max: usize } =>
+            "{max} 行を超えています。ファイルを分けてください。",
+            "it has more than {max} lines: split it";
+        RowTooLong { line: usize } =>
+            "{line} 行目が長すぎます。閉じていない引用符や、余分な列がないか確認してください。",
+            "line {line} is too long for a row: look for an unmatched quotation mark, or for surplus columns";
         ColumnMissing { line: usize, missing: &'static str, found: String } =>
             "{line} 行目の見出し（{found}）に必須の列がありません。該当する列の名前を「{missing}」にしてください。",
             "the header in line {line} has no column for {missing}; it has {found}. Name that column `{missing}`";

@@ -13,10 +13,11 @@ mod sheet;
 mod table;
 mod text;
 
-pub use columns::{Column, HOLDER as HOLDER_COLUMN};
+pub use columns::{COMMON_NAME as NAME_COLUMN, Column, HOLDER as HOLDER_COLUMN, SERIAL_NUMBER as NUMBER_COLUMN};
 pub use error::{Damage, LineFault, ListError, RowFault};
 pub use list::COUNTRY;
-pub use list::{HolderList, ListedHolder, read_holders};
+pub use list::{HolderList, ListedHolder, read_holders, read_holders_up_to};
 pub use output::{CsvWriter, to_csv};
 pub use passphrases::{PassphraseList, read_passphrases};
-pub use sheet::{Sheet, SheetRow, read_sheet};
+pub use sheet::{Sheet, SheetRow, read_sheet, read_sheet_with, scan_sheet};
+pub use table::{LINES_MAX, SHEET_LINES_MAX};

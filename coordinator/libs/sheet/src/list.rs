@@ -5,7 +5,7 @@ use warifu_protocol::{Name, SubjectField, SubjectFields, SubjectFieldsError};
 use crate::cell::{damaged, is_error, is_nothing, plain};
 use crate::columns::{Columns, WITHOUT_HEADER, find_holder_header, has_header_word, may_count_lines, quoted_cells};
 use crate::error::{LineFault, ListError, RowFault};
-use crate::table::{Row, rows, split_best};
+use crate::table::{LINES_MAX, Row, rows, split_best};
 use crate::text::decode;
 
 /// A parsed holder list.
@@ -40,8 +40,14 @@ pub struct ListedHolder {
 /// [`ListError`] when the list as a whole cannot be read without a guess. Lines that are wrong are in
 /// [`HolderList::faults`].
 pub fn read_holders(bytes: &[u8], as_written: bool) -> Result<HolderList, ListError> {
+    read_holders_up_to(bytes, as_written, LINES_MAX)
+}
+
+/// As [`read_holders`], for a list of at most `max` lines.
+pub fn read_holders_up_to(bytes: &[u8], as_written: bool, max: usize) -> Result<HolderList, ListError> {
     let (text, encoding) = decode(bytes)?;
-    let Table { separator, rows, header } = split_best(&text, Table::split, Table::likeness)?;
+    let Table { separator, rows, header } =
+        split_best(&text, |text, separator| Table::split(text, separator, max), Table::likeness)?;
     let (title, columns) = match header {
         Some((place, columns)) => (rows.get(place), columns),
         None => (None, WITHOUT_HEADER),
@@ -60,7 +66,7 @@ pub fn read_holders(bytes: &[u8], as_written: bool) -> Result<HolderList, ListEr
     if let Some(title) = title.filter(|title| may_count_lines(title, &columns)) {
         let counts = lines.iter().zip(1..).all(|(line, place)| line.serial_number == place.to_string());
         if counts && lines.len() >= COUNTED_MIN {
-            let name = title.cells.get(columns.serial_number).map(|cell| plain(cell)).unwrap_or_default();
+            let name = title.cells.get(columns.serial_number).map(plain).unwrap_or_default();
             return Err(ListError::Counter { name });
         }
     }
@@ -81,8 +87,8 @@ struct Table {
 }
 
 impl Table {
-    fn split(text: &str, separator: char) -> Result<Self, ListError> {
-        let rows = rows(&without_comments(text, separator), separator)?;
+    fn split(text: &str, separator: char, max: usize) -> Result<Self, ListError> {
+        let rows = rows(&without_comments(text, separator), separator, max)?;
         let header = find_holder_header(&rows)?;
         Ok(Self { separator, rows, header })
     }
@@ -116,9 +122,7 @@ struct Line {
 
 impl Line {
     fn of(row: &Row, columns: &Columns, width: usize) -> Self {
-        let value = |place: Option<usize>| {
-            place.and_then(|place| row.cells.get(place)).map(|cell| plain(cell)).unwrap_or_default()
-        };
+        let value = |place: Option<usize>| place.and_then(|place| row.cells.get(place)).map(plain).unwrap_or_default();
         let filled = row.filled();
         let fault = if *columns == WITHOUT_HEADER && !(3..=width).contains(&filled) {
             Some(RowFault::Shape)
@@ -204,11 +208,7 @@ fn find_damage(lines: &mut [Line], separator: char) {
 fn refuse_unknown_header(listed: &[&Row]) -> Result<(), ListError> {
     let Some((first, others)) = listed.split_first() else { return Ok(()) };
     let number = |row: &Row| {
-        row.cells
-            .get(WITHOUT_HEADER.serial_number)
-            .map(|cell| plain(cell))
-            .filter(|cell| !is_nothing(cell))
-            .unwrap_or_default()
+        row.cells.get(WITHOUT_HEADER.serial_number).map(plain).filter(|cell| !is_nothing(cell)).unwrap_or_default()
     };
     let has_digit = |row: &Row| number(row).contains(|character: char| character.is_ascii_digit());
     let differs =
@@ -222,7 +222,8 @@ fn refuse_unknown_header(listed: &[&Row]) -> Result<(), ListError> {
 /// Empties the lines that begin with `#`, unless it is a value: the name of a column of numbers, or a spreadsheet's
 /// error.
 fn without_comments(text: &str, separator: char) -> String {
-    let is_header = |line: &str| rows(line, separator).is_ok_and(|row| !matches!(find_holder_header(&row), Ok(None)));
+    let is_header =
+        |line: &str| rows(line, separator, 1).is_ok_and(|row| !matches!(find_holder_header(&row), Ok(None)));
     let is_value = |line: &str| match line.split_once(separator) {
         Some(("#", _)) => is_header(line),
         Some((first, rest)) => {
@@ -231,7 +232,7 @@ fn without_comments(text: &str, separator: char) -> String {
         None => false,
     };
     let kept = |line| if str::trim_start(line).starts_with('#') && !is_value(line) { "" } else { line };
-    text.split('\n').map(kept).collect::<Vec<_>>().join("\n")
+    text.split('\n').flat_map(|line| [kept(line), "\n"]).collect()
 }
 
 fn describe_format(encoding: &str, separator: char, title: Option<&Row>, columns: &Columns) -> String {
@@ -253,7 +254,7 @@ fn describe_format(encoding: &str, separator: char, title: Option<&Row>, columns
         ("organization", columns.organization),
         ("country", columns.country),
     ];
-    let called = |place: usize| title.cells.get(place).map(|cell| plain(cell)).unwrap_or_default();
+    let called = |place: usize| title.cells.get(place).map(plain).unwrap_or_default();
     let used: Vec<String> =
         used.iter().filter_map(|(field, place)| Some(format!("{field} from `{}`", called((*place)?)))).collect();
     format!("{encoding} with {separator}, header in line {}: {}", title.line, used.join(", "))

@@ -6,8 +6,7 @@ use zeroize::Zeroizing;
 
 use crate::cell::plain;
 use crate::columns::find_passphrase_header;
-use crate::table::SEPARATORS;
-use crate::table::rows;
+use crate::table::{SEPARATORS, SHEET_LINES_MAX, rows};
 use crate::text::decode;
 
 /// Passphrases by holder.
@@ -23,11 +22,11 @@ pub struct PassphraseList {
 pub fn read_passphrases(bytes: &[u8]) -> Option<PassphraseList> {
     let (text, _) = decode(bytes).ok()?;
     SEPARATORS.into_iter().find_map(|separator| {
-        let rows = rows(&text, separator).ok()?;
+        let rows = rows(&text, separator, SHEET_LINES_MAX).ok()?;
         let header = find_passphrase_header(&rows)?;
         let listed = rows.iter().skip(header.row + 1).filter_map(|row| {
             let passphrase = row.cells.get(header.passphrase).filter(|cell| !cell.is_empty())?;
-            Some((plain(row.cells.get(header.holder)?).to_ascii_lowercase(), Zeroizing::new(passphrase.clone())))
+            Some((plain(row.cells.get(header.holder)?).to_ascii_lowercase(), Zeroizing::new(passphrase.to_owned())))
         });
         Some(PassphraseList { by_holder: listed.collect(), has_subjects: header.has_subjects })
     })

@@ -1,10 +1,10 @@
 //! Any list that a spreadsheet has saved, read by the names of its columns.
 
 use crate::cell::{damaged, is_error, is_nothing, plain};
-use crate::columns::{Column, find_header, position_of};
+use crate::columns::{COMMON_NAME, Column, SERIAL_NUMBER, find_header, position_of};
 use crate::error::{ListError, RowFault};
 use crate::output::FORMULA_STARTS;
-use crate::table::{Row, SEPARATORS, rows, split_best};
+use crate::table::{HEADER_ROWS_MAX, LINES_MAX, Row, SEPARATORS, each_row, split_best};
 use crate::text::decode;
 
 /// The rows of a list.
@@ -24,6 +24,8 @@ pub struct SheetRow<const N: usize> {
     pub line: usize,
     /// The normalized value of each column; empty if there is none.
     pub values: [String; N],
+    /// The values in further columns, each with the name of its kind. See [`read_sheet_with`].
+    pub further: Vec<(&'static str, String)>,
     /// The reason why the values cannot be trusted.
     pub fault: Option<RowFault>,
 }
@@ -38,32 +40,25 @@ pub fn read_sheet<const N: usize>(
     columns: [&Column; N],
     as_written: bool,
 ) -> Result<Sheet<N>, ListError> {
+    read_sheet_with(bytes, columns, &[], as_written)
+}
+
+/// As [`read_sheet`]. It also returns the values of every other column that is of one of the `further` kinds.
+pub fn read_sheet_with<const N: usize>(
+    bytes: &[u8],
+    columns: [&Column; N],
+    further: &[&Column],
+    as_written: bool,
+) -> Result<Sheet<N>, ListError> {
     let (text, encoding) = decode(bytes)?;
-    let (separator, all) = split(&text, &columns)?;
-    let header = find_header(&all, &columns).map(|(place, _)| place);
-    let title = header.and_then(|place| all.get(place));
-    let mut positions: [Option<usize>; N] = std::array::from_fn(Some);
-    if let Some(title) = title {
-        for (position, column) in positions.iter_mut().zip(columns) {
-            *position = position_of(column, title)?;
-        }
-    }
-    // A list of one column may have any others beside it, as a holder list does.
-    let width = title.map_or(if N == 1 { usize::MAX } else { N }, |title| title.cells.len());
-    let below = all.iter().skip(header.map_or(0, |place| place + 1));
-    let listed = below.filter(|row| !is_comment(row) && title.is_none_or(|title| title.cells != row.cells));
-    let mut rows: Vec<SheetRow<N>> = listed
-        .map(|row| SheetRow {
-            line: row.line,
-            values: positions
-                .map(|place| place.and_then(|place| row.cells.get(place)).map(|cell| value(cell)).unwrap_or_default()),
-            fault: shape_fault(row, width, separator),
-        })
-        .collect();
-    for (place, column) in columns.into_iter().enumerate() {
-        check_column(&mut rows, place, column, as_written, separator);
-    }
-    let used = columns.iter().zip(positions).filter_map(|(column, position)| match title {
+    let layout = Layout::of(&text, columns, further)?;
+    layout.listed().enumerate().try_for_each(|(place, row)| {
+        if place < LINES_MAX { row.map(drop) } else { Err(ListError::TooLong { max: LINES_MAX }) }
+    })?;
+    let mut rows = Vec::from_iter(layout.listed().flatten().map(|row| layout.values(&row)));
+    layout.check(&mut rows, as_written);
+    let title = layout.title.as_ref();
+    let used = columns.iter().zip(layout.positions).filter_map(|(column, position)| match title {
         Some(title) => Some(format!("{} from `{}`", column.name(), plain(title.cells.get(position?)?))),
         None => Some(column.name().to_owned()),
     });
@@ -72,21 +67,115 @@ pub fn read_sheet<const N: usize>(
     Ok(Sheet { rows, has_header: title.is_some(), reading })
 }
 
+/// As [`read_sheet`], for a list that is too long to keep: it hands on one row at a time, and compares no rows.
+pub fn scan_sheet<const N: usize>(
+    bytes: Vec<u8>,
+    columns: [&Column; N],
+    max: usize,
+    mut each: impl FnMut(SheetRow<N>),
+) -> Result<(), ListError> {
+    let (text, _) = decode(&bytes)?;
+    drop(bytes);
+    let layout = Layout::of(&text, columns, &[])?;
+    for (place, row) in layout.listed().enumerate() {
+        if place == max {
+            return Err(ListError::TooLong { max });
+        }
+        let mut row = layout.values(&row?);
+        layout.check(std::slice::from_mut(&mut row), false);
+        each(row);
+    }
+    Ok(())
+}
+
+/// The separator and the columns of a text, as its first rows show them.
+struct Layout<'a, const N: usize> {
+    text: &'a str,
+    separator: char,
+    title: Option<Row>,
+    columns: [&'a Column; N],
+    positions: [Option<usize>; N],
+    further: Vec<(&'static str, usize)>,
+}
+
+/// The rows by which the separator is chosen.
+const SAMPLE_ROWS: usize = 50 * HEADER_ROWS_MAX;
+/// Further columns that are read. A list has a few that name its people.
+const FURTHER_MAX: usize = 12;
+
+impl<'a, const N: usize> Layout<'a, N> {
+    fn of(text: &'a str, columns: [&'a Column; N], kinds: &[&Column]) -> Result<Self, ListError> {
+        let (text, separator, sample) = split(text, &columns)?;
+        let title = find_header(&sample, &columns).map(|(place, _)| sample[place].clone());
+        let (mut positions, mut further) = (std::array::from_fn(Some), Vec::new());
+        if let Some(title) = &title {
+            for (position, column) in positions.iter_mut().zip(columns) {
+                *position = position_of(column, title)?;
+            }
+            let unused = title.cells.iter().enumerate().filter(|(place, _)| !positions.contains(&Some(*place)));
+            let kind = |(place, cell)| Some((kinds.iter().find(|kind| kind.is_named(cell))?.name(), place));
+            further.extend(unused.filter_map(kind).take(FURTHER_MAX));
+        } else if N == 1 && sample.iter().all(has_name_and_number) {
+            further = vec![(COMMON_NAME.name(), 1), (SERIAL_NUMBER.name(), 2)];
+        }
+        Ok(Self { text, separator, title, columns, positions, further })
+    }
+
+    /// Returns the rows below the header, without comments and repeated headers.
+    fn listed(&self) -> impl Iterator<Item = Result<Row, ListError>> {
+        let is_listed = |row: &Row| {
+            !is_comment(row)
+                && self.title.as_ref().is_none_or(|title| row.line > title.line && title.cells != row.cells)
+        };
+        each_row(self.text, self.separator).filter(move |row| row.iter().all(is_listed))
+    }
+
+    fn values(&self, row: &Row) -> SheetRow<N> {
+        // A list of one column may have any others beside it, as a holder list does.
+        let width = self.title.as_ref().map_or(if N == 1 { usize::MAX } else { N }, |title| title.cells.len());
+        let at = |place| row.cells.get(place).map(value).unwrap_or_default();
+        let further = self.further.iter().map(|(kind, place)| (*kind, at(*place)));
+        SheetRow {
+            line: row.line,
+            values: self.positions.map(|place| place.map(at).unwrap_or_default()),
+            further: further.filter(|(_, value)| !value.is_empty() && !is_nothing(value)).collect(),
+            fault: shape_fault(row, width, self.separator),
+        }
+    }
+
+    fn check(&self, rows: &mut [SheetRow<N>], as_written: bool) {
+        for (place, column) in self.columns.into_iter().enumerate() {
+            check_column(rows, place, column, as_written, self.separator);
+        }
+    }
+}
+
+/// Returns true if a row looks like one of a holder list without a header.
+fn has_name_and_number(row: &Row) -> bool {
+    let has_digit = |place| row.cells.get(place).map(|cell| cell.contains(|one: char| one.is_ascii_digit()));
+    is_comment(row) || (has_digit(1), has_digit(2)) == (Some(false), Some(true))
+}
+
+/// A text without its line `sep=`, with its separator and its first rows.
+type Sample<'a> = Result<(&'a str, char, Vec<Row>), ListError>;
+
 /// Splits a text at the separator that gives the best header, or else the most rows that begin with a single value.
-fn split(text: &str, columns: &[&Column]) -> Result<(char, Vec<Row>), ListError> {
-    let likeness = |table: &Result<(char, Vec<Row>), ListError>| match table {
-        Ok((_, rows)) => {
+fn split<'a>(text: &'a str, columns: &[&Column]) -> Sample<'a> {
+    let likeness = |table: &Sample<'_>| match table {
+        Ok((.., rows)) => {
             let is_single = |row: &&Row| row.cells.first().is_some_and(|cell| !cell.trim().contains(SEPARATORS));
             (find_header(rows, columns).map_or(0, |(_, named)| named), 2 * rows.iter().filter(is_single).count())
         }
         // An unmatched quotation mark ranks above a table that was not split at all.
         Err(_) => (0, 1),
     };
-    split_best(text, |text, separator| Ok((separator, rows(text, separator)?)), likeness)
+    let sample =
+        |text, separator| Ok((text, separator, each_row(text, separator).take(SAMPLE_ROWS).collect::<Result<_, _>>()?));
+    split_best(text, sample, likeness)
 }
 
 fn is_comment(row: &Row) -> bool {
-    row.cells.first().map(|cell| cell.trim()).is_some_and(|first| first.starts_with('#') && !is_error(first))
+    row.cells.first().map(str::trim).is_some_and(|first| first.starts_with('#') && !is_error(first))
 }
 
 /// Normalizes a cell, and removes the apostrophe with which this program's own CSV files guard a formula.
@@ -183,6 +272,19 @@ mod tests {
         let refused = |text: &str| read_sheet(text.as_bytes(), [&ID, &WHY], false).expect_err(text);
         assert!(matches!(refused("id,理由,reason\n"), ListError::ColumnsAlike { field: "reason", .. }));
         assert!(matches!(refused("id,reason\nh-1,\"a\nh-2,b\n"), ListError::Quotation { line: 2 }));
+    }
+
+    #[test]
+    fn list_past_its_limits_is_refused_before_its_end_is_read() {
+        for (text, error) in [
+            ("a\n".repeat(LINES_MAX + HEADER_ROWS_MAX + 1), ListError::TooLong { max: LINES_MAX }),
+            (format!("h-1\n{}\n", ",".repeat(300_000)), ListError::RowTooLong { line: 2 }),
+        ] {
+            let bytes = format!("sep=,\n{text}\"").into_bytes();
+            assert_eq!(read_sheet(&bytes, [&ID, &WHY], false).err(), Some(error.clone()));
+            assert_eq!(crate::read_holders(&bytes, false).err(), Some(error));
+        }
+        assert_eq!(scan_sheet(b"a\nb\n".into(), [&ID], 1, drop), Err(ListError::TooLong { max: 1 }));
     }
 
     #[test]

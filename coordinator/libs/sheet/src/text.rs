@@ -17,8 +17,14 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<(String, &'static Encoding), ListEr
     let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or_else(|| (guess_encoding(bytes), 0));
     let text = encoding.decode_without_bom_handling_and_without_replacement(bytes.get(mark..).unwrap_or_default());
     let text = text.filter(|text| !text.contains('\0')).ok_or(ListError::Encoding)?;
-    let text = text.trim_end_matches(END_OF_FILE);
-    Ok((text.replace("\r\n", "\n").replace('\r', "\n"), encoding))
+    let length = text.trim_end_matches(END_OF_FILE).len();
+    // In place, because a licence register has some 60 MB.
+    let (mut bytes, mut last) = (text.into_owned().into_bytes(), 0);
+    bytes.truncate(length);
+    bytes.retain(|byte| (std::mem::replace(&mut last, *byte), *byte) != (b'\r', b'\n'));
+    bytes.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+    bytes.shrink_to_fit();
+    Ok((String::from_utf8(bytes).map_err(|_| ListError::Encoding)?, encoding))
 }
 
 /// Guesses the encoding. A list has many ASCII characters, and UTF-16 puts a zero byte before or after each.

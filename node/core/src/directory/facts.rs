@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::facts::{Answer, CrlIssue, Question};
+use warifu_protocol::facts::{Answer, Cards, CrlIssue, Question};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::{CredentialChange, Sha256};
 
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
-    Registry as _, StateStore, StateStoreError, crl_number, crls_after, inbox_progress, replacement_consents,
+    Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after, inbox_progress,
+    replacement_consents,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -53,6 +54,16 @@ pub fn answer_all(
             }
             // The node knows its journal, and corrects this.
             Question::Journalled(_) => Answer::Journalled(crate::registry::backups(state)?.complete.map(|_| false)),
+            Question::Cards(id) => Answer::Cards(Cards {
+                enrolled_at: state.history(*id)?.first().map(|event| event.at),
+                cards: state
+                    .credential(*id)?
+                    .map_or(Ok(Vec::new()), |record| rows::cards(state, &cluster.policy, &record))?,
+            }),
+            Question::CardOwner(digest) => Answer::CardOwner(match state.serial_owner(*digest)? {
+                Some(SerialOwner::Card(owner)) => Some(owner),
+                Some(SerialOwner::Certificate(_) | SerialOwner::Authority(_)) | None => None,
+            }),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

@@ -17,6 +17,56 @@ pub fn fold(text: &str) -> String {
     composed.flat_map(char::to_lowercase).map(hiragana).map(|one| VARIANTS.get(&one).copied().unwrap_or(one)).collect()
 }
 
+/// As [`fold`], for one word in Latin letters. It also removes the differences between Hepburn and Kunrei, and between
+/// the spellings of long vowels.
+#[must_use]
+pub fn fold_romaji(word: &str) -> String {
+    const SPELLINGS: [(&str, &str); 17] = [
+        ("shi", "si"),
+        ("tch", "tty"),
+        ("ch", "ty"),
+        ("tyi", "ti"),
+        ("sh", "sy"),
+        ("tsu", "tu"),
+        ("fu", "hu"),
+        ("ji", "zi"),
+        ("jy", "zy"),
+        ("j", "zy"),
+        ("du", "zu"),
+        ("mb", "nb"),
+        ("mm", "nm"),
+        ("mp", "np"),
+        ("ou", "o"),
+        ("oo", "o"),
+        ("uu", "u"),
+    ];
+    let spelled = SPELLINGS
+        .iter()
+        .fold(fold(word), |word, (from, to)| if word.contains(from) { word.replace(from, to) } else { word });
+    let lengthens = |(at, letter): &(usize, char)| {
+        *letter == 'h' && spelled[..*at].ends_with('o') && !spelled[at + 1..].starts_with(['a', 'i', 'u', 'e', 'o'])
+    };
+    spelled.char_indices().filter(|one| !lengthens(one)).map(|(_, letter)| letter).collect()
+}
+
+/// Returns a folded number without the 第, 号 and leading zeros with which licences print it.
+#[must_use]
+pub fn bare_number(folded: &str) -> &str {
+    folded.trim_start_matches('第').trim_end_matches('号').trim_start_matches('0')
+}
+
+/// Returns true if each word of a search is part of one of the fields.
+#[must_use]
+pub fn has_words(fields: &[impl AsRef<str>], search: &str) -> bool {
+    let forms = |field: &str| [fold(field), field.split(' ').map(fold_romaji).collect()];
+    let fields = Vec::from_iter(fields.iter().flat_map(|field| forms(field.as_ref())));
+    search.split_whitespace().map(forms).all(|[word, romaji]| {
+        fields
+            .iter()
+            .any(|field| field.contains(&word) || field.contains(&romaji) || bare_number(field) == bare_number(&word))
+    })
+}
+
 fn is_ignored(character: char) -> bool {
     let is_accent = matches!(character, '\u{300}'..='\u{36f}');
     let is_variation_selector = matches!(character, '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}');
@@ -83,6 +133,17 @@ mod tests {
         for (one, other) in [("はしだ", "はした"), ("高橋", "高端"), ("dr-1", "dr1")] {
             assert_ne!(fold(one), fold(other), "{one}");
         }
+    }
+
+    #[test]
+    fn romanizations_of_a_name_are_equal() {
+        for names in
+            ["Sato Satou Satoh Satō", "Ono Ohno Oono", "Tsuji tuji Tuzi", "Junichi Jyunichi Zyuniti", "Homma Honma"]
+        {
+            let folded = Vec::from_iter(names.split(' ').map(fold_romaji));
+            assert!(folded.iter().all(|one| *one == folded[0]), "{folded:?}");
+        }
+        assert_eq!(fold_romaji("Ohashi"), "ohasi");
     }
 
     #[test]

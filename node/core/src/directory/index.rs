@@ -8,13 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use warifu_pki::alternative_names;
+use warifu_pki::names_and_serial;
 use warifu_protocol::directory::Search;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, UnixMillis};
 use warifu_threshold::Suite;
 
-use super::folding::fold;
+use super::folding::{bare_number, fold, fold_romaji};
 use super::slots::Slots;
 use crate::registry::{Changes, CredentialRecord, Registry as _, StateStore, StateStoreError, holder_names, table};
 
@@ -66,6 +66,8 @@ pub(super) struct Entry {
     /// The holder's identifier, then the folded serial number and names, each on a line of its own.
     text: Box<str>,
     holder_len: usize,
+    /// The certificate's serial number, which matches only as a whole.
+    certificate_serial: Box<str>,
     certificate_ends: UnixMillis,
     state: CredentialState,
     suite: Option<Suite>,
@@ -129,16 +131,23 @@ impl HolderIndex {
             _ => None,
         };
         let named = named.filter(|slot| found.contains(*slot));
-        found.intersect(&self.candidates(&words));
-        let has_words = |entry: &Entry| words.iter().all(|word| entry.text.contains(word.as_str()));
+        let words = Vec::from_iter(words.into_iter().map(Word::of));
+        for word in &words {
+            let forms = word.parts.iter().map(String::as_str);
+            let forms = forms
+                .chain(word.number.iter().map(String::as_str))
+                .chain(word.serial.iter().map(|serial| tail(serial)));
+            found.intersect(&forms.fold(Slots::default(), |all, form| all.unite(&self.candidates(form))));
+        }
+        let has_words = |entry: &Entry| words.iter().all(|word| entry.has_word(word));
         found.iter().filter(|slot| self.entry(*slot).is_some_and(has_words)).chain(named).collect()
     }
 
     /// Returns the destroyed credentials, or the others, whose identifier, serial number or name is this text.
     pub(super) fn with_field(&self, text: &str, destroyed: bool) -> Slots {
-        let folded = [fold(text)];
+        let folded = fold(text);
         let is_wanted =
-            |entry: &Entry| (entry.state == CredentialState::Destroyed) == destroyed && entry.has_field(&folded[0]);
+            |entry: &Entry| (entry.state == CredentialState::Destroyed) == destroyed && entry.has_field(&folded);
         self.candidates(&folded).iter().filter(|slot| self.entry(*slot).is_some_and(is_wanted)).collect()
     }
 
@@ -187,10 +196,10 @@ impl HolderIndex {
         found
     }
 
-    /// Returns the slots that may contain these folded words.
-    fn candidates(&self, words: &[String]) -> Slots {
+    /// Returns the slots that may contain this folded word.
+    fn candidates(&self, word: &str) -> Slots {
         let (mut found, none) = (self.with_any([Feature::Any]), Slots::default());
-        for fragment in words.iter().flat_map(|word| fragments(word)).collect::<BTreeSet<_>>() {
+        for fragment in fragments(word).collect::<BTreeSet<_>>() {
             found.intersect(self.features.get(&fragment).unwrap_or(&none));
         }
         found
@@ -233,16 +242,18 @@ impl Entry {
     fn of(state: &impl StateStore, id: CredentialId, record: &CredentialRecord) -> Result<Self, StateStoreError> {
         let (subject, certificate) = (&record.subject, record.certificate.as_ref());
         let recorded = holder_names(state, id)?;
-        let certified =
-            certificate.map(|certificate| alternative_names(certificate.der.as_slice())).unwrap_or_default();
+        let (certified, serial) =
+            certificate.map(|certificate| names_and_serial(certificate.der.as_slice())).unwrap_or_default();
         let japanese = certified.iter().chain(&recorded.kanji).chain(&recorded.kana).map(String::as_str);
         let mut lines = vec![record.holder.to_string(), fold(subject.serial_number()), fold(subject.common_name())];
+        lines.push(subject.common_name().split(' ').map(fold_romaji).collect());
         lines.extend(japanese.map(fold));
         lines.dedup();
         Ok(Self {
             credential: id,
             text: lines.join("\n").into(),
             holder_len: record.holder.as_str().len(),
+            certificate_serial: serial.into(),
             certificate_ends: certificate.map_or(NEVER, |certificate| certificate.not_after),
             state: record.state,
             suite: record.suite(),
@@ -259,6 +270,12 @@ impl Entry {
         self.text.lines().any(|field| field == folded)
     }
 
+    fn has_word(&self, word: &Word) -> bool {
+        word.parts.iter().any(|part| self.text.contains(part.as_str()))
+            || word.serial.as_deref() == Some(&self.certificate_serial)
+            || word.number.as_ref().is_some_and(|number| self.text.lines().any(|field| bare_number(field) == number))
+    }
+
     fn features(&self) -> impl Iterator<Item = Feature> + '_ {
         let optional = [
             self.is_live().then_some(Feature::Live),
@@ -266,12 +283,37 @@ impl Entry {
             self.suite.map(Feature::Suite),
         ];
         let all = [Feature::Any, Feature::State(self.state)].into_iter().chain(optional.into_iter().flatten());
-        all.chain(self.text.lines().flat_map(fragments))
+        all.chain(self.text.lines().chain([tail(&self.certificate_serial)]).flat_map(fragments))
     }
 
     const fn is_live(&self) -> bool {
         !matches!(self.state, CredentialState::Revoked | CredentialState::Destroyed)
     }
+}
+
+/// The readings of one word of a search.
+struct Word {
+    /// The word, and its folded romanization.
+    parts: BTreeSet<String>,
+    /// The registration number, if the word has it as a licence prints it.
+    number: Option<String>,
+    /// The serial number of a certificate.
+    serial: Option<String>,
+}
+
+impl Word {
+    fn of(folded: String) -> Self {
+        let romaji = folded.bytes().all(|byte| byte.is_ascii_alphabetic()).then(|| fold_romaji(&folded));
+        let number = Some(bare_number(&folded).to_owned()).filter(|number| *number != folded && !number.is_empty());
+        let serial = folded.replace(':', "").trim_start_matches("0x").trim_start_matches('0').to_owned();
+        let is_serial = !serial.is_empty() && serial.bytes().all(|byte| byte.is_ascii_hexdigit());
+        Self { number, serial: is_serial.then_some(serial), parts: romaji.into_iter().chain([folded]).collect() }
+    }
+}
+
+/// Returns the last digits of a serial number. Indexing all of them would fill the sets.
+fn tail(serial: &str) -> &str {
+    &serial[serial.len().saturating_sub(6)..]
 }
 
 /// Returns the fragments of a text: all pairs of characters, single characters outside ASCII, and triples within it.
@@ -302,6 +344,7 @@ mod tests {
                 credential: CredentialId::new((number as u128).to_be_bytes()),
                 text: format!("dr-{number:06}\n{}\nhanakotakahashi\n高橋花子", 100_000 + number).into(),
                 holder_len: "dr-000000".len(),
+                certificate_serial: format!("{number:x}").into(),
                 certificate_ends: UnixMillis(1),
                 state: CredentialState::Active,
                 suite: Some(Suite::RSA[0]),
@@ -309,7 +352,7 @@ mod tests {
             });
         }
         for word in ["dr-000007", "dr-001000", "dr-012345", "100007"] {
-            let read = index.candidates(&[word.to_owned()]).count();
+            let read = index.candidates(word).count();
             assert!((1..=HOLDERS / 100).contains(&read), "{word}: {read}");
         }
         let all = Search { suite: Some("rsa".to_owned()), ends_before: Some(UnixMillis(2)), ..Search::default() };

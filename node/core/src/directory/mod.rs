@@ -9,6 +9,6 @@ mod rows;
 mod slots;
 
 pub use facts::answer_all;
-pub use folding::fold;
+pub use folding::{bare_number, fold, fold_romaji, has_words};
 pub use index::{HolderIndex, changed_credentials};
 pub use queries::{answer, needs_index};

@@ -63,6 +63,14 @@ pub fn answer(
             })?;
             DirectoryAnswer::PendingBindings { rows, next }
         }
+        DirectoryQuery::EndingCards { before, after } => {
+            let policy = state.cluster()?.policy;
+            let (rows, next) = page(state, table::CREDENTIAL, after.as_ref(), |key| match key.last_chunk() {
+                Some(id) => rows::ending_cards(state, &policy, CredentialId::new(*id), *before),
+                None => Ok(None),
+            })?;
+            DirectoryAnswer::EndingCards { rows: rows.concat(), next }
+        }
         DirectoryQuery::FacilitiesById(ids) => {
             DirectoryAnswer::Facilities { rows: existing(ids.iter().map(|id| rows::facility(state, id)))?, next: None }
         }

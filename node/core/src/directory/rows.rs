@@ -1,12 +1,14 @@
 //! The rows of the directory, each made from the records of one object.
 
 use warifu_pki::alternative_names;
-use warifu_protocol::directory::{FacilityRow, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
-use warifu_protocol::{CertificateHash, CredentialId, Name, SessionId, Sha256, TerminalId, UnixMillis};
+use warifu_protocol::directory::{
+    CardRow, CardStatus, FacilityRow, HolderRow, PendingRow, Person, SessionRow, TerminalRow,
+};
+use warifu_protocol::{CertificateHash, CredentialId, Name, Policy, SessionId, Sha256, TerminalId, UnixMillis};
 
 use crate::registry::{
-    CredentialRecord, FacilityRecord, Registry as _, StateStore, StateStoreError, facility_ended_at, facility_name,
-    holder_names, key, read, table, terminal_name,
+    CredentialRecord, FacilityRecord, Registry as _, StateStore, StateStoreError, card_status, facility_ended_at,
+    facility_name, holder_names, key, read, table, terminal_name,
 };
 
 type Row<T> = Result<Option<T>, StateStoreError>;
@@ -105,4 +107,32 @@ pub(super) fn pending(state: &impl StateStore, credential: CredentialId, card: C
         effective_at: pending.effective_at,
         order: pending.order,
     }))
+}
+
+/// Returns the bound cards, and then the pending ones.
+pub(super) fn cards(
+    state: &impl StateStore,
+    policy: &Policy,
+    record: &CredentialRecord,
+) -> Result<Vec<CardStatus>, StateStoreError> {
+    let pending = record.pending.iter().map(|pending| &pending.authenticator);
+    record.authenticators.iter().chain(pending).map(|card| card_status(state, policy, card)).collect()
+}
+
+pub(super) fn ending_cards(
+    state: &impl StateStore,
+    policy: &Policy,
+    credential: CredentialId,
+    before: UnixMillis,
+) -> Row<Vec<CardRow>> {
+    let Some(record) = state.credential(credential)?.filter(CredentialRecord::needs_shares) else { return Ok(None) };
+    let usable =
+        cards(state, policy, &record)?.into_iter().zip(&record.authenticators).filter(|(_, bound)| !bound.suspended);
+    let (ending, lasting): (Vec<_>, Vec<_>) =
+        usable.map(|(status, _)| status).partition(|status| status.ends.is_none() || status.has_ended(before));
+    let row = |status| {
+        Ok(CardRow { person: person(holder_of(state, credential, &record)?), status, has_spare: !lasting.is_empty() })
+    };
+    let unreplaced = ending.into_iter().filter(|status| lasting.iter().all(|other| other.kind != status.kind));
+    unreplaced.map(row).collect::<Result<_, _>>().map(Some)
 }

@@ -7,12 +7,14 @@
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
+use warifu_protocol::since::VOID_BINDINGS_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialId, FeatureGate, OrderId, Refusal,
-    UnixMillis,
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialChange, CredentialId, FeatureGate,
+    OrderId, Refusal, UnixMillis,
 };
 
+use super::card_validity;
 use super::cards::{self, Evidence};
 use super::context::{ApplyAbort, Context};
 use super::credentials::{existing, write_changed, wrong_state};
@@ -21,6 +23,7 @@ use super::reader::{Registry, encode, key, table};
 use super::records::{AuthenticatorRecord, CredentialRecord, Due, PendingBinding, SerialOwner};
 use super::sessions;
 use super::store::{Overlay, StateStore, StateStoreError};
+use super::versions::log_version;
 
 /// All that a binding rests on.
 pub(super) struct BindingEvidence<'a> {
@@ -37,7 +40,7 @@ pub(super) fn bind<S: StateStore>(
     evidence: &BindingEvidence<'_>,
     bound_card: Option<&BoundCardApproval>,
 ) -> Result<Applied, ApplyAbort> {
-    let (mut credential, authenticator) = check(state, context, evidence)?;
+    let (mut credential, authenticator) = admit(state, context, evidence)?;
     match bound_card {
         Some(approval) => check_bound_card(state, context, &credential, evidence, approval)?,
         // Also when none is bound any more: else two operators could unbind a holder's cards and bind one of their own
@@ -59,7 +62,7 @@ pub(super) fn bind_with_notice<S: StateStore>(
     evidence: &BindingEvidence<'_>,
 ) -> Result<Applied, ApplyAbort> {
     let id = evidence.binding.credential;
-    let (mut credential, authenticator) = check(state, context, evidence)?;
+    let (mut credential, authenticator) = admit(state, context, evidence)?;
     own_serial(state, id, &authenticator);
     let effective_at = context.now.plus(context.cluster.policy.binding_delay_millis);
     due::add(state, effective_at, &Due::Binding { credential: id, card: authenticator.card });
@@ -94,7 +97,7 @@ pub(super) fn unbind<S: StateStore>(
     if !end_pending(state, id, &mut credential, |pending| pending.authenticator.card == card) {
         let place = place_of(&credential, card)?;
         let bound = credential.authenticators.remove(place);
-        state.delete(key(table::SERIAL, &[bound.serial_digest.as_ref()]));
+        card_validity::release(state, &bound);
         credential.settle();
     }
     write_changed(state, id, credential);
@@ -146,14 +149,14 @@ pub(super) fn end_pending<S: StateStore>(
     for pending in &ended {
         let card = pending.authenticator.card;
         due::remove(state, pending.effective_at, &Due::Binding { credential: id, card });
-        state.delete(key(table::SERIAL, &[pending.authenticator.serial_digest.as_ref()]));
+        card_validity::release(state, &pending.authenticator);
     }
     !ended.is_empty()
 }
 
-/// Everything about the new card but who agrees to it.
-fn check<S: StateStore>(
-    state: &S,
+/// Checks everything about the new card but who agrees to it, and keeps its validity.
+fn admit<S: StateStore>(
+    state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     evidence: &BindingEvidence<'_>,
 ) -> Result<(CredentialRecord, AuthenticatorRecord), ApplyAbort> {
@@ -199,6 +202,13 @@ fn check<S: StateStore>(
     if state.serial_owner(checked.serial_digest)?.is_some() {
         return Err(Refusal::CardBoundAlready.into());
     }
+    let void = CredentialChange::Annotated { note: binding.void_note().note };
+    if log_version(state)? >= VOID_BINDINGS_SINCE
+        && state.history(binding.credential)?.iter().any(|event| event.change == void)
+    {
+        return Err(Refusal::CardRefused { reason: "its application was refused".to_owned() }.into());
+    }
+    card_validity::keep(state, context, &checked)?;
     let authenticator = AuthenticatorRecord {
         card,
         kind: binding.kind,

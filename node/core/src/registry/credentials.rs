@@ -19,7 +19,7 @@ use super::due;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{sessions, workplaces};
+use super::{card_validity, sessions, workplaces};
 use warifu_pki::{Certificate, check_signing_certificate};
 use warifu_protocol::printable::error_chain;
 
@@ -325,7 +325,7 @@ fn end_for_good<S: StateStore>(
     await_no_end(state, id, &credential);
     bindings::end_pending(state, id, &mut credential, |_| true);
     for bound in credential.authenticators.drain(..) {
-        state.delete(key(table::SERIAL, &[bound.serial_digest.as_ref()]));
+        card_validity::release(state, &bound);
     }
     state.delete(key(table::HOLDER, &[credential.holder.as_str().as_bytes()]));
     workplaces::forget(state, id);

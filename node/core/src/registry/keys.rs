@@ -143,6 +143,8 @@ pub mod table {
     pub const WORKPLACES: u8 = 0x50;
     /// Issuer and serial digest of a holder's certificate that a CRL has put on hold.
     pub const CERTIFICATE_HELD: u8 = 0x51;
+    /// The end and the CRL location of bound and pending cards, by digest of issuer and serial.
+    pub const CARD_VALIDITY: u8 = 0x52;
     /// Entries of the inbox, by place.
     pub const INBOX: u8 = 0x70;
     /// Their places, by the digest of the order.

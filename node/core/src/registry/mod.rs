@@ -3,6 +3,7 @@
 mod apply;
 mod backups;
 mod bindings;
+mod card_validity;
 mod cards;
 mod ceremony;
 mod context;
@@ -33,6 +34,7 @@ mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
 pub use backups::backups;
+pub(crate) use card_validity::card_status;
 pub use ceremony::generation::GenerationReads;
 pub(crate) use ceremony::orders::is_ordered;
 pub(crate) use ceremony::refreshes::keeps_old_epoch;

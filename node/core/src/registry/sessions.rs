@@ -21,7 +21,7 @@ use super::crl::lookup;
 use super::reader::{Registry, encode, key, open_sessions, table};
 use super::records::SessionRecord;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
-use super::{stops, workplaces};
+use super::{card_validity, stops, workplaces};
 
 /// Ended sessions that one opening clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_OPENING: usize = 8;
@@ -97,6 +97,7 @@ pub(super) fn open<S: StateStore>(
     }
     write(state, session, &SessionRecord { statement: statement.clone(), card, closed: false });
     lookup::keep_session_card(state, session, &checked.certificate)?;
+    card_validity::keep(state, context, &checked)?;
     state.put(open_key(credential_id, session), encode(&card));
     let end = statement.not_after.plus(STATEMENT_AGE_MILLIS_MAX);
     state.put(key(table::SESSION_EXPIRY, &[&end.0.to_be_bytes(), session.as_ref()]), Vec::new());

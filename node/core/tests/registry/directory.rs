@@ -7,7 +7,7 @@ use warifu_protocol::directory::{
     Annotation, DirectoryAnswer, DirectoryQuery, HolderPage, Lookup, Naming, ORDER_ENTRIES_MAX, Search,
 };
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, Command, CredentialChange, CredentialId, OrderCommand, Sha256, TerminalId};
+use warifu_protocol::{Blob, Command, CredentialChange, CredentialId, OrderCommand, Sha256, SubjectFields, TerminalId};
 use warifu_testkit::{Card, DAY, DESK, Holder, Signer, World, bytes16, name};
 
 fn index_of(world: &World) -> HolderIndex {
@@ -72,6 +72,9 @@ fn a_holder_is_found_by_any_part_of_any_name_and_by_each_filter() {
         (text("高橋"), vec![her]),
         (text("橋花"), vec![her]),
         (text("花"), vec![her]),
+        (text("Tarou Yakuzai"), vec![him]),
+        (text("07:D1"), vec![her]),
+        (text("7d"), vec![]),
         (text("ＩＲＹＯ, hanako"), vec![her]),
         (text("渡辺"), vec![him]),
         (text("なべ　ﾀﾛｳ"), vec![him]),
@@ -254,4 +257,39 @@ fn notes_of_a_batch_are_recorded_all_or_not_at_all() {
         let last = world.store.history(holder.credential).unwrap().pop().unwrap();
         assert!(matches!(last.change, CredentialChange::Annotated { .. }));
     }
+}
+
+#[test]
+fn number_is_found_as_a_licence_prints_it() {
+    let (mut world, [her, _]) = named();
+    let subject = SubjectFields::new("JP", None, "Yuko Ohno", "300101").unwrap();
+    world.must_order(OrderCommand::Rename { credential: her.credential, subject });
+    let total = |words| page(&world, &index_of(&world), text(words), None, 10).total;
+    assert_eq!(["第３００１０１号", "0300101", "Ono Yuuko", "第30010号"].map(total), [1, 1, 1, 0]);
+}
+
+#[test]
+fn cards_are_listed_while_they_end_soon_and_have_no_successor() {
+    let (mut world, [her, him]) = World::ready();
+    world.must_order(OrderCommand::Revoke { credential: him.credential });
+    world.upgrade();
+    let listed = |world: &World, before| match ask(world, &DirectoryQuery::EndingCards { before, after: None }) {
+        DirectoryAnswer::EndingCards { rows, .. } => {
+            Vec::from_iter(rows.iter().map(|row| (row.status.ends, row.status.is_revoked)))
+        }
+        other => panic!("{other:?}"),
+    };
+    let (now, end) = (world.now, warifu_pki::Certificate::parse(her.card.der.as_slice()).unwrap().not_after());
+    assert_eq!(listed(&world, now), [(None, false)], "an earlier release kept no end");
+    world.must_open(her.credential, &her.card);
+    assert_eq!([listed(&world, end), listed(&world, end.plus(1))], [vec![], vec![(Some(end), false)]]);
+    let next = Card::p384(&world.card_ca, 1003, |_| {});
+    let order = world.binding(her.credential, &next, Some(&her.card));
+    world.must_order(order);
+    world.must_load_list(&world.card_ca.crl(2, now, &[1001]), 2);
+    assert_eq!(listed(&world, now), []);
+    world.must_order(OrderCommand::UnbindAuthenticator { credential: her.credential, card: next.hash() });
+    assert_eq!(listed(&world, now), [(Some(end), true)]);
+    world.must_order(OrderCommand::Destroy { credential: her.credential });
+    assert!(world.store.0.keys().all(|key| key[0] != table::CARD_VALIDITY));
 }

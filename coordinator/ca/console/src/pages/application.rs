@@ -1,7 +1,8 @@
 //! Renders applications: what was checked, and what a person must check.
 
 use maud::{Markup, html};
-use warifu_application::{Date, Dossier, LicenceVerdict, Stage, Verdict};
+use warifu_application::{Date, Dossier, LicenceVerdict, Stage, Task, Verdict};
+use warifu_pages::Text;
 use warifu_protocol::OfficerRole;
 
 use crate::page::Page;
@@ -32,14 +33,16 @@ pub(super) fn rows<'a>(page: &Page, dossiers: impl IntoIterator<Item = &'a Dossi
 }
 
 fn state(page: &Page, dossier: &Dossier) -> Markup {
-    let stage = say(page, dossier.standing.stage.texts());
+    let text = dossier.standing.text();
+    let stage = text.get(page.language);
     match dossier.standing.stage {
-        Stage::Review if dossier.doubts.is_empty() => {
-            badge(Tone::Good, page.t("すべての確認を通過", "passed every check"))
-        }
+        Stage::Withdrawal => badge(Tone::Bad, stage),
+        Stage::Refused => badge(Tone::Neutral, stage),
+        _ if dossier.standing.hindrance.is_some() => badge(Tone::Warning, stage),
+        _ if dossier.findings.hold.is_some() => badge(Tone::Warning, page.t("保留中", "held")),
+        Stage::Review if dossier.has_passed() => badge(Tone::Good, page.t("すべての確認を通過", "passed every check")),
         Stage::Review => badge(Tone::Warning, page.t("人の確認が必要", "needs a person")),
         Stage::Done => badge(Tone::Good, stage),
-        Stage::Refused => badge(Tone::Neutral, stage),
         _ if dossier.problem.is_some() => badge(Tone::Warning, stage),
         _ => badge(Tone::Info, stage),
     }
@@ -51,7 +54,7 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
     html! {
         p { (state(page, dossier)) " " span.quiet { (say(page, dossier.task.texts())) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
         @if let Some(refusal) = &standing.refusal { (banner(Tone::Bad, &plain(&page.t(refusal.japanese(), refusal.english())))) }
-        @if let Some(problem) = &dossier.problem { (banner(Tone::Warning, &lines(problem.lines()))) }
+        @if let Some(problem) = dossier.problem_text() { (banner(Tone::Warning, &html! { @for line in problem.get(page.language).lines() { div { (plain(line)) } } })) }
         @if !doubts.is_empty() && standing.stage == Stage::Review {
             (banner(Tone::Warning, &html! {
                 strong { (page.t("確認が必要な点", "To be checked by you")) }
@@ -67,18 +70,23 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
 }
 
 /// Renders what the application, the certificate and the register say, side by side.
-pub(super) fn comparison(page: &Page, Dossier { application, signer, licence, .. }: &Dossier) -> Markup {
+pub(super) fn comparison(page: &Page, dossier: &Dossier) -> Markup {
+    let Dossier { application, signer, licence, .. } = dossier;
     let row = |title: &str, cells: [Option<String>; 3]| {
         std::iter::once(html! { strong.whole { (title) } })
             .chain(cells.map(|cell| plain(cell.as_deref().unwrap_or("—"))))
             .collect()
     };
     let (identity, date) = (&signer.identity, |date: Option<Date>| date.map(String::from));
-    let rows: [Vec<Markup>; 4] = [
+    let rows: [Vec<Markup>; 5] = [
         row(page.t("氏名", "Name"), [Some(application.name.to_string()), identity.name.clone(), licence.name.clone()]),
         row(
             page.t("ローマ字氏名", "Latin name"),
             [Some(application.latin_name.clone()), identity.latin_name.clone(), None],
+        ),
+        row(
+            page.t("登録番号", "Number"),
+            [Some(application.registration_number.to_string()), identity.number.clone(), None],
         ),
         row(page.t("生年月日", "Birth date"), [date(application.birth_date), date(identity.birth_date), None]),
         row(
@@ -86,13 +94,36 @@ pub(super) fn comparison(page: &Page, Dossier { application, signer, licence, ..
             [date(Some(application.registration_date)), None, date(licence.registration_date)],
         ),
     ];
-    table(&page.t(["項目", "申請書", "証明書", "名簿"], ["Field", "Application", "Certificate", "Register"]), rows)
+    let people = |(field, values): (Text, [Option<String>; 2])| {
+        let differs = values[0] != values[1];
+        let cell = |value: Option<String>| html! { @match value { Some(value) if differs => mark { (plain(&value)) }, Some(value) => (plain(&value)), None => "—" } };
+        std::iter::once(html! { strong.whole { (page.say(&field)) } }).chain(values.map(cell)).collect()
+    };
+    html! {
+        (table(&page.t(["項目", "申請書", "証明書", "名簿"], ["Field", "Application", "Certificate", "Register"]), rows))
+        @if let Some((fields, other)) = dossier.both_people().zip(dossier.findings.existing.as_ref()) {
+            h2 #people { (page.t("同じ番号の加入者", "The holder with this number")) }
+            (table(&page.t(["項目", "申請者", "既存の加入者"], ["Field", "Applicant", "Holder"]), fields.map(people)))
+            @if dossier.standing.stage == Stage::Review {
+                p { strong {
+                    @if dossier.task == Task::New { (page.t("別人の場合にだけ受理してください。申請者には、この加入者とは別の鍵が作られます。", "Accept only if they are two people: the applicant gets a key of her own.")) }
+                    @else { (page.t("同一人物の場合にだけ受理してください。申請者は、この加入者の鍵で署名できるようになります。", "Accept only if they are one person: the applicant will sign with this holder's key.")) }
+                } }
+            }
+            p { a href={ "/holders/" (other.credential) } { (page.t("この加入者のページと履歴", "This holder's page and history")) } }
+        }
+    }
 }
 
 fn checks(page: &Page, dossier: &Dossier) -> Markup {
     let Dossier { standing, application, signer, licence, .. } = dossier;
-    let valid = || badge(Tone::Good, page.t("有効", "valid"));
-    let tone = match licence.verdict {
+    let result = |is_invalid: bool, good: &str| match (is_invalid, dossier.is_unchecked()) {
+        (true, _) => badge(Tone::Bad, page.t("失効または期限切れ", "revoked or expired")),
+        (false, true) => badge(Tone::Warning, page.t("再確認できません", "cannot be checked now")),
+        (false, false) => badge(Tone::Good, good),
+    };
+    let valid = |is_invalid| result(is_invalid, page.t("有効", "valid"));
+    let tone = match dossier.licence_verdict() {
         LicenceVerdict::Match => Tone::Good,
         LicenceVerdict::Unclear => Tone::Warning,
         LicenceVerdict::Unknown | LicenceVerdict::Withdrawn | LicenceVerdict::AnotherPerson => Tone::Bad,
@@ -100,17 +131,20 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
     let mut rows = vec![
         (
             page.t("電子署名", "Signature"),
-            html! { (valid()) " " (signer.kind.word().to_uppercase()) " · " (plain(&signer.issuer)) },
+            html! { (valid(dossier.is_signer_invalid())) " " (signer.kind.word().to_uppercase()) " · " (plain(&signer.issuer)) },
         ),
         (
             page.t("失効情報", "Revocation"),
-            html! { (badge(Tone::Good, page.t("失効なし", "not revoked"))) " CRL " (signer.crl_number) " · " (short(&signer.crl)) },
+            html! { (result(dossier.is_signer_invalid(), page.t("失効なし", "not revoked"))) " CRL " (signer.crl_number) " · " (short(&signer.crl)) },
         ),
-        (page.t("カード", "Card"), html! { (valid()) " " (short(&application.binding.card)) }),
+        (
+            page.t("カード", "Card"),
+            html! { (valid(dossier.is_card_invalid())) " " (short(&application.binding.card)) @if let Some(number) = dossier.card_number() { (page.t(" · カードの番号 ", " · its number: ")) (plain(&number)) } },
+        ),
         (
             page.t("資格", "Licence"),
             html! {
-                (badge(tone, say(page, licence.verdict.texts()))) " " (say(page, application.licence.texts())) " " (application.registration_number)
+                (badge(tone, say(page, dossier.licence_verdict().texts()))) " " (say(page, application.licence.texts())) " " (application.registration_number)
                 div.quiet { (lines(licence.evidence.lines())) }
             },
         ),
@@ -135,10 +169,11 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
 fn forms(page: &Page, dossier: &Dossier) -> Markup {
     let to = |action: &str| format!("/applications/{}/{action}", dossier.id());
     html! {
-        @if dossier.standing.stage == Stage::Review {
+        @let has_new_doubts = dossier.standing.stage != Stage::Withdrawal && !dossier.new_doubts().is_empty();
+        @if dossier.standing.stage == Stage::Review || has_new_doubts {
             form.actions.spaced method="post" action=(to("accept")) {
                 (page.token())
-                @if !dossier.doubts.is_empty() {
+                @if !dossier.doubts.is_empty() || has_new_doubts {
                     label.field.wide { (page.t("確認した内容（記録されます）", "What you checked (recorded)")) input name="checked" required autocomplete="off"; }
                 }
                 button { (page.t("受理する", "Accept")) }
@@ -146,6 +181,13 @@ fn forms(page: &Page, dossier: &Dossier) -> Markup {
         } @else {
             form.actions.spaced method="post" action="/applications/continue" {
                 (page.token()) button name="id" value=(dossier.id()) { (page.t("自分の担当分を進める", "Continue with my part")) }
+            }
+        }
+        @if dossier.standing.stage == Stage::Review && dossier.task != Task::New && dossier.may_be_another_person() {
+            form.actions.spaced method="post" action=(to("refuse")) {
+                (page.token())
+                button.secondary name="reason" value=(Verdict::another_person()) { (page.t("既存の加入者とは別人です", "The holder is another person")) }
+                span.quiet { (page.t("この申請を却下します。申請し直すと、本人用の鍵が作られます。", "This refuses the application. Her next one is for a key of her own.")) }
             }
         }
         form.actions method="post" action=(to("refuse")) {

@@ -8,7 +8,7 @@ use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::{Dossier, Stage};
 use warifu_desk::Silent;
-use warifu_desk::applications::{Registrar, Sitting};
+use warifu_desk::applications::{LeftOut, Outcome, Registrar, Sitting};
 use warifu_pages::Text;
 use warifu_protocol::{Note, OfficerRole};
 
@@ -16,12 +16,13 @@ use super::application::{self, rows};
 use super::batches::note;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
+use crate::fields::encode;
 use crate::jobs::Done;
 use crate::offers::Offer;
 use crate::orders::{after_dealing, outcome};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, Tone, banner, empty, lines, subtabs};
+use crate::widgets::{Paging, Tone, banner, empty, lines, remarks, search, subtabs};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -36,10 +37,13 @@ pub(super) fn routes() -> Router<Arc<App>> {
 /// The parts of the list: the value of `show`, the names, and the stages.
 const PARTS: [(&str, &str, &str, &[Stage]); 4] = [
     ("", "審査待ち", "To decide", &[Stage::Review]),
-    ("running", "処理中", "In progress", &Stage::RUNNING),
+    ("running", "処理中", "In progress", &Stage::DECIDED),
     ("done", "完了", "Done", &[Stage::Done]),
     ("refused", "却下", "Refused", &[Stage::Refused]),
 ];
+
+/// Closed or found applications after which no further page is read.
+const CLOSED_ROWS: usize = 50;
 
 fn registrar(app: &App) -> Result<Registrar, Failure> {
     app.registrar.clone().ok_or_else(|| Failure::input(no_registrar()))
@@ -58,43 +62,44 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
         return Ok(page.show(Tab::Applications, title, &empty(no_registrar().get(page.language))));
     };
     let (part, .., stages) = PARTS.into_iter().find(|part| part.0 == page.query.text("show")).unwrap_or(PARTS[0]);
+    let words = page.query.text("q");
+    let stages = if words.is_empty() { stages } else { &[] };
     // Closed applications add up over the years, so they are read a page at a time.
-    let (dossiers, next) = if Stage::OPEN.contains(&stages[0]) {
-        (registrar.dossiers(stages).await?, None)
-    } else {
-        let found = registrar.page(stages, page.query.optional("after")?.unwrap_or(0)).await?;
-        (found.applications, found.next)
-    };
-    Ok(page.show(Tab::Applications, title, &list_view(&page, part, &dossiers, next)))
+    let enough = if stages.iter().any(|stage| Stage::OPEN.contains(stage)) { usize::MAX } else { CLOSED_ROWS };
+    let found = registrar.search_all(stages, words, page.query.optional("after")?.unwrap_or(0), enough).await?;
+    let damaged = remarks(Tone::Bad, page.language, &Vec::from_iter(found.warnings()));
+    Ok(page.show(
+        Tab::Applications,
+        title,
+        &html! { (damaged) (list_view(&page, part, &found.applications, found.next)) },
+    ))
 }
 
 /// Renders one part of the list. `next` is the place of the applications that follow these.
 pub(super) fn list_view(page: &Page, part: &str, dossiers: &[Dossier], next: Option<i64>) -> Markup {
+    let words = page.query.text("q");
     let tabs = PARTS.map(|(value, japanese, english, _)| {
-        (format!("/applications?show={value}"), page.t(japanese, english).to_owned(), value == part)
+        (format!("/applications?show={value}"), page.t(japanese, english).to_owned(), value == part && words.is_empty())
     });
     let paging = Paging::of(&page.query, dossiers.len());
     html! {
         (subtabs(tabs))
+        (search(page.language, &page.query, "show"))
         @if dossiers.is_empty() {
             (empty(page.t("該当する申請はありません。", "There are no such applications.")))
         } @else {
-            @if page.officer.role != OfficerRole::Auditor { (actions(page, dossiers)) }
+            @if page.officer.role != OfficerRole::Auditor && words.is_empty() { (actions(page, dossiers)) }
             (rows(page, paging.rows(dossiers)))
             (paging.links(page.language, "/applications", &page.query))
         }
         @if let Some(after) = next {
-            p { a href={ "/applications?show=" (part) "&after=" (after) } { (page.t("これより後の申請", "Later applications")) } }
+            p { a href={ "/applications?show=" (part) "&q=" (encode(words)) "&after=" (after) } { (page.t("これより後の申請", "Later applications")) } }
         }
     }
 }
 
-fn has_passed(dossier: &Dossier) -> bool {
-    dossier.standing.stage == Stage::Review && dossier.doubts.is_empty()
-}
-
 fn actions(page: &Page, dossiers: &[Dossier]) -> Markup {
-    let passed = dossiers.iter().filter(|dossier| has_passed(dossier)).count();
+    let passed = dossiers.iter().filter(|dossier| dossier.has_passed()).count();
     html! {
         @if passed > 0 {
             form.actions.spaced method="post" action="/applications/accept" {
@@ -102,7 +107,7 @@ fn actions(page: &Page, dossiers: &[Dossier]) -> Markup {
                 button { (page.t(format!("すべての確認を通過した {passed} 件を受理"), format!("Accept the {passed} that passed every check"))) }
             }
         }
-        @if dossiers.iter().any(|dossier| Stage::RUNNING.contains(&dossier.standing.stage)) {
+        @if dossiers.iter().any(|dossier| Stage::DECIDED.contains(&dossier.standing.stage)) {
             form.actions.spaced method="post" action="/applications/continue" {
                 (page.token()) button { (page.t("自分の担当分を進める", "Continue with my part")) }
             }
@@ -111,13 +116,13 @@ fn actions(page: &Page, dossiers: &[Dossier]) -> Markup {
 }
 
 async fn show(State(app): State<Arc<App>>, Path(id): Path<String>, page: Page) -> Reply {
-    let dossier = registrar(&app)?.client.dossier(&id).await?;
+    let dossier = registrar(&app)?.client.fresh_dossier(&id).await?;
     Ok(page.show(Tab::Applications, dossier.application.name.as_str(), &application::view(&page, &dossier)))
 }
 
 async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
     let mut dossiers = registrar(&app)?.client.dossiers(&[Stage::Review]).await?;
-    dossiers.retain(has_passed);
+    dossiers.retain(Dossier::has_passed);
     let sitting = Sitting::accept_passed(app.inbox().await?, registrar(&app)?, dossiers, &app.officer).await?;
     offer(&app, Text::new("申請を受理", "Accept applications"), sitting, None).await
 }
@@ -146,15 +151,20 @@ async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
 async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) -> Reply {
     let (orders, waiting, is_empty) = (sitting.orders(), sitting.waiting(), sitting.is_empty());
     let (decided, grounds, warning) = (sitting.decided().to_vec(), sitting.grounds(), sitting.warning());
+    let texts = |all: &[LeftOut]| Vec::from_iter(all.iter().map(|one| one.text.clone()));
+    let (left_out, declined) =
+        (texts(sitting.left_out()), Vec::from_iter(sitting.declined().map(|item| item.title.clone())));
     let mut offer = Offer::new(Tab::Applications, title).button(Text::new("署名する", "Sign")).details(move |page| {
         html! {
+            (remarks(Tone::Bad, page.language, &left_out))
             @if is_empty { (empty(page.t("あなたの署名を待っているものはありません。", "Nothing waits for your signature."))) }
             @if let Some((japanese, english)) = warning { (banner(Tone::Warning, &html! { (page.t(japanese, english)) })) }
             @if !decided.is_empty() { (rows(page, &decided)) }
             @if let [dossier] = decided.as_slice() { (application::comparison(page, dossier)) }
             (lines(&grounds))
             @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (words) } }
-            @if !waiting.is_empty() { (banner(Tone::Info, &lines(&waiting))) }
+            @if !declined.is_empty() { h2 { (page.t("却下する指示", "Orders that you decline")) } (lines(&declined)) }
+            (remarks(Tone::Info, page.language, &waiting))
         }
     });
     if !orders.is_empty() {
@@ -165,13 +175,28 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
     }
     let may_deal = sitting.may_deal(&app.officer);
     Ok(app.offer(offer.run(move |key, job| async move {
-        let items = sitting.run(&key, &job).await?;
-        let done = if orders.is_empty() {
+        let Outcome { items, left_out, unfinished, .. } = sitting.run(&key, &job).await?;
+        let done = if !left_out.is_empty() {
+            Done::new(Text::new(
+                "次の申請は処理していません。それ以外は処理しました。",
+                "These applications were left out. Any others went on.",
+            ))
+            .tone(Tone::Warning)
+        } else if !unfinished.is_empty() {
+            Done::new(Text::new(
+                "署名しましたが、完了していない却下があります。",
+                "You have signed, but a refusal is unfinished.",
+            ))
+            .tone(Tone::Warning)
+        } else if orders.is_empty() {
             Done::new(Text::new("記録しました。", "The decision is recorded."))
         } else {
             outcome(&items)
         };
-        let done = if may_deal { done.details(after_dealing) } else { done };
+        let open = [texts(&left_out), unfinished].concat();
+        let done = done.details(
+            move |page| html! { (remarks(Tone::Bad, page.language, &open)) @if may_deal { (after_dealing(page)) } },
+        );
         Ok(done.next(
             "/applications?show=running".to_owned(),
             Text::new("処理中の申請へ", "Show the applications in progress"),

@@ -147,6 +147,34 @@ async fn ask(State(app): State<Arc<App>>, page: Page, Path(key): Path<String>) -
 }
 
 pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Markup {
+    html! {
+        p { (page.t(kind.help[0], kind.help[1])) }
+        form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
+            (page.token())
+            label.field {
+                @if kind.columns.is_some() { (page.t("名簿（CSV）", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
+                input type="file" name="files" multiple[kind.columns.is_none()] required[kind.key != "requests"] autofocus;
+            }
+            @if let Some(columns) = kind.columns {
+                p.quiet {
+                    (page.t("Excel で保存したままの CSV を使えます。列（括弧内は任意）: ", "Use the CSV as your spreadsheet saves it. Columns, with optional ones in brackets: "))
+                    code { (columns) }
+                }
+            }
+            @if kind.key == "enrol" { (key_fields(page, officers)) }
+            @if ["suspend", "revoke"].contains(&kind.key) {
+                label.field { (page.t("理由（名簿に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
+            }
+            @if kind.columns.is_some() {
+                p { label { input type="checkbox" name="as-written"; " " (page.t("表計算ソフトが変えたように見える値も、そのまま受け付ける", "Accept values that a spreadsheet seems to have damaged")) } }
+            }
+            button { @if kind.key == "requests" { (page.t("書き出す", "Export")) } @else { (page.t("内容を確認", "Review")) } }
+        }
+    }
+}
+
+/// Renders the choices that [`start_enrolment`] reads.
+pub(super) fn key_fields(page: &Page, officers: &[OfficerEntry]) -> Markup {
     let suites = [("rsa-2048", "RSA-2048"), ("rsa-3072", "RSA-3072"), ("rsa-4096", "RSA-4096")];
     let suites = suites.into_iter().chain([(
         ED25519,
@@ -162,32 +190,15 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
     );
     let makers = [at_sites].into_iter().chain(dealers);
     html! {
-        p { (page.t(kind.help[0], kind.help[1])) }
-        form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
-            (page.token())
-            label.field {
-                @if kind.columns.is_some() { (page.t("名簿（CSV）", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
-                input type="file" name="files" multiple[kind.columns.is_none()] required[kind.key != "requests"] autofocus;
-            }
-            @if let Some(columns) = kind.columns {
-                p.quiet {
-                    (page.t("Excel で保存したままの CSV を使えます。列（括弧内は任意）: ", "Use the CSV as your spreadsheet saves it. Columns, with optional ones in brackets: "))
-                    code { (columns) }
-                }
-            }
-            @if kind.key == "enrol" {
-                (select(page.t("鍵の種類", "Suite"), "suite", &page.query, suites.map(|(value, name)| (value.to_owned(), name))))
-                (select(page.t("RSA 鍵の生成者（担当者を選ぶと、その端末で生成して配布します）", "Who generates the RSA keys (an officer does so on her machine, and deals them)"), "dealer", &page.query, makers))
-            }
-            @if ["suspend", "revoke"].contains(&kind.key) {
-                label.field { (page.t("理由（名簿に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
-            }
-            @if kind.columns.is_some() {
-                p { label { input type="checkbox" name="as-written"; " " (page.t("表計算ソフトが変えたように見える値も、そのまま受け付ける", "Accept values that a spreadsheet seems to have damaged")) } }
-            }
-            button { @if kind.key == "requests" { (page.t("書き出す", "Export")) } @else { (page.t("内容を確認", "Review")) } }
-        }
+        (select(page.t("鍵の種類", "Suite"), "suite", &page.query, suites.map(|(value, name)| (value.to_owned(), name))))
+        (select(page.t("RSA 鍵の生成者（担当者を選ぶと、その端末で生成して配布します）", "Who generates the RSA keys (an officer does so on her machine, and deals them)"), "dealer", &page.query, makers))
     }
+}
+
+/// Starts the dry run of an enrolment, which leads to its review.
+pub(super) fn start_enrolment(app: &Arc<App>, tab: Tab, list: List, form: &Submission) -> Reply {
+    let (own, dealer, size) = (Arc::clone(app), form.optional("dealer")?, key_size(form.text("suite"))?);
+    app.start(tab, Kind::of("enrol")?.title(), move |job| enrol(own, list, size, dealer, job))
 }
 
 async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Submission) -> Reply {
@@ -196,11 +207,7 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
         Ok::<_, Failure>(List { input: inputs(&form)?.swap_remove(0), as_written: !form.text("as-written").is_empty() })
     };
     let request = match kind.key {
-        "enrol" => {
-            let dealer = (!form.text("dealer").is_empty()).then(|| form.required("dealer")).transpose()?;
-            let (list, size) = (list()?, key_size(form.text("suite"))?);
-            return app.start(Tab::Batches, kind.title(), move |job| enrol(own, list, size, dealer, job));
-        }
+        "enrol" => return start_enrolment(&app, Tab::Batches, list()?, &form),
         "requests" => {
             let uncertified = Search { states: vec![CredentialState::Generated], ..Search::default() };
             let holders = if form.files.is_empty() { Holders::Found(uncertified) } else { Holders::List(list()?) };

@@ -7,7 +7,7 @@ use axum::extract::{Path, State};
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_api::{CredentialEvent, CredentialView, Open};
-use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
 use warifu_desk::generation::OriginNote;
 use warifu_pages::Localize as _;
 use warifu_pki::Certificate;
@@ -29,6 +29,7 @@ pub(super) struct Holder {
     pub(super) row: HolderRow,
     pub(super) credential: CredentialView,
     pub(super) origin: Option<OriginNote>,
+    pub(super) validity: Vec<CardStatus>,
     pub(super) history: Vec<CredentialEvent>,
     pub(super) sessions: Vec<OpenSession>,
     pub(super) signatures: Markup,
@@ -38,7 +39,8 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     let reference: CredentialRef = holder.parse().map_err(|_| Failure::not_found())?;
     let row = reference.row(&app.client).await?;
     let (client, id) = (&app.client, row.credential);
-    let (credential, history, sessions, signatures) = tokio::join!(
+    let (validity, credential, history, sessions, signatures) = tokio::join!(
+        app.sites.cards_to_show(id),
         client.credential(id),
         client.history(id),
         client.open_sessions(id),
@@ -46,11 +48,14 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     );
     let credential = credential?;
     let origin = OriginNote::of(&credential, || Ok::<_, Failure>(app.sites.clone())).await?;
-    let holder = Holder { row, credential, origin, history: history?, sessions: sessions?, signatures };
+    let holder = Holder { row, credential, origin, validity, history: history?, sessions: sessions?, signatures };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
-pub(super) fn view(page: &Page, Holder { row, credential, origin, history, sessions, signatures }: &Holder) -> Markup {
+pub(super) fn view(
+    page: &Page,
+    Holder { row, credential, origin, validity, history, sessions, signatures }: &Holder,
+) -> Markup {
     html! {
         @if let Some(at) = credential.destroy_at {
             (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で廃棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
@@ -62,7 +67,7 @@ pub(super) fn view(page: &Page, Holder { row, credential, origin, history, sessi
             }
         }
         h2 #cards { (page.t("カード", "Cards")) }
-        (cards(page, row, credential))
+        (cards(page, row, credential, validity))
         h2 { (page.t("セッション", "Open sessions")) }
         (open_sessions(page, sessions))
         h2 { (page.t("最近の署名", "Recent signatures")) }
@@ -109,7 +114,7 @@ fn summary(page: &Page, row: &HolderRow, view: &CredentialView, note: Option<&Or
     ])
 }
 
-fn cards(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
+fn cards(page: &Page, row: &HolderRow, view: &CredentialView, validity: &[CardStatus]) -> Markup {
     if view.authenticators.is_empty() && view.pending.is_empty() {
         return empty(page.t("ひも付けられたカードはありません。", "No card is bound."));
     }
@@ -120,9 +125,14 @@ fn cards(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
     let button =
         |action, card, label| holder_actions::card_button(page, (row.credential, &row.holder), action, card, label);
     let bound = view.authenticators.iter().map(|card| {
+        let status = validity.iter().find(|status| status.card == card.card);
         let (state, actions) = match card.suspended {
+            false if status.is_some_and(|status| status.has_ended(page.now)) => (
+                words::card_validity(page.language, status, page.now),
+                button("unbind", card.card, page.t("ひも付けを解除", "Unbind")),
+            ),
             false => (
-                badge(Tone::Good, page.t("有効", "In use")),
+                words::card_validity(page.language, status, page.now),
                 button("suspend-card", card.card, page.t("紛失として停止", "Report lost")),
             ),
             true => (

@@ -13,7 +13,7 @@ use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCom
 
 use super::batches::{inputs, note, prepare};
 use super::jobs::download;
-use super::runbooks;
+use super::{person, runbooks};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
@@ -57,6 +57,7 @@ async fn act(
             let (holder, bytes) = (&row.holder, app.sites.csr(&row).await?.pem.into());
             return Ok(download(Download { name: format!("{holder}.csr"), bytes }));
         }
+        "rename" => return person::rename(&app, credential, &form).await,
         "resume" => OrderCommand::Resume { credential },
         "note" => OrderCommand::Annotate { credential, note: form.text("note").parse()? },
         "suspend-card" => OrderCommand::SuspendBinding { credential, card: form.required("card")? },
@@ -109,6 +110,12 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
             details { summary { (page.t("一時停止する", "Suspend")) } (with_text("suspend", "reason", reason, false)) }
         }
         @if is_alive {
+            details {
+                summary { (page.t("氏名を変更する", "Rename")) }
+                form.actions method="post" action=(to("rename")) {
+                    (page.token()) (person::names(page, Some(row))) button.secondary { (page.t("内容を確認", "Review")) }
+                }
+            }
             details {
                 summary {
                     @if row.certificate.is_some() { (page.t("証明書を更新する", "Renew the certificate")) }

@@ -8,13 +8,13 @@ use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::directory::{self, HolderPage, HolderRow, Search};
 use warifu_pages::Text;
-use warifu_protocol::Blob;
 use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{Blob, OfficerRole};
 
 use super::jobs::download;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
-use crate::fields::Fields;
+use crate::fields::{Fields, encode};
 use crate::jobs::Download;
 use crate::page::{Page, Tab};
 use crate::widgets::{Tone, badge, day, empty, input, plain, select, table, whole};
@@ -74,11 +74,12 @@ pub(super) fn view(page: &Page, found: &Result<HolderPage, Failure>) -> Markup {
             }
             button { (page.t("検索", "Search")) }
         }
+        @if page.officer.role != OfficerRole::Auditor { p { a href="/enrol" { (page.t("加入者を 1 名登録", "Enrol one holder")) } } }
         @match found {
             Err(failure) => { (page.failure(failure)) }
             Ok(found) if found.holders.is_empty() => {
                 (empty(page.t("該当する加入者はいません。", "No holder matches.")))
-                p { a href="/batches" { (page.t("加入者を登録する", "Enrol holders")) } }
+                p { a href={ "/applications?q=" (encode(query.text("q"))) } { (page.t("申請から探す", "Search the applications")) } }
             }
             Ok(found) => { (results(page, found)) }
         }

@@ -8,20 +8,25 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
+use warifu_application::Dossier;
+use warifu_core::directory::has_words;
+use warifu_desk::applications::{Registrar, hold_back};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
 use warifu_desk::orders::OrderFile;
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Text};
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, Reference, Sha256};
 
-use super::review;
+use super::{application, review};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::offers::Offer;
 use crate::orders::{self, deal, holders_of, is_dealer, outcome, send};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, Tone, badge, banner, empty, facts, joined, lines, plain, subtabs, table, time};
+use crate::widgets::{
+    Paging, Tone, badge, banner, empty, facts, joined, lines, plain, remarks, search, subtabs, table, time,
+};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -74,11 +79,34 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let inbox = app.inbox().await?;
     let items = inbox.list(Scope::All).await?;
     let page = Page { waiting: app.count_waiting(&items), ..page };
-    let batches = batches(items);
+    let mut batches = batches(items);
+    if !page.query.text("q").is_empty() {
+        let named = BTreeSet::from_iter(batches.iter().flatten().flat_map(Item::credentials));
+        let holders = holders_of(inbox.desk(), &Vec::from_iter(named)).await;
+        batches.retain(|batch| batch.iter().any(|item| has_words(&searched(item, &holders), page.query.text("q"))));
+    }
     let credentials: Vec<CredentialId> =
         visible(&page, &batches).1.iter().filter_map(|batch| batch[0].credential).collect();
     let holders = holders_of(inbox.desk(), &credentials).await;
     Ok(page.show(Tab::Inbox, page.t("承認箱", "Inbox"), &list_view(&page, &batches, &holders)))
+}
+
+/// Returns the texts by which a search finds an order.
+fn searched(item: &Item, holders: &BTreeMap<CredentialId, HolderRow>) -> Vec<String> {
+    let Text { ja, en } = words::kind(&item.kind);
+    let mut fields = vec![
+        ja,
+        en,
+        Reference::of(item.digest).to_string(),
+        Reference::of(item.batch).to_string(),
+        joined(&item.posted_by),
+    ];
+    fields.extend(item.order.iter().flat_map(|order| order.0.body.describe()));
+    for row in item.credentials().iter().filter_map(|credential| holders.get(credential)) {
+        fields.extend([row.holder.as_str(), row.subject.common_name(), row.subject.serial_number()].map(str::to_owned));
+        fields.extend(row.kanji.iter().chain(&row.kana).cloned());
+    }
+    fields
 }
 
 /// Returns the batches on the chosen page of the chosen list.
@@ -95,7 +123,7 @@ pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<C
     let (chosen, (paging, visible)) = (Tray::chosen(page), visible(page, batches));
     let tabs = Tray::ALL.map(|(tray, key, japanese, english)| {
         let count = batches.iter().filter(|batch| Tray::of(batch, &page.officer) == tray).count();
-        (format!("/inbox?tray={key}"), format!("{} ({count})", page.t(japanese, english)), tray == chosen)
+        (page.query.link("/inbox", "tray", key), format!("{} ({count})", page.t(japanese, english)), tray == chosen)
     });
     let rows = visible.iter().map(|batch| {
         let (first, lead) = (&batch[0], leading(batch));
@@ -113,12 +141,16 @@ pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<C
         ]
     });
     let nothing = match chosen {
+        _ if !page.query.text("q").is_empty() => {
+            page.t("この一覧に該当する指示はありません。", "No order of this list matches.")
+        }
         Tray::Mine => page.t("あなたの承認を待っている指示はありません。", "No order waits for you."),
         Tray::Pending => page.t("他の人の対応を待っている指示はありません。", "No order waits for anybody else."),
         Tray::Done => page.t("最近処理された指示はありません。", "No order has left the inbox recently."),
     };
     html! {
         (subtabs(tabs))
+        (search(page.language, &page.query, "tray"))
         @if visible.is_empty() { (empty(nothing)) } @else {
             (table(&page.t(["指示", "起案者", "承認済み", "状態", "期限"], ["Order", "Posted by", "Approved by", "State", "Expires"]), rows))
             (paging.links(page.language, &page.path, &page.query))
@@ -128,7 +160,7 @@ pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<C
 
 async fn one(State(app): State<Arc<App>>, page: Page, Path(batch): Path<String>) -> Reply {
     let (inbox, items) = read(&app, &batch).await?;
-    let offer = app.offers.add(offer(inbox, items, &app.officer).await?);
+    let offer = app.offers.add(offer(inbox, items, &app.officer, app.registrar.clone()).await?);
     Ok(review::show(&app, &page, &offer).await)
 }
 
@@ -140,7 +172,17 @@ async fn read(app: &App, batch: &str) -> Result<(Inbox, Vec<Item>), Failure> {
 }
 
 /// Offers the officer what she can do for a batch: approve it, deal its keys, or only read it.
-async fn offer(inbox: Inbox, items: Vec<Item>, officer: &OfficerEntry) -> Result<Offer, Failure> {
+async fn offer(
+    inbox: Inbox,
+    mut items: Vec<Item>,
+    officer: &OfficerEntry,
+    registrar: Option<Registrar>,
+) -> Result<Offer, Failure> {
+    let behind = match &registrar {
+        Some(registrar) => hold_back(&registrar.client, &mut items).await.map_err(|error| error.text()),
+        None => Ok(Vec::new()),
+    };
+    let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));
     let those = |fits: fn(&Item, &OfficerEntry) -> bool| {
         items.iter().filter(|item| fits(item, officer)).cloned().collect::<Vec<_>>()
     };
@@ -148,7 +190,8 @@ async fn offer(inbox: Inbox, items: Vec<Item>, officer: &OfficerEntry) -> Result
     let (batch, offer) = (items[0].batch, Offer::new(Tab::Inbox, title(&items)));
     let may_decline = officer.role != OfficerRole::Auditor && items.iter().any(is_declinable);
     let all = orders_of(&items);
-    let offer = offer.details(move |page| batch_view(page, &items));
+    let offer =
+        offer.details(move |page| batch_view(page, &items)).details(move |page| applications_view(page, &behind));
     let offer = if may_decline { offer.after(move |page| decline_form(page, batch)) } else { offer };
     if !to_approve.is_empty() {
         let orders = orders_of(&to_approve);
@@ -156,6 +199,7 @@ async fn offer(inbox: Inbox, items: Vec<Item>, officer: &OfficerEntry) -> Result
         // The dealer's approval may be the last, and then she deals at once.
         let offer = if is_dealer(&officer.id, &orders) { offer.details(dealing_notice) } else { offer };
         return Ok(offer.run(move |key, job| async move {
+            check_again(registrar, &to_approve).await?;
             let submission = inbox.sign_approval(&to_approve, &key)?;
             send(&inbox, (submission, &orders), key, &job).await
         }));
@@ -164,9 +208,41 @@ async fn offer(inbox: Inbox, items: Vec<Item>, officer: &OfficerEntry) -> Result
         return offer.orders_to_read(inbox.desk(), &all).await;
     }
     let offer = offer.orders_to_read(inbox.desk(), &orders_of(&to_deal)).await?.details(dealing_notice);
-    Ok(offer
-        .button(Text::new("鍵を生成して配布する", "Generate and deal the keys"))
-        .run(move |key, job| async move { deal(&inbox, &to_deal, key, &job).await }))
+    Ok(offer.button(Text::new("鍵を生成して配布する", "Generate and deal the keys")).run(move |key, job| async move {
+        check_again(registrar, &to_deal).await?;
+        deal(&inbox, &to_deal, key, &job).await
+    }))
+}
+
+/// Fails if an application behind the items was refused or held while the page was open.
+async fn check_again(registrar: Option<Registrar>, items: &[Item]) -> Result<(), Failure> {
+    let (Some(registrar), mut checked) = (registrar, items.to_vec()) else { return Ok(()) };
+    hold_back(&registrar.client, &mut checked).await?;
+    let changed = Text::new(
+        "申請の状況が変わったため、何も署名していません。承認箱から開き直してください。",
+        "An application has changed, so nothing was signed. Open the order from the inbox again.",
+    );
+    if checked == items { Ok(()) } else { Err(Failure::input(changed)) }
+}
+
+fn applications_view(page: &Page, behind: &Result<Vec<Dossier>, Text>) -> Markup {
+    let unchecked = Text::new(
+        "未確認：この指示のもとになった申請が、却下または保留されている可能性があります。",
+        "UNCHECKED: an application behind these orders may be refused or held.",
+    );
+    html! {
+        @match behind.as_deref() {
+            Err(reason) => (remarks(Tone::Warning, page.language, &[unchecked, reason.clone()])),
+            Ok([]) => {}
+            Ok(dossiers) => {
+                h2 { (page.t("もとになった申請", "Applications behind these orders")) }
+                (application::rows(page, dossiers))
+                @if let [one] = dossiers {
+                    (remarks(Tone::Warning, page.language, one.problem_text().as_slice())) (application::comparison(page, one))
+                }
+            }
+        }
+    }
 }
 
 async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: Submission) -> Reply {

@@ -9,7 +9,9 @@ use axum::routing::get;
 use maud::{Markup, html};
 use warifu_core::directory::fold;
 use warifu_desk::batch::BatchRequest;
-use warifu_desk::directory::{self, FacilityRow, PendingRow, Person, SessionRow, Tabular, TerminalRow};
+use warifu_desk::directory::{
+    self, CARD_NOTICE_MILLIS, CardRow, FacilityRow, PendingRow, Person, SessionRow, Tabular, TerminalRow,
+};
 use warifu_protocol::OrderCommand;
 
 use super::batches::prepare;
@@ -41,6 +43,7 @@ async fn list(State(app): State<Arc<App>>, page: Page, Path(list): Path<String>)
         "sessions" => respond(&page, &list, directory::sessions(client, None).await?),
         "facilities" => respond(&page, &list, directory::facilities(client).await?),
         "terminals" => respond(&page, &list, directory::terminals(client, None).await?),
+        "cards" => respond(&page, &list, directory::ending_cards(client, page.now.plus(CARD_NOTICE_MILLIS)).await?),
         "pending" => respond(&page, &list, directory::pending_bindings(client).await?),
         _ => return Err(Failure::not_found()),
     })
@@ -167,6 +170,21 @@ impl Listed for PendingRow {
     }
 }
 
+impl Listed for CardRow {
+    fn headings(page: &Page) -> Vec<&'static str> {
+        page.t(["加入者", "カード", "状態", "予備のカード"], ["Holder", "Card", "State", "Spare card"]).into()
+    }
+
+    fn row(&self, page: &Page) -> Vec<Markup> {
+        vec![
+            person(&self.person),
+            named(Some(words::card(page.language, self.status.kind)), short(&self.status.card)),
+            words::card_validity(page.language, Some(&self.status), page.now),
+            plain(if self.has_spare { page.t("あり", "yes") } else { page.t("なし", "no") }),
+        ]
+    }
+}
+
 fn person(Person { credential, holder, common_name, kanji }: &Person) -> Markup {
     html! { a href={ "/holders/" (credential) } { (plain(kanji.as_ref().unwrap_or(common_name))) } div.quiet { (holder) } }
 }
@@ -182,9 +200,10 @@ fn in_use(page: &Page) -> Markup {
     badge(Tone::Good, page.t("有効", "In use"))
 }
 
-const LISTS: [(&str, &str, &str); 4] = [
+const LISTS: [(&str, &str, &str); 5] = [
     ("sessions", "セッション", "Open sessions"),
     ("facilities", "施設", "Facilities"),
     ("terminals", "端末", "Terminals"),
     ("pending", "発効待ちのカード", "Pending cards"),
+    ("cards", "更新が必要なカード", "Cards to renew"),
 ];

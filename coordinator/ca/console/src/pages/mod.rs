@@ -14,6 +14,7 @@ mod jobs;
 mod lists;
 mod officers;
 mod overview;
+mod person;
 mod problems;
 mod report;
 mod review;

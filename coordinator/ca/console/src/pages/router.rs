@@ -15,7 +15,7 @@ use warifu_pages::loopback::{protect_page, protect_response};
 
 use super::{
     applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
-    report, review, runbooks,
+    person, report, review, runbooks,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
@@ -34,6 +34,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .merge(holder::routes())
         .merge(holder_actions::routes())
         .merge(batches::routes())
+        .merge(person::routes())
         .merge(lists::routes())
         .merge(officers::routes())
         .merge(audit::routes())

@@ -9,8 +9,8 @@ use axum::body::to_bytes;
 use maud::{Markup, html};
 use warifu_api::{AuthenticatorView, CredentialEvent, CredentialView, NodeReport, StatusAnswer, SuiteReport};
 use warifu_application::{
-    Application, Dossier, Doubt, Identity, Licence, LicenceAnswer, LicenceSource, LicenceVerdict, Signer, SignerKind,
-    Stage, Standing, Task,
+    Application, Dossier, Doubt, Findings, Identity, Licence, LicenceAnswer, LicenceSource, LicenceVerdict, Signer,
+    SignerKind, Stage, Standing, Task,
 };
 use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
@@ -193,6 +193,7 @@ fn holder_of(rows: usize) -> Holder {
         }
     };
     Holder {
+        validity: Vec::new(),
         origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
         row,
         credential,
@@ -271,6 +272,7 @@ fn dossier(number: usize) -> Dossier {
     let (cluster, credential, nonce) = (id(0), id(number), id(0));
     let application = Application {
         format: String::new(),
+        kana: None,
         name: "髙橋 花子".parse().expect("a name"),
         latin_name: label(number),
         licence: Licence::Physician,
@@ -287,7 +289,14 @@ fn dossier(number: usize) -> Dossier {
         bound_card: None,
     };
     Dossier {
-        standing: Standing { id: id(number), stage: Stage::Review, received_at: NOW, credential, refusal: None },
+        standing: Standing {
+            id: id(number),
+            stage: Stage::Review,
+            received_at: NOW,
+            credential,
+            refusal: None,
+            hindrance: None,
+        },
         portal: name("portal"),
         application,
         signer: Signer {
@@ -304,6 +313,7 @@ fn dossier(number: usize) -> Dossier {
             name: Some(label(number)),
             registration_date: None,
             evidence: label(number),
+            has_namesake: false,
         },
         doubts: if number == 2 { vec![Doubt::NameDiffers] } else { Vec::new() },
         holder: name(&format!("dr-{number}")),
@@ -311,6 +321,7 @@ fn dossier(number: usize) -> Dossier {
         decisions: Vec::new(),
         issued: None,
         problem: None,
+        findings: Findings { existing: Some(row(number)), ..Findings::default() },
     }
 }
 

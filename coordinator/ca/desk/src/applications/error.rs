@@ -1,11 +1,10 @@
 //! The errors of a sitting.
 
 use warifu_application::{KeyTerms, RegistrarError, Stage};
-use warifu_client::error::{ErrorKind, chain};
+use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
-use warifu_facts::applications::{Doubts, Obstacle};
-use warifu_pages::Explain;
-use warifu_protocol::Sha256;
+use warifu_facts::applications::Obstacle;
+use warifu_pages::{Explain, Text};
 
 use super::terms::TermsFault;
 use crate::facts::FactsError;
@@ -23,12 +22,17 @@ pub enum ApplicationError {
     #[error(transparent)]
     Key(#[from] LocalKeyError),
     /// An application with doubts was to be accepted without the officer's word.
-    #[error("a person must check application {id} before it is accepted: {doubts}")]
-    CheckNeeded { id: String, doubts: Doubts },
-    #[error("application {id} is {} already", stage.word())]
+    #[error("a person must check application {id} before it is accepted: {}", doubts.en)]
+    CheckNeeded { id: String, doubts: Text },
+    #[error("application {id} is {} already", if *stage == Stage::Withdrawal { "being withdrawn" } else { stage.word() })]
     Closed { id: String, stage: Stage },
     #[error("application {id} cannot be accepted: {reason}")]
     Blocked { id: String, reason: Obstacle },
+    #[error(
+        "application {id} matches no holder by her number alone: refuse it with a reason. If another person is enrolled \
+         under the applicant's own licence, security officers must destroy that key before she applies again"
+    )]
+    NoOtherHolder { id: String },
     #[error(
         "the registrar asks for {stated}, but this machine's application anchors for {own}: the security officers must \
          correct `[keys]` in one of them"
@@ -39,9 +43,6 @@ pub enum ApplicationError {
          name the same dealer"
     )]
     Dealer { departure: TermsFault },
-    /// The registrar did not take some decisions. It has recorded the others.
-    #[error("the registrar did not take {} decision(s), so no order was sent; the others are recorded\n{}", faults.len(), in_lines(faults))]
-    NotRecorded { faults: Vec<(Sha256, RegistrarError)> },
 }
 
 impl Explain for ApplicationError {
@@ -50,6 +51,11 @@ impl Explain for ApplicationError {
             Self::Registrar(error) => error.japanese()?,
             Self::Order(error) => error.japanese()?,
             Self::Facts(error) => error.japanese()?,
+            Self::CheckNeeded { id, doubts } => {
+                format!("申請 {id} は、受理の前に人の確認が必要です（{}）。", doubts.ja)
+            }
+            Self::Closed { id, .. } => format!("申請 {id} は、すでに完了しているか、却下されています。"),
+            Self::Blocked { id, reason } => format!("申請 {id} は受理できません。{}", reason.japanese()?),
             _ => return None,
         })
     }
@@ -68,12 +74,8 @@ impl ApplicationError {
             | Self::OtherTerms { .. }
             | Self::Dealer { .. }
             | Self::CheckNeeded { .. }
-            | Self::Closed { .. }
-            | Self::NotRecorded { .. } => ErrorKind::Refused,
+            | Self::NoOtherHolder { .. }
+            | Self::Closed { .. } => ErrorKind::Refused,
         }
     }
-}
-
-fn in_lines(faults: &[(Sha256, RegistrarError)]) -> String {
-    faults.iter().map(|(id, error)| format!("{id}: {}", chain(error))).collect::<Vec<_>>().join("\n")
 }

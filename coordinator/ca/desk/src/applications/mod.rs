@@ -9,15 +9,20 @@
 //! absence of a refusal.
 
 mod anchors;
+mod checks;
 mod error;
+mod grounds;
 mod orders;
+mod outcome;
 mod registrar;
 mod sitting;
 mod survey;
 mod terms;
 
 pub use anchors::Anchors;
+pub use checks::hold_back;
 pub use error::ApplicationError;
+pub use outcome::{LeftOut, Outcome};
 pub use registrar::Registrar;
 pub use sitting::Sitting;
 pub use terms::TermsFault;

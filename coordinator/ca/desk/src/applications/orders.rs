@@ -2,18 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_application::{Application, Dossier, Issued, Task};
-use warifu_facts::applications::{Changes, Need, cards, has_licence};
+use warifu_application::{Dossier, Leftover, Stage, Task};
+use warifu_facts::applications::{
+    Changes, Need, Obstacle, cards, carries_out, credentials_of, has_licence, is_cluster_clear, orders_for,
+};
+use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CredentialId, Enrolment, InboxState, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference,
+    CredentialId, Enrolment, InboxState, Name, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference, Sha256,
 };
 use warifu_threshold::Suite;
 
 use super::error::ApplicationError;
 use super::terms::Terms;
-use crate::credential::{CardPosition, with_notice};
+use crate::credential::CardPosition;
 use crate::directory::HolderRow;
-use crate::facts::Sites;
+use crate::facts::{Fact, Sites};
 use crate::inbox::{Inbox, Item};
 use crate::orders::{Desk, OrderError, OrderFile, Request, RequestFault};
 use crate::progress::Silent;
@@ -25,16 +29,47 @@ pub(super) struct Agenda {
     pub(super) new: Vec<OrderFile>,
     /// Items of the inbox that the officer can approve or deal.
     pub(super) own: Vec<Item>,
+    /// The terms of new orders for keys, and the officer who writes them.
+    terms: Option<(Terms, Name)>,
+    /// Items to decline, with the reason.
+    pub(super) declined: BTreeMap<Sha256, (Item, &'static str)>,
     /// One line for each application that was accepted earlier or has doubts.
     pub(super) grounds: Vec<String>,
-    /// The applications that wait for somebody else, by the reason.
-    pub(super) waiting: BTreeMap<String, BTreeSet<String>>,
+    /// The applications that wait for somebody else, by the reason in English and Japanese.
+    pub(super) waiting: BTreeMap<(String, String), BTreeSet<String>>,
 }
 
 impl Agenda {
-    pub(super) fn wait(&mut self, dossier: &Dossier, reason: String) {
-        self.waiting.entry(reason).or_default().insert(dossier.short_id());
+    /// Removes the orders for these credentials. A new order for keys is written again for its other holders.
+    pub(super) async fn leave_out(
+        &mut self,
+        desk: &Desk,
+        credentials: &BTreeSet<CredentialId>,
+    ) -> Result<(), ApplicationError> {
+        let is_clear = |named: Vec<CredentialId>| named.iter().all(|one| !credentials.contains(one));
+        self.own.retain(|item| is_clear(item.credentials()));
+        for order in std::mem::take(&mut self.new) {
+            let command = &order.0.body.command;
+            if is_clear(credentials_of(command)) {
+                self.new.push(order);
+            } else if let Some((all, (terms, officer))) = command.ordered_keys().zip(self.terms.as_ref()) {
+                let others = all.iter().filter(|one| !credentials.contains(&one.credential)).cloned().collect();
+                self.new.extend_from_slice(desk.plan(key_request(others, terms, officer), &Silent).await?.orders());
+            }
+        }
+        Ok(())
     }
+}
+
+/// The applications of a sitting.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Selection {
+    /// Those that the officer accepts.
+    Accepted,
+    /// Those that she has named. Orders that an officer declined are written again.
+    Named,
+    /// All that are decided.
+    All,
 }
 
 /// Collects an [`Agenda`].
@@ -43,49 +78,52 @@ pub(super) struct Planner<'a> {
     sites: &'a Sites,
     officer: &'a OfficerEntry,
     items: BTreeMap<CredentialId, Vec<&'a Item>>,
-    /// Orders that an officer declined are written again.
-    overrules: bool,
+    selection: Selection,
     agenda: Agenda,
 }
 
 /// The reason with which the orders of a refused application are declined. Other applications of the same order for keys
 /// are not held up by it.
 pub(super) const APPLICATION_REFUSED: &str = "an application of this order was refused";
+/// Likewise, for an order for keys that is written again without the application.
+pub(super) const APPLICATION_HELD: &str = "an application of this order cannot go on";
 
-/// Returns the credentials that an item of the inbox is about.
-pub(super) fn credentials_of(item: &Item) -> Vec<CredentialId> {
-    match enrolments_of(item) {
-        Some(enrolments) => enrolments.iter().map(|enrolment| enrolment.credential).collect(),
-        None => item.credential.into_iter().collect(),
+fn enrolments_of(item: &Item) -> Option<&[Enrolment]> {
+    item.command()?.ordered_keys()
+}
+
+/// Returns true if an item is an open order that carries the application out.
+fn is_for(item: &Item, dossier: &Dossier) -> bool {
+    item.state.is_open() && item.command().is_some_and(|command| carries_out(command, dossier))
+}
+
+fn status(item: &Item) -> Text {
+    let japanese = match &item.state {
+        InboxState::Waiting => "ほかの担当者の承認を待っています".to_owned(),
+        InboxState::Dealing { dealer, .. } => format!("{dealer} による鍵の配布を待っています"),
+        InboxState::Declined { by, reason } => format!("{by} が指示を却下しました（{reason}）"),
+        _ => item.status(),
+    };
+    Text::new(japanese, item.status())
+}
+
+fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Request {
+    match terms.suite {
+        Suite::Ed25519 => Request::GenerateEd25519(enrolments),
+        Suite::Rsa(size) if terms.at_sites => Request::RsaAtSites { enrolments, size },
+        Suite::Rsa(size) => {
+            Request::NewRsaKeys { enrolments, size, dealer: terms.dealer.as_ref().unwrap_or(officer).clone() }
+        }
     }
 }
 
-fn enrolments_of(item: &Item) -> Option<&[Enrolment]> {
-    item.order.as_ref()?.0.body.command.ordered_keys()
-}
-
-/// Returns true if an open item is an order that carries the application out.
-pub(super) fn is_for(item: &Item, dossier: &Dossier) -> bool {
-    item.order.as_ref().is_some_and(|order| match &order.0.body.command {
-        OrderCommand::Annotate { note, .. } => dossier.possible_notes().contains(note),
-        OrderCommand::InstallCertificate { credential, certificate, .. } => {
-            *credential == dossier.standing.credential
-                && dossier.issued.as_ref().is_some_and(|issued| issued.certificate == *certificate)
-        }
-        OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
-            *binding == dossier.application.binding
-        }
-        _ => enrolments_of(item).is_some() && credentials_of(item).contains(&dossier.standing.credential),
-    })
-}
-
 impl<'a> Planner<'a> {
-    pub(super) fn new(inbox: &'a Inbox, officer: &'a OfficerEntry, listed: &'a [Item], overrules: bool) -> Self {
+    pub(super) fn new(inbox: &'a Inbox, officer: &'a OfficerEntry, listed: &'a [Item], selection: Selection) -> Self {
         let mut items = BTreeMap::<_, Vec<_>>::new();
         for item in listed {
-            credentials_of(item).into_iter().for_each(|credential| items.entry(credential).or_default().push(item));
+            item.credentials().into_iter().for_each(|credential| items.entry(credential).or_default().push(item));
         }
-        Self { desk: inbox.desk(), sites: inbox.sites(), officer, items, overrules, agenda: Agenda::default() }
+        Self { desk: inbox.desk(), sites: inbox.sites(), officer, items, selection, agenda: Agenda::default() }
     }
 
     pub(super) async fn plan(
@@ -96,34 +134,104 @@ impl<'a> Planner<'a> {
         let mut keys = Vec::new();
         for (dossier, need) in applications {
             match (need, self.objection(dossier)) {
-                (Need::Blocked(reason), _) => self.wait(dossier, reason.to_string()),
+                // The registrar could present an old refusal again, after the holder has applied with the same card.
+                (Need::Withdrawal(left, Some(row)), _)
+                    if self.selection != Selection::Named
+                        && left.contains(&Leftover::Card)
+                        && row.cards.contains(&dossier.application.binding.card) =>
+                {
+                    self.wait(dossier, Obstacle::CardInEffect.text());
+                }
+                (Need::Withdrawal(left, _), _) => {
+                    if !self.plan_withdrawal(dossier, need).await? && !left.is_empty() {
+                        self.wait(dossier, Leftover::all_texts(left));
+                    }
+                }
+                (Need::Blocked(reason), _) => self.wait(dossier, reason.text()),
                 (_, Some(reason)) => self.wait(dossier, reason),
                 (Need::Certificate(_), None) => {
-                    let reason = dossier.problem.as_deref().unwrap_or("the registrar is getting the certificate");
-                    self.wait(dossier, reason.to_owned());
+                    let coming =
+                        || text!("登録局が証明書を取得しています。", "the registrar is getting the certificate");
+                    self.wait(dossier, dossier.problem_text().unwrap_or_else(coming));
                 }
                 (need @ (Need::Key | Need::Generation), None) => keys.push((dossier, matches!(need, Need::Key))),
-                (Need::Orders(changes), None) => self.plan_changes(dossier, changes).await?,
+                (Need::Rename(row, _) | Need::Orders(Changes { row, .. }), None) => {
+                    self.plan_changes(dossier, need, row).await?
+                }
             }
         }
         self.plan_keys(keys, terms).await?;
         Ok(self.agenda)
     }
 
+    pub(super) async fn plan_refusals(
+        mut self,
+        dossiers: &[Dossier],
+        needs: &[Need],
+    ) -> Result<Agenda, ApplicationError> {
+        for (dossier, need) in dossiers.iter().zip(needs) {
+            self.plan_withdrawal(dossier, need).await?;
+        }
+        Ok(self.agenda)
+    }
+
+    /// Returns true if this officer can do something for it.
+    async fn plan_withdrawal(&mut self, dossier: &Dossier, need: &Need) -> Result<bool, ApplicationError> {
+        let (before, mut declines) = (self.agenda.new.len() + self.agenda.own.len(), false);
+        // The holder may have applied again, for the same name.
+        let is_past = dossier.standing.stage != Stage::Withdrawal || is_cluster_clear(dossier);
+        let may_be_later = |item: &Item| {
+            is_past && matches!(item.command(), Some(OrderCommand::Rename { .. } | OrderCommand::RecordNames { .. }))
+        };
+        for item in self.items_of(dossier).filter(|item| is_for(item, dossier) && !may_be_later(item)) {
+            declines |= self.decline(item, APPLICATION_REFUSED);
+        }
+        let is_dealt =
+            self.items_of(dossier).any(|item| matches!(item.command(), Some(OrderCommand::NewRsaKeys { .. })));
+        // The nodes first finish a dealing, or give it up.
+        if let Some(row) = need.row().filter(|row| !is_dealt || row.state != CredentialState::Generating) {
+            let mut orders = orders_for(dossier, need, false);
+            orders.retain(|(command, _)| !matches!(command, OrderCommand::Revoke { .. }) || self.approves(command));
+            self.plan_orders(dossier, row, orders).await?;
+        }
+        Ok(declines || self.agenda.new.len() + self.agenda.own.len() > before)
+    }
+
+    fn approves(&self, command: &OrderCommand) -> bool {
+        self.desk.cluster.role_approves(self.officer.role, command.class())
+    }
+
+    /// Returns false if this officer may not decline the item.
+    fn decline(&mut self, item: &Item, reason: &'static str) -> bool {
+        let may = item.posted_by.as_ref() == Some(&self.officer.id)
+            || item.command().is_some_and(|command| self.approves(command));
+        if may {
+            self.agenda.declined.entry(item.digest).or_insert_with(|| (item.clone(), reason));
+        }
+        may
+    }
+
     /// Returns the reason why an officer declined the latest order for this application.
-    fn objection(&self, dossier: &Dossier) -> Option<String> {
+    fn objection(&self, dossier: &Dossier) -> Option<Text> {
         // With a later time of receipt, the registrar could hide declined orders. The signed acceptance bounds it.
         let (received, skew) = (dossier.standing.received_at, self.desk.cluster.policy.clock_skew_millis_max);
         let since = dossier.acceptance().map_or(received, |decision| received.min(decision.at.minus(skew)));
         let items = || self.items_of(dossier).filter(|item| item.posted_at >= since);
-        let latest = items().map(|item| item.posted_at).max().filter(|_| !self.overrules)?;
+        let latest = items().map(|item| item.posted_at).max().filter(|_| self.selection != Selection::Named)?;
         // An order for this application alone shows its refusal even if the registrar hides that.
-        let is_objection =
-            |item: &Item, reason: &Note| reason.as_str() != APPLICATION_REFUSED || credentials_of(item).len() == 1;
+        let is_objection = |item: &Item, reason: &Note| {
+            ![APPLICATION_REFUSED, APPLICATION_HELD].contains(&reason.as_str()) || item.credentials().len() == 1
+        };
         items()
             .filter(|item| item.posted_at == latest)
             .find(|item| matches!(&item.state, InboxState::Declined { reason, .. } if is_objection(item, reason)))
-            .map(|item| format!("{}; refuse the application, or name it to order again", item.status()))
+            .map(status)
+            .map(|Text { ja, en }| {
+                text!(
+                    "{ja}。申請を却下するか、申請を指定して進めてください。",
+                    "{en}; refuse the application, or name it to order again"
+                )
+            })
     }
 
     /// `keys` has each application with whether its credential is still absent.
@@ -155,7 +263,7 @@ impl<'a> Planner<'a> {
                     let poster = poster.map_or("an unknown officer", |officer| officer.as_str());
                     self.wait(
                         dossier,
-                        format!("order {order}, posted by {poster}, {departure}; decline it in the inbox"),
+                        text!("{poster} が起案した指示 {order} は、鍵の条件に合いません（{departure}）。承認箱で却下してください。", "order {order}, posted by {poster}, {departure}; decline it in the inbox"),
                     );
                 }
                 // Only an order that these applications account for is offered for approval or dealing.
@@ -166,25 +274,39 @@ impl<'a> Planner<'a> {
                     self.join(dossier, item);
                 }
                 Some((item, None)) => {
-                    self.wait(dossier, format!("an order for more holders or another subject {}", item.status()))
+                    let has_others = item.credentials().iter().any(|one| !wanted.contains_key(one));
+                    if is_absent
+                        && has_others
+                        && self.selection == Selection::All
+                        && self.decline(item, APPLICATION_HELD)
+                    {
+                        enrolments.extend(wanted.get(&dossier.standing.credential).cloned());
+                    } else {
+                        let Text { ja, en } = status(item);
+                        self.wait(
+                            dossier,
+                            text!(
+                                "ほかの加入者か別の名義を含む指示があります（{ja}）。",
+                                "an order for more holders or another subject {en}"
+                            ),
+                        );
+                    }
                 }
                 None if is_absent => enrolments.extend(wanted.get(&dossier.standing.credential).cloned()),
-                None => {
-                    self.wait(dossier, "the nodes are generating the key; the status shows their progress".to_owned())
-                }
+                None => self.wait(
+                    dossier,
+                    text!(
+                        "ノードが鍵を生成しています。",
+                        "the nodes are generating the key; the status shows their progress"
+                    ),
+                ),
             }
         }
         if enrolments.is_empty() {
             return Ok(());
         }
-        let request = match terms.suite {
-            Suite::Ed25519 => Request::GenerateEd25519(enrolments),
-            Suite::Rsa(size) if terms.at_sites => Request::RsaAtSites { enrolments, size },
-            Suite::Rsa(size) => {
-                Request::NewRsaKeys { enrolments, size, dealer: terms.dealer.as_ref().unwrap_or(officer).clone() }
-            }
-        };
-        let plan = self.desk.plan(request, &Silent).await?;
+        self.agenda.terms = Some((terms.clone(), officer.clone()));
+        let plan = self.desk.plan(key_request(enrolments, terms, officer), &Silent).await?;
         if let Some(departure) = plan.orders().iter().find_map(departure) {
             return Err(ApplicationError::Dealer { departure });
         }
@@ -192,34 +314,43 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// Plans the note, the installation and the binding together. The binding is written for the version that the
-    /// installation will leave, so that an officer approves all three at once.
-    async fn plan_changes(&mut self, dossier: &Dossier, changes: &Changes) -> Result<(), ApplicationError> {
-        let (&Changes { annotate, install, bind, ref row }, application) = (changes, &dossier.application);
+    async fn plan_changes(
+        &mut self,
+        dossier: &Dossier,
+        need: &Need,
+        row: &Fact<HolderRow>,
+    ) -> Result<(), ApplicationError> {
+        let application = &dossier.application;
         if row.holder != application.holder()
             && has_licence(self.sites.client(), row, application.licence).await? == Some(false)
         {
-            self.wait(dossier, "its credential is certified for another licence; refuse the application".to_owned());
+            self.wait(dossier, Obstacle::OtherLicence.text());
             return Ok(());
         }
         // The registrar could present a finished application again after its card was lost and unbound.
-        if bind && !annotate && !self.overrules && !self.is_under_way(dossier) {
-            let reason = "it was carried out before, and its card may have been unbound since; read the credential's \
-                          history, then refuse the application, or name it to order again";
-            self.wait(dossier, reason.to_owned());
+        if matches!(need, Need::Orders(Changes { bind: true, annotate: false, .. }))
+            && self.selection != Selection::Named
+            && !self.is_under_way(dossier)
+        {
+            self.wait(dossier, Obstacle::CarriedOut.text());
             return Ok(());
         }
-        let (credential, mut commands) = (row.credential, Vec::new());
-        if annotate {
-            commands.push((OrderCommand::Annotate { credential, note: dossier.note() }, row.version));
-        }
-        if let Some(Issued { certificate, intermediates }) = dossier.issued.clone().filter(|_| install) {
-            commands.push((OrderCommand::InstallCertificate { credential, certificate, intermediates }, row.version));
-        }
-        if bind {
-            commands.push((self.binding(dossier, row).await, ObjectVersion(row.version.0 + u64::from(install))));
-        }
-        for (command, version) in commands {
+        // No fact shows earlier cards, but nodes refuse a card that is wrongly called the first.
+        let is_first = cards(row).next().is_none()
+            && (dossier.task == Task::New
+                || CardPosition::ask(&self.desk.connection, row.credential, application.binding.card).await
+                    == CardPosition::First);
+        self.plan_orders(dossier, row, orders_for(dossier, need, is_first)).await
+    }
+
+    /// Joins the orders that are in the inbox, and writes the others.
+    async fn plan_orders(
+        &mut self,
+        dossier: &Dossier,
+        row: &HolderRow,
+        orders: Vec<(OrderCommand, ObjectVersion)>,
+    ) -> Result<(), ApplicationError> {
+        for (command, version) in orders {
             let is_same = |item: &&Item| {
                 let body = item.order.as_ref().map(|order| &order.0.body);
                 item.state.is_open()
@@ -230,7 +361,9 @@ impl<'a> Planner<'a> {
                 Some(item) => self.join(dossier, item),
                 None => {
                     let plan = self.desk.plan(Request::Order { command, version: Some(version) }, &Silent).await?;
-                    self.agenda.new.extend(plan.orders().iter().map(|order| order.clone().for_row(row)));
+                    self.agenda.new.extend(plan.orders().iter().cloned().map(|order| {
+                        if order.0.body.command.credential().is_some() { order.for_row(row) } else { order }
+                    }));
                 }
             }
         }
@@ -239,39 +372,20 @@ impl<'a> Planner<'a> {
 
     /// Returns true if an order for the application is open, or the latest for its credential has expired.
     fn is_under_way(&self, dossier: &Dossier) -> bool {
-        self.items_of(dossier).any(|item| item.state.is_open() && is_for(item, dossier))
+        self.items_of(dossier).any(|item| is_for(item, dossier))
             || self.items_of(dossier).last().is_some_and(|item| item.state == InboxState::Expired)
-    }
-
-    /// An additional card that no bound card has approved is bound with notice.
-    async fn binding(&self, dossier: &Dossier, row: &HolderRow) -> OrderCommand {
-        let Application { binding, card_certificate, intermediates, card_signature, bound_card, .. } =
-            dossier.application.clone();
-        // No fact shows earlier cards, but nodes refuse a card that is wrongly called the first.
-        let is_first = cards(row).next().is_none()
-            && (dossier.task == Task::New
-                || CardPosition::ask(&self.desk.connection, binding.credential, binding.card).await
-                    == CardPosition::First);
-        let command = OrderCommand::BindAuthenticator {
-            binding,
-            certificate: card_certificate,
-            intermediates,
-            card_signature,
-            bound_card,
-        };
-        if is_first { command } else { with_notice(command) }
     }
 
     fn join(&mut self, dossier: &Dossier, item: &Item) {
         if !item.waits_for(self.officer) {
-            self.wait(dossier, item.status());
+            self.wait(dossier, status(item));
         } else if self.agenda.own.iter().all(|own| own.digest != item.digest) {
             self.agenda.own.push(item.clone());
         }
     }
 
-    fn wait(&mut self, dossier: &Dossier, reason: String) {
-        self.agenda.wait(dossier, reason);
+    fn wait(&mut self, dossier: &Dossier, Text { ja, en }: Text) {
+        self.agenda.waiting.entry((en, ja)).or_default().insert(dossier.short_id());
     }
 
     fn items_of(&self, dossier: &Dossier) -> impl Iterator<Item = &'a Item> + use<'a> {

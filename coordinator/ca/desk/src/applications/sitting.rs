@@ -1,18 +1,22 @@
 //! One use of an officer's key for any number of applications.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use warifu_application::{Dossier, SignedDecision, Stage, Verdict};
+use warifu_application::{Dossier, Doubt, Leftover, RegistrarError, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
-use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
-use warifu_facts::applications::{Doubts, Need, Obstacle, needs};
+use warifu_facts::applications::{Need, Obstacle};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
+use super::checks::change;
 use super::error::ApplicationError;
-use super::orders::{APPLICATION_REFUSED, Agenda, Planner, is_for};
+use super::grounds::ground;
+use super::orders::{APPLICATION_HELD, APPLICATION_REFUSED, Agenda, Planner, Selection};
+use super::outcome::{LeftOut, Outcome, about};
 use super::registrar::Registrar;
-use super::survey::Survey;
+use super::survey::{Survey, needs, withdrawals};
 use super::terms::Terms;
 use crate::inbox::{Inbox, Item, Scope};
 use crate::orders::{OrderFile, StopWait};
@@ -22,11 +26,13 @@ use crate::progress::{Activity, Progress};
 pub struct Sitting {
     inbox: Inbox,
     registrar: Registrar,
-    decided: Vec<Dossier>,
-    verdicts: Vec<(Sha256, Verdict)>,
+    /// The applications that this sitting may advance or withdraw, as the officer reads them.
+    dossiers: Vec<Dossier>,
+    /// False if they were all decided earlier.
+    decides: bool,
+    verdicts: BTreeMap<Sha256, Verdict>,
     agenda: Agenda,
-    /// Orders of refused applications.
-    to_decline: Vec<Item>,
+    left_out: Vec<LeftOut>,
 }
 
 /// The time for the next certificate to arrive. Applications that are later wait for another sitting.
@@ -47,49 +53,73 @@ impl Sitting {
         checked: Option<&Note>,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
-        check_open(&dossiers)?;
-        let survey = Survey::take(&inbox, &registrar, dossiers).await?;
-        for (dossier, need) in survey.applications.iter().filter(|(dossier, _)| is_undecided(dossier)) {
+        check_not(&[Stage::Done, Stage::Refused, Stage::Withdrawal], &dossiers)?;
+        let (mut dossiers, left_out) = checked_again(&registrar, &dossiers).await?;
+        let mut again = BTreeSet::new();
+        for dossier in dossiers.iter_mut().filter(|dossier| !dossier.new_doubts().is_empty()) {
+            dossier.add_doubts(dossier.new_doubts().to_vec());
+            dossier.findings.hold = None;
+            again.insert(dossier.id());
+        }
+        let (survey, mut verdicts) = (Survey::take(&inbox, &registrar, dossiers).await?, BTreeMap::new());
+        for (dossier, need) in
+            survey.applications.iter().filter(|(dossier, _)| is_undecided(dossier) || again.contains(&dossier.id()))
+        {
             if let Need::Blocked(reason) = need {
                 return Err(ApplicationError::Blocked { id: dossier.short_id(), reason: reason.clone() });
             }
             if let Some(doubts) = doubts(dossier).filter(|_| checked.is_none()) {
                 return Err(ApplicationError::CheckNeeded { id: dossier.short_id(), doubts });
             }
+            verdicts.insert(dossier.id(), Verdict::Accept { checked: checked.cloned() });
         }
-        Self::accepting(inbox, registrar, survey, checked, officer).await
+        Ok(Self {
+            decides: true,
+            verdicts,
+            left_out,
+            ..Self::of(inbox, registrar, &survey, officer, Selection::Accepted).await?
+        })
     }
 
-    /// As [`Self::accept`], but leaves out the applications that fail a check of this machine. [`Self::waiting`] names
-    /// them.
+    /// As [`Self::accept`], but leaves out the applications that have a doubt or fail a check of this machine.
+    /// [`Self::waiting`] names them.
     pub async fn accept_passed(
         inbox: Inbox,
         registrar: Registrar,
         dossiers: Vec<Dossier>,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
-        check_open(&dossiers)?;
+        check_not(&[Stage::Done, Stage::Refused, Stage::Withdrawal], &dossiers)?;
+        let (dossiers, left_out) = checked_again(&registrar, &dossiers).await?;
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
-        survey.block(|dossier| doubts(dossier).map(Obstacle::CheckNeeded));
-        Self::accepting(inbox, registrar, survey, None, officer).await
+        survey.block(|dossier| doubts(dossier).map(|doubts| Obstacle::CheckNeeded { doubts }));
+        let undecided = survey.unblocked().filter(|dossier| is_undecided(dossier));
+        let verdicts = undecided.map(|dossier| (dossier.id(), Verdict::Accept { checked: None })).collect();
+        Ok(Self {
+            decides: true,
+            verdicts,
+            left_out,
+            ..Self::of(inbox, registrar, &survey, officer, Selection::Accepted).await?
+        })
     }
 
-    async fn accepting(
+    async fn of(
         inbox: Inbox,
         registrar: Registrar,
-        survey: Survey,
-        checked: Option<&Note>,
+        survey: &Survey,
         officer: &OfficerEntry,
+        selection: Selection,
     ) -> Result<Self, ApplicationError> {
-        let agenda = agenda(&inbox, &survey, officer, false).await?;
-        let decided: Vec<Dossier> = survey.unblocked().cloned().collect();
-        let undecided = decided.iter().filter(|dossier| is_undecided(dossier));
-        let verdicts = undecided.map(|dossier| (dossier.id(), Verdict::Accept { checked: checked.cloned() })).collect();
-        Ok(Self { inbox, registrar, decided, verdicts, agenda, to_decline: Vec::new() })
+        let planner = Planner::new(&inbox, officer, &survey.items, selection);
+        let mut agenda = planner.plan(&survey.applications, &survey.terms).await?;
+        let has_grounds = |dossier: &&Dossier| !dossier.decisions.is_empty() || !dossier.doubts.is_empty();
+        agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
+        let dossiers = survey.unblocked().cloned().collect();
+        Ok(Self { inbox, registrar, dossiers, decides: false, verdicts: BTreeMap::new(), agenda, left_out: Vec::new() })
     }
 
-    /// Prepares the refusal of applications, whoever has signed them. Their orders that still wait are declined, as far
-    /// as this officer may.
+    /// Prepares the refusal of applications, whoever has signed them, and the withdrawal of what they have begun. A refusal
+    /// may be repeated.
     pub async fn refuse(
         inbox: Inbox,
         registrar: Registrar,
@@ -97,28 +127,25 @@ impl Sitting {
         reason: &Note,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
-        // A refusal may be repeated, since its orders may not have been declined yet.
-        check_open(dossiers.iter().filter(|dossier| dossier.standing.stage != Stage::Refused))?;
+        check_not(&[Stage::Done], &dossiers)?;
+        if let Some(dossier) =
+            dossiers.iter().find(|dossier| *reason == Verdict::another_person() && !dossier.may_be_another_person())
+        {
+            return Err(ApplicationError::NoOtherHolder { id: dossier.short_id() });
+        }
         let verified = registrar.verify(dossiers, &inbox.desk().cluster).await?;
-        let dossiers: Vec<Dossier> = verified.into_iter().map(|one| one.dossier).collect();
+        let mut dossiers: Vec<Dossier> = verified.into_iter().map(|one| one.dossier).collect();
+        for dossier in dossiers.iter_mut().filter(|dossier| Stage::RUNNING.contains(&dossier.standing.stage)) {
+            (dossier.standing.stage, dossier.standing.hindrance) = (Stage::Withdrawal, None);
+        }
         let verdicts =
             dossiers.iter().map(|dossier| (dossier.id(), Verdict::Refuse { reason: reason.clone() })).collect();
-        let (mut to_decline, mut agenda) = (Vec::new(), Agenda::default());
-        for item in inbox.list(Scope::Open).await? {
-            let Some(dossier) = dossiers.iter().find(|dossier| is_for(&item, dossier)) else { continue };
-            let approves =
-                |order: &OrderFile| inbox.desk().cluster.role_approves(officer.role, order.0.body.command.class());
-            if item.posted_by.as_ref() == Some(&officer.id) || item.order.as_ref().is_some_and(approves) {
-                to_decline.push(item);
-            } else {
-                let reason = format!("an officer who can approve its order ({}) must repeat the refusal", item.kind);
-                agenda.wait(dossier, reason);
-            }
-        }
-        Ok(Self { inbox, registrar, decided: dossiers, verdicts, agenda, to_decline })
+        let (items, needs) = (inbox.list(Scope::All).await?, withdrawals(&inbox, &mut dossiers).await);
+        let agenda = Planner::new(&inbox, officer, &items, Selection::Named).plan_refusals(&dossiers, &needs).await?;
+        Ok(Self { inbox, registrar, dossiers, decides: true, verdicts, agenda, left_out: Vec::new() })
     }
 
-    /// Prepares the next orders of the accepted applications, after waiting for the certificates that are on their way.
+    /// Prepares the next orders of the decided applications, after waiting for the certificates that are on their way.
     /// With `only`, it takes just these applications, and writes their orders again even if an officer declined them.
     pub async fn resume(
         inbox: Inbox,
@@ -130,12 +157,17 @@ impl Sitting {
         let (Terms { suite, at_sites, .. }, keys_until) = (registrar.terms().await?, Instant::now() + KEYS_DEADLINE);
         let activity = Activity::start(progress, "reading the applications");
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
+        let is_named = |dossier: &Dossier| only.is_empty() || only.contains(&dossier.id());
+        let mut stored = registrar.client.all(&Stage::RUNNING).await?;
+        stored.warnings().for_each(|warning| progress.warn(&warning.en));
+        stored.applications.retain(is_named);
+        registrar.client.check(&stored.applications).await?;
         let dossiers = loop {
-            let mut dossiers = registrar.client.dossiers(&Stage::RUNNING).await?;
-            dossiers.retain(|dossier| only.is_empty() || only.contains(&dossier.id()));
+            let mut dossiers = registrar.client.dossiers(&Stage::DECIDED).await?;
+            dossiers.retain(is_named);
             let may_come = |dossier: &&Dossier| dossier.issued.is_none() && dossier.problem.is_none();
             let uncertified: Vec<Dossier> = dossiers.iter().filter(may_come).cloned().collect();
-            let needs = needs(inbox.sites(), &inbox.desk().cluster, suite, &uncertified).await?;
+            let needs = needs(&inbox, suite, &uncertified).await?;
             let awaits_keys = at_sites && Instant::now() < keys_until;
             let keys = needs.iter().filter(|need| awaits_keys && matches!(need, Need::Generation)).count();
             let coming = keys + needs.iter().filter(|need| matches!(need, Need::Certificate(_))).count();
@@ -154,14 +186,25 @@ impl Sitting {
         };
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
         survey.block(|dossier| (!is_accepted(dossier)).then_some(Obstacle::NotAccepted));
-        let agenda = agenda(&inbox, &survey, officer, !only.is_empty()).await?;
-        Ok(Self { inbox, registrar, decided: Vec::new(), verdicts: Vec::new(), agenda, to_decline: Vec::new() })
+        Self::of(inbox, registrar, &survey, officer, if only.is_empty() { Selection::All } else { Selection::Named })
+            .await
     }
 
     /// Returns the applications that the officer accepts or refuses, as this machine has verified them.
     #[must_use]
     pub fn decided(&self) -> &[Dossier] {
-        &self.decided
+        if self.decides { &self.dossiers } else { &[] }
+    }
+
+    /// Returns the applications that the checks before this sitting have left out.
+    #[must_use]
+    pub fn left_out(&self) -> &[LeftOut] {
+        &self.left_out
+    }
+
+    /// Returns the items of the inbox that the officer declines.
+    pub fn declined(&self) -> impl Iterator<Item = &Item> {
+        self.agenda.declined.values().map(|(item, _)| item)
     }
 
     /// Returns the warning, in Japanese and in English, that the officer must read before she signs without anchors.
@@ -188,8 +231,11 @@ impl Sitting {
 
     /// Returns true if there is nothing to sign.
     #[must_use]
-    pub const fn is_empty(&self) -> bool {
-        self.verdicts.is_empty() && self.agenda.new.is_empty() && self.agenda.own.is_empty()
+    pub fn is_empty(&self) -> bool {
+        self.verdicts.is_empty()
+            && self.agenda.new.is_empty()
+            && self.agenda.own.is_empty()
+            && self.agenda.declined.is_empty()
     }
 
     /// Returns true if this process may generate private keys for this officer.
@@ -201,107 +247,149 @@ impl Sitting {
 
     /// Describes the applications that wait for somebody else, one line for each reason.
     #[must_use]
-    pub fn waiting(&self) -> Vec<String> {
-        let line = |(reason, ids): (&String, &std::collections::BTreeSet<String>)| match ids.len() {
-            ..=NAMED_MAX => format!("{}: {reason}", ids.iter().cloned().collect::<Vec<_>>().join(", ")),
-            count => format!("{count} applications: {reason}"),
+    pub fn waiting(&self) -> Vec<Text> {
+        let line = |((en, ja), ids): (&(String, String), &BTreeSet<String>)| match ids.len() {
+            ..=NAMED_MAX => {
+                let ids = Vec::from_iter(ids.iter().cloned()).join(", ");
+                text!("{ids}：{ja}", "{ids}: {en}")
+            }
+            count => text!("申請 {count} 件：{ja}", "{count} applications: {en}"),
         };
         self.agenda.waiting.iter().map(line).collect()
     }
 
-    /// Records the decisions, then approves and posts the orders, and deals the keys that wait for this officer. Returns
-    /// the orders as the inbox shows them afterwards.
-    pub async fn run(self, key: &OfficerKey, progress: &dyn Progress) -> Result<Vec<Item>, ApplicationError> {
-        self.record(key, progress).await?;
-        let (inbox, Agenda { new, own, .. }) = (self.inbox, self.agenda);
-        if !self.to_decline.is_empty() {
-            let reason = APPLICATION_REFUSED.parse().expect("one short line is a note");
-            return Ok(inbox.decline(&self.to_decline, key, &reason).await?);
+    /// Has the checks repeated and the decisions recorded. It then declines, approves and posts the orders, and deals the keys
+    /// that wait for this officer. An application that fails holds up no other.
+    pub async fn run(mut self, key: &OfficerKey, progress: &dyn Progress) -> Result<Outcome, ApplicationError> {
+        // The registrar itself repeats the checks of an acceptance, and takes none without the officer's word if it finds a doubt.
+        let is_due = |one: &&Dossier| {
+            !self.withdraws(one) && self.verdicts.get(&one.id()) != Some(&Verdict::Accept { checked: None })
+        };
+        let (_, changed) =
+            checked_again(&self.registrar, &Vec::from_iter(self.dossiers.iter().filter(is_due).cloned())).await?;
+        self.leave_out(changed).await?;
+        let rejected = self.record(key, progress).await?;
+        self.leave_out(rejected).await?;
+        let items = self.send(key, progress).await?;
+        // Any question makes the registrar look at the cluster at once. Otherwise it does so some seconds later.
+        let _ = self.registrar.client.page(&[Stage::Notice], 0).await;
+        let unfinished = self.unfinished().await?;
+        let decided = self.decided().iter().map(Dossier::id).collect();
+        Ok(Outcome { decided, items, left_out: self.left_out, unfinished })
+    }
+
+    fn withdraws(&self, dossier: &Dossier) -> bool {
+        dossier.standing.stage == Stage::Withdrawal
+            || matches!(self.verdicts.get(&dossier.id()), Some(Verdict::Refuse { .. }))
+    }
+
+    async fn leave_out(&mut self, failed: Vec<LeftOut>) -> Result<(), ApplicationError> {
+        let ids = BTreeSet::from_iter(failed.iter().map(|one| one.id));
+        let credentials =
+            self.dossiers.extract_if(.., |one| ids.contains(&one.id())).map(|one| one.standing.credential).collect();
+        self.left_out.extend(failed);
+        self.agenda.leave_out(self.inbox.desk(), &credentials).await
+    }
+
+    /// Returns the applications whose decisions the registrar has rejected.
+    async fn record(&self, key: &OfficerKey, progress: &dyn Progress) -> Result<Vec<LeftOut>, ApplicationError> {
+        let (activity, mut rejected) = (Activity::start(progress, "recording the decisions"), Vec::new());
+        for (done, dossier) in self.dossiers.iter().enumerate() {
+            let Some(verdict) = self.verdicts.get(&dossier.id()) else { continue };
+            activity.update(&format!("{done} of {} decisions recorded", self.dossiers.len()));
+            let signed =
+                SignedDecision::new(self.inbox.desk().cluster.cluster, dossier.id(), verdict.clone(), key, now())?;
+            match self.registrar.client.decide(&signed).await {
+                Ok(_) => {}
+                Err(error @ RegistrarError::Problem(_)) => {
+                    rejected.push(LeftOut::new(dossier, error.text(), error.kind()))
+                }
+                Err(error) => return Err(error.into()),
+            }
         }
+        Ok(rejected)
+    }
+
+    async fn send(&self, key: &OfficerKey, progress: &dyn Progress) -> Result<Vec<Item>, ApplicationError> {
+        let (inbox, Agenda { new, own, declined, .. }) = (&self.inbox, &self.agenda);
         let (to_approve, mut items): (Vec<_>, Vec<_>) =
-            own.into_iter().partition(|item| item.may_approve(key.officer()));
+            own.iter().cloned().partition(|item| item.may_approve(key.officer()));
+        for reason in [APPLICATION_REFUSED, APPLICATION_HELD] {
+            let those =
+                Vec::from_iter(declined.values().filter(|(_, why)| *why == reason).map(|(item, _)| item.clone()));
+            if !those.is_empty() {
+                items.extend(inbox.decline(&those, key, &reason.parse().expect("one short line is a note")).await?);
+            }
+        }
         if !to_approve.is_empty() {
             items.extend(inbox.approve(&to_approve, key, StopWait::No, progress).await?);
         }
         if !new.is_empty() {
-            items.extend(inbox.post(&new, key, progress).await?);
+            items.extend(inbox.send(inbox.sign_post(new, key)?, StopWait::No, progress).await?);
         }
-        let items = inbox.deal(&items, key, progress).await?;
-        // Any question makes the registrar look at the cluster at once. Otherwise it does so some seconds later.
-        let _ = self.registrar.client.page(&[Stage::Notice], 0).await;
-        Ok(items)
+        Ok(inbox.deal(&items, key, progress).await?)
     }
 
-    async fn record(&self, key: &OfficerKey, progress: &dyn Progress) -> Result<(), ApplicationError> {
-        let (activity, mut faults) = (Activity::start(progress, "recording the decisions"), Vec::new());
-        for (done, (id, verdict)) in self.verdicts.iter().enumerate() {
-            activity.update(&format!("{done} of {} decisions recorded", self.verdicts.len()));
-            let signed = SignedDecision::new(self.inbox.desk().cluster.cluster, *id, verdict.clone(), key, now())?;
-            match self.registrar.client.decide(&signed).await {
-                Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::Refused => faults.push((*id, error)),
-                Err(error) => return Err(error.into()),
-            }
+    /// A refusal is finished only if both the sites and the registrar show that.
+    async fn unfinished(&self) -> Result<Vec<Text>, ApplicationError> {
+        let (mut refused, mut lines) =
+            (Vec::from_iter(self.dossiers.iter().filter(|one| self.withdraws(one)).cloned()), Vec::new());
+        if refused.is_empty() {
+            return Ok(lines);
         }
-        if faults.is_empty() { Ok(()) } else { Err(ApplicationError::NotRecorded { faults }) }
+        let needs = withdrawals(&self.inbox, &mut refused).await;
+        for (dossier, need) in refused.iter().zip(needs) {
+            let stored = self.registrar.client.dossier(&dossier.id().to_string()).await?;
+            let left = match need {
+                Need::Withdrawal(left, _) if !left.is_empty() => left,
+                _ if stored.standing.stage == Stage::Refused => continue,
+                _ => stored.findings.leftovers,
+            };
+            let Text { ja, en } = about(dossier, Leftover::all_texts(&left));
+            lines.push(match stored.standing.stage {
+                Stage::Refused => text!(
+                    "{ja}登録局はこれを把握していないため、各担当者が却下を繰り返してください。",
+                    "{en}; the registrar does not know that, so each of them must repeat the refusal"
+                ),
+                _ => Text { ja, en },
+            });
+        }
+        Ok(lines)
     }
 }
 
-async fn agenda(
-    inbox: &Inbox,
-    survey: &Survey,
-    officer: &OfficerEntry,
-    overrules: bool,
-) -> Result<Agenda, ApplicationError> {
-    let planner = Planner::new(inbox, officer, &survey.items, overrules);
-    let mut agenda = planner.plan(&survey.applications, &survey.terms).await?;
-    let has_grounds = |dossier: &&Dossier| is_accepted(dossier) || !dossier.doubts.is_empty();
-    agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
-    Ok(agenda)
+/// Has the registrar repeat its checks. Returns the applications that can go on, as they are now, and the others.
+async fn checked_again(
+    registrar: &Registrar,
+    read: &[Dossier],
+) -> Result<(Vec<Dossier>, Vec<LeftOut>), ApplicationError> {
+    let (mut passed, mut left_out) = (Vec::new(), Vec::new());
+    for (read, fresh) in read.iter().zip(registrar.client.check(read).await?) {
+        match change(read, &fresh) {
+            Some(reason) => left_out.push(reason),
+            None => passed.push(fresh),
+        }
+    }
+    Ok((passed, left_out))
 }
 
 /// Returns true if a verified dossier has an acceptance. One without an officer's word does not cover doubts, which the
 /// registrar may have hidden from her.
 fn is_accepted(dossier: &Dossier) -> bool {
-    let unchecked = Verdict::Accept { checked: None };
-    dossier.acceptance().is_some_and(|decision| dossier.doubts.is_empty() || decision.verdict != unchecked)
+    let covers = |verdict: &Verdict| matches!(verdict, Verdict::Accept { checked } if checked.is_some() || dossier.doubts.is_empty());
+    dossier.decisions.iter().any(|signed| covers(&signed.decision.verdict))
 }
 
 fn is_undecided(dossier: &Dossier) -> bool {
     dossier.standing.stage == Stage::Review || !is_accepted(dossier)
 }
 
-fn doubts(dossier: &Dossier) -> Option<Doubts> {
-    (!dossier.doubts.is_empty()).then(|| Doubts(dossier.doubts.clone()))
+fn doubts(dossier: &Dossier) -> Option<Text> {
+    (!dossier.doubts.is_empty()).then(|| Doubt::all_texts(&dossier.doubts))
 }
 
-fn ground(dossier: &Dossier) -> String {
-    let application = &dossier.application;
-    let mut parts = vec![format!(
-        "application {}: {} ({}), {} {}",
-        dossier.short_id(),
-        application.name,
-        application.latin_name,
-        application.licence,
-        application.registration_number
-    )];
-    if !dossier.doubts.is_empty() {
-        let identity = &dossier.signer.identity;
-        let name = identity.name.as_deref().or(identity.latin_name.as_deref());
-        parts.push(format!("signed by {}", name.unwrap_or("a certificate without a name")));
-    }
-    parts.extend(dossier.doubts.iter().map(|doubt| format!("CHECK: {}", doubt.texts().1)));
-    for signed in &dossier.decisions {
-        if let Verdict::Accept { checked } = &signed.decision.verdict {
-            let words = checked.as_ref().map(|words| format!(": {words}")).unwrap_or_default();
-            parts.push(format!("accepted by {}{words}", signed.decision.officer));
-        }
-    }
-    parts.join("; ")
-}
-
-fn check_open<'a>(dossiers: impl IntoIterator<Item = &'a Dossier>) -> Result<(), ApplicationError> {
-    match dossiers.into_iter().find(|dossier| !Stage::OPEN.contains(&dossier.standing.stage)) {
+fn check_not(stages: &[Stage], dossiers: &[Dossier]) -> Result<(), ApplicationError> {
+    match dossiers.iter().find(|dossier| stages.contains(&dossier.standing.stage)) {
         Some(dossier) => Err(ApplicationError::Closed { id: dossier.short_id(), stage: dossier.standing.stage }),
         None => Ok(()),
     }

@@ -1,8 +1,10 @@
 //! The verified state of the applications of one sitting.
 
-use warifu_application::{Dossier, Task, Verdict};
+use warifu_application::{Dossier, Leftover, Stage, Task, Verdict};
 use warifu_client::clock::now;
-use warifu_facts::applications::{Changes, Need, Obstacle, cards, needs, placement};
+use warifu_facts::applications::{Changes, Need, Obstacle, Rules, cards, leftovers, need, observe, placement};
+use warifu_pages::Text;
+use warifu_threshold::Suite;
 
 use super::error::ApplicationError;
 use super::registrar::{Registrar, Verified};
@@ -28,11 +30,16 @@ impl Survey {
             verified.into_iter().map(|Verified { dossier, distrust }| (dossier, distrust)).unzip();
         // The inbox is read first: an order that is applied between the two reads must not be written again.
         let items = inbox.list(Scope::All).await?;
-        let needs = needs(inbox.sites(), cluster, terms.suite, &dossiers).await?;
+        let needs = needs(inbox, terms.suite, &dossiers).await?;
         let mut applications = Vec::with_capacity(dossiers.len());
         for ((mut dossier, need), distrust) in dossiers.into_iter().zip(needs).zip(distrust) {
-            let need =
-                distrust.map(Obstacle::SignerUntrusted).or_else(|| refusal(&dossier)).map_or(need, Need::Blocked);
+            let untrusted = distrust
+                .map(|refusal| Obstacle::SignerUntrusted { reason: Text::new(refusal.japanese(), refusal.english()) });
+            let obstacle = match dossier.standing.stage {
+                Stage::Withdrawal => refusal(&dossier).is_none().then_some(Obstacle::NotRefused),
+                _ => untrusted.or_else(|| refusal(&dossier)),
+            };
+            let need = obstacle.map_or(need, Need::Blocked);
             if dossier.acceptance().is_none() {
                 place(&mut dossier, &need);
             }
@@ -41,9 +48,11 @@ impl Survey {
         Ok(Self { applications, items, terms })
     }
 
-    /// Blocks each application for which there is a reason, unless it is blocked already.
+    /// Blocks each application for which there is a reason, unless it is blocked or refused already.
     pub(super) fn block(&mut self, reason: impl Fn(&Dossier) -> Option<Obstacle>) {
-        for (dossier, need) in self.applications.iter_mut().filter(|(_, need)| !matches!(need, Need::Blocked(_))) {
+        for (dossier, need) in
+            self.applications.iter_mut().filter(|(_, need)| !matches!(need, Need::Blocked(_) | Need::Withdrawal(..)))
+        {
             if let Some(reason) = reason(dossier) {
                 *need = Need::Blocked(reason);
             }
@@ -55,6 +64,31 @@ impl Survey {
     }
 }
 
+/// Returns the next step of each application, according to the sites.
+pub(super) async fn needs(inbox: &Inbox, suite: Suite, dossiers: &[Dossier]) -> Result<Vec<Need>, ApplicationError> {
+    let cluster = &inbox.desk().cluster;
+    let (rules, observed) = (Rules::new(cluster, suite), observe(inbox.sites(), cluster, dossiers).await?);
+    Ok(dossiers.iter().zip(&observed).map(|(dossier, observed)| need(dossier, observed, &rules, now())).collect())
+}
+
+/// Returns what is left of each refused application. A refusal does not wait for facts, but is unfinished without them.
+pub(super) async fn withdrawals(inbox: &Inbox, dossiers: &mut [Dossier]) -> Vec<Need> {
+    let mut observed = observe(inbox.sites(), &inbox.desk().cluster, dossiers).await.unwrap_or_default().into_iter();
+    let need = |dossier: &mut Dossier| {
+        let Some(observed) = observed.next() else { return Need::Withdrawal(vec![Leftover::Unknown], None) };
+        // A registrar that was restored from a backup, or one of version 0.3.0, may not know what the application began.
+        if observed.is_noted && !observed.is_void {
+            if dossier.standing.stage != Stage::Withdrawal && dossier.acceptance().is_none() {
+                (dossier.task, dossier.findings.existing) = (Task::FurtherCard, None);
+            }
+            dossier.standing.stage = Stage::Withdrawal;
+        }
+        let is_begun = dossier.standing.stage == Stage::Withdrawal;
+        Need::Withdrawal(if is_begun { leftovers(dossier, &observed, now()) } else { Vec::new() }, observed.row)
+    };
+    dossiers.iter_mut().map(need).collect()
+}
+
 fn refusal(dossier: &Dossier) -> Option<Obstacle> {
     let signed = dossier.decisions.iter().find(|signed| matches!(signed.decision.verdict, Verdict::Refuse { .. }))?;
     Some(Obstacle::RefusalIgnored { officer: signed.decision.officer.clone() })
@@ -64,14 +98,14 @@ fn refusal(dossier: &Dossier) -> Option<Obstacle> {
 fn place(dossier: &mut Dossier, need: &Need) {
     match need {
         Need::Key | Need::Generation => (dossier.holder, dossier.task) = (dossier.application.holder(), Task::New),
-        Need::Certificate(row) | Need::Orders(Changes { row, .. }) => {
+        Need::Rename(row, _) | Need::Certificate(row) | Need::Orders(Changes { row, .. }) => {
             let (task, doubts) = placement(&dossier.application, row, now());
             if dossier.task != Task::New || row.certificate.is_some() || cards(row).next().is_some() {
-                dossier.task = task;
+                (dossier.task, dossier.findings.existing) = (task, Some((**row).clone()));
             }
             dossier.holder = row.holder.clone();
             dossier.add_doubts(doubts);
         }
-        Need::Blocked(_) => {}
+        Need::Withdrawal(..) | Need::Blocked(_) => {}
     }
 }

@@ -4,6 +4,7 @@ use warifu_protocol::{ClusterRecord, Name, OrderCommand};
 use warifu_threshold::Suite;
 
 /// The suite and the dealer of new keys.
+#[derive(Clone)]
 pub(super) struct Terms {
     pub(super) suite: Suite,
     pub(super) dealer: Option<Name>,

@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files;
-use warifu_sheet::{Column, Sheet, SheetRow, read_sheet, to_csv};
+use warifu_sheet::{Column, Sheet, SheetRow, read_sheet_with, to_csv};
 
+use super::columns::PERSON;
 use super::error::BatchError;
 use super::line::Line;
 
 /// The extensions of the files that are taken from a directory of certificates.
 pub const CERTIFICATE_EXTENSIONS: &[&str] = &["pem", "crt", "cer", "der", "p7b", "p7c"];
 /// The lines of one batch, whose orders are all in memory at once: some hundred megabytes.
-pub(super) const LINES_MAX: usize = 100_000;
+pub(super) const LINES_MAX: usize = warifu_sheet::LINES_MAX;
 /// Largest list: tens of thousands of rows with all the other columns of a spreadsheet, in UTF-16.
 const LIST_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Largest certificate or order file: the certificates of a large CA in one file.
@@ -69,10 +70,9 @@ impl List {
 
     pub(super) fn sheet<const N: usize>(&self, columns: [&Column; N]) -> Result<Sheet<N>, BatchError> {
         let name = self.input.name.clone();
-        match read_sheet(&self.input.bytes, columns, self.as_written) {
+        match read_sheet_with(&self.input.bytes, columns, &PERSON, self.as_written) {
             Err(source) => Err(BatchError::List { name, source }),
             Ok(sheet) if sheet.rows.is_empty() => Err(BatchError::Empty { name, what: "rows".to_owned() }),
-            Ok(sheet) if sheet.rows.len() > LINES_MAX => Err(BatchError::TooLong { max: LINES_MAX }),
             Ok(sheet) => Ok(sheet),
         }
     }

@@ -98,6 +98,12 @@ impl Line {
         (self.id, self.name, self.credential) = (row.holder.to_string(), row.name().to_owned(), Some(row.credential));
     }
 
+    /// Adds a warning to those that the line has.
+    pub(super) fn warn(&mut self, reason: &impl Explain) {
+        let (Text { ja, en }, separator) = (reason.text(), if self.detail.en.is_empty() { "" } else { "; " });
+        self.detail = Text::new(format!("{}{ja}", self.detail.ja), format!("{}{separator}{en}", self.detail.en));
+    }
+
     pub(super) fn refuse(&mut self, reason: &impl Explain) {
         (self.status, self.detail) = (Status::Invalid, reason.text());
     }

@@ -11,6 +11,7 @@ mod csrs;
 mod draft;
 mod enrolment;
 mod error;
+mod identity;
 mod input;
 mod line;
 mod names;

@@ -16,6 +16,9 @@ use super::line::Line;
 use super::reason::{Mention, Reason};
 use crate::facts::Sites;
 
+/// The length of an institution code. Those of the first nine prefectures begin with a zero.
+const CODE_DIGITS: usize = 10;
+
 pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&FACILITY, &FACILITY_NAME])?;
     draft.reading = Some(sheet.reading);
@@ -29,8 +32,12 @@ pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: 
             continue;
         };
         (line.name, line.action) = (row.values[1].clone(), "enrol the facility".to_owned());
+        let is_new = line.id.parse().is_ok_and(|id: Name| !known.contains_key(&id));
+        let is_short = is_new && line.id.len() == CODE_DIGITS - 1 && line.id.bytes().all(|byte| byte.is_ascii_digit());
         let changes = if has_codes && !has_digit(row) {
             Err(Reason::LooksLikeHeader)
+        } else if is_short && !list.as_written {
+            Err(Reason::ShortFacilityCode)
         } else {
             facility_changes(draft, &row.values, &known)
         };

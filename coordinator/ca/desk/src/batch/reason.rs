@@ -22,6 +22,18 @@ messages! {
         SameHolder { earlier: Mention } =>
             "{earlier}に同じ加入者があり、値が異なります。どちらかを削除してください。",
             "{earlier} has the same holder with other values: remove one";
+        OtherPerson { value: String, holder: Name, name: String, number: String } =>
+            "この行の「{value}」は、加入者 {holder}（{name}、{number}）と一致しません。ID かその値を直してください。",
+            "the line has `{value}`, which does not fit holder {holder} ({name}, {number}): correct the identifier or that value";
+        NameUncompared { value: String } =>
+            "この行の「{value}」は、同じ表記の氏名が未登録のため照合できません。本人であることを確認してください。",
+            "the line's `{value}` is NOT COMPARED, because no name in that script is recorded: check that it is this holder";
+        ZerosLost { other: Name } =>
+            "加入者 {other} もいます。先頭の 0 が消えたおそれがあるため、氏名か登録番号の列を追加してください。",
+            "holder {other} exists too, and a spreadsheet may have dropped the zero: add a column with the name or number";
+        ShortFacilityCode =>
+            "医療機関コードは 10 桁です。先頭の 0 が消えていないか確認してください。",
+            "an institution code has ten digits, so this one may have lost a leading zero: correct it, or accept it as written";
         SameIdentifier { earlier: Mention } =>
             "{earlier}に同じ ID があり、値が異なります。",
             "{earlier} has the same identifier with other values";

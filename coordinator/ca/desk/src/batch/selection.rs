@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use warifu_pages::Explain as _;
 use warifu_protocol::directory::{HolderRow, Lookup, Search};
 use warifu_protocol::{CredentialId, Name};
 use warifu_sheet::Column;
 
 use super::columns::{CREDENTIAL, HOLDER};
 use super::error::BatchError;
+use super::identity::{compare, is_confirmed};
 use super::input::{LINES_MAX, List};
 use super::line::{Line, Status};
 use super::reason::{Mention, Reason};
-use crate::directory::{CredentialRef, DirectoryError, find_all, look_up_to_stop};
+use crate::directory::{CredentialRef, DirectoryError, find_all, look_up, look_up_to_stop};
 use crate::facts::{Fact, Sites};
 
 /// The holders of a batch.
@@ -56,7 +58,7 @@ impl Holders {
             is_by_holder: false,
             values: std::array::from_fn(|_| String::new()),
         };
-        let (mut selected, mut keys, mut reading) = (Vec::new(), Vec::new(), None);
+        let (mut selected, mut keys, mut reading, mut stated) = (Vec::new(), Vec::new(), None, Vec::new());
         match self {
             Self::Found(search) => {
                 let page = find_all(sites.client(), search, LINES_MAX).await?;
@@ -85,6 +87,7 @@ impl Holders {
                         Ok(_) | Err(_) => {}
                     }
                     selected.push(Selected { line, row: None, is_by_holder: false, values: row.values });
+                    stated.push(row.further);
                 }
             }
         }
@@ -104,8 +107,61 @@ impl Holders {
                 (one.row, one.is_by_holder) = (row, matches!(key, Lookup::Holder(_)));
             }
         }
+        if let Self::List(list) = self {
+            check_people(sites, &mut selected, stated, list.as_written).await?;
+        }
         settle(&mut selected);
         Ok((selected, reading))
+    }
+}
+
+/// Refuses the lines that may mean another holder than their identifier finds. `stated` has their further columns.
+async fn check_people<const N: usize>(
+    sites: &Sites,
+    selected: &mut [Selected<N>],
+    stated: Vec<Vec<(&'static str, String)>>,
+    as_written: bool,
+) -> Result<(), BatchError> {
+    let (mut places, mut padded) = (Vec::new(), Vec::new());
+    for (place, (one, mut stated)) in selected.iter_mut().zip(stated).enumerate() {
+        let Some(row) = &one.row else { continue };
+        // A list that was exported before a key was replaced has the same holder's earlier credential.
+        if let Some((_, other)) = stated.iter_mut().find(|(kind, _)| *kind == CREDENTIAL.name())
+            && let Some(id) = other.parse().ok().filter(|id| *id != row.credential)
+            && look_up(sites.client(), &[Lookup::Credential(id)])
+                .await?
+                .concat()
+                .iter()
+                .any(|old| old.holder == row.holder)
+        {
+            *other = row.credential.to_string();
+        }
+        if !as_written && row.holder.as_str().bytes().all(|byte| byte.is_ascii_digit()) && !is_confirmed(&stated, row) {
+            let longer =
+                (1..=ZEROS_MAX).filter_map(|zeros| format!("{}{}", "0".repeat(zeros), row.holder).parse().ok());
+            padded.extend(longer.map(Lookup::Holder));
+            places.resize(padded.len(), place);
+        }
+        match compare(&stated, row) {
+            Ok(warning) => one.line.detail = warning.map(|warning| warning.text()).unwrap_or_default(),
+            Err(reason) => one.refuse(&reason),
+        }
+    }
+    for (place, mut rows) in places.into_iter().zip(look_up(sites.client(), &padded).await?) {
+        if let Some(other) = rows.pop() {
+            selected[place].refuse(&Reason::ZerosLost { other: other.holder });
+        }
+    }
+    Ok(())
+}
+
+/// The leading zeros that are tried before a numeric identifier.
+const ZEROS_MAX: usize = 5;
+
+impl<const N: usize> Selected<N> {
+    fn refuse(&mut self, reason: &Reason) {
+        self.line.refuse(reason);
+        self.row = None;
     }
 }
 

@@ -3,7 +3,6 @@
 //! The rows come from the coordinator alone. So each stop names its holder, and no row is a reason to leave a stop out.
 
 use warifu_api::retry::patiently;
-use warifu_pages::Explain as _;
 use warifu_protocol::directory::{Annotation, HolderRow};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderCommand};
@@ -47,11 +46,11 @@ pub(super) async fn plan(
                 let (url, other) = (sites.client().url(), &fact.holder);
                 changes = Err(Reason::OtherHolder { url: url.to_owned(), other: other.clone() });
             }
-            None => line.detail = Reason::NameUnsigned.text(),
+            None => line.warn(&Reason::NameUnsigned),
         }
         if let (Ok(Changes { note, .. }), true) = (&mut changes, is_made(stop, &row)) {
             if signed.contains_key(&row.credential) {
-                line.detail = Reason::StopRepeated { state: row.state }.text();
+                line.warn(&Reason::StopRepeated { state: row.state });
             }
             let mut recorded = None;
             // An earlier run may have ended between the stop and its note.

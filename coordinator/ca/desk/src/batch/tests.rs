@@ -13,7 +13,7 @@ use warifu_pages::Text;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AnchorKind, CredentialId, NamedHolder, OrderCommand, OrderId};
+use warifu_protocol::{AnchorKind, CredentialId, NamedHolder, OrderCommand, OrderId, SubjectFields};
 use warifu_testkit::{Ca, DAY, DESK, Holder, RETIRED, Signer, World, name, set_validity};
 
 use super::certificates::{self, Issuers};
@@ -238,4 +238,45 @@ async fn a_batch_can_run_as_a_task_of_its_own() {
         batch.run(&desk, StopWait::No, &Silent).await
     });
     assert!(matches!(task.await.expect("no panic"), Err(super::BatchError::Connection(_))));
+}
+
+#[test]
+fn line_whose_columns_name_another_person_is_invalid() {
+    let (world, [her, _]) = World::generated();
+    let (kanji, subject) =
+        (Some("髙橋　花子".to_owned()), SubjectFields::new("JP", None, "Hanako Sato", "0771").expect("valid"));
+    let row = HolderRow { holder: name("dentist-771"), kanji, subject, ..row_of(&world, her.credential) };
+    let verdict = |text: String| {
+        let list = List { input: Input { name: String::new(), bytes: text.into() }, as_written: false };
+        let stated = list.sheet(super::selection::ONLY_HOLDER).expect("a list").rows.remove(0).further;
+        super::identity::compare(&stated, &row).ok().map(|warning| warning.is_none())
+    };
+    for (column, hers, anothers) in [
+        ("氏名", "高橋花子", "高橋 花"),
+        ("医師名", "山田［高橋］ 花子", "山田 花子"),
+        ("name", "SATOU Hanako", "Hanako Kato"),
+        ("姓", "高橋", "山田"),
+        ("番号,登録番号", "1,第771号", "1,772"),
+        ("資格", "歯科医師", "医師"),
+        ("credential", &row.credential.to_string(), &"7".repeat(32)),
+    ] {
+        assert_eq!(
+            [hers, anothers].map(|value| verdict(format!("holder,{column}\nx,{value}"))),
+            [Some(true), None],
+            "{column}"
+        );
+    }
+    assert_eq!(
+        ["x,Hanako Sato,771", "x,Taro Sato,771", "id,フリガナ\nx,ヤマダ"].map(|text| verdict(text.into())),
+        [Some(true), None, Some(false)]
+    );
+}
+
+#[tokio::test]
+async fn longest_order_is_accepted_by_nodes_whose_time_is_a_little_behind() {
+    let mut desk = desk_of(&World::founded());
+    desk.order_life_millis = desk.cluster.policy.order_millis_max;
+    let request = crate::Request::order(OrderCommand::RefreshAll { held_by: None });
+    let not_after = desk.plan(request, &Silent).await.expect("a plan").orders()[0].0.body.not_after;
+    assert!(not_after <= now().minus(desk.cluster.policy.clock_skew_millis_max).plus(desk.order_life_millis));
 }

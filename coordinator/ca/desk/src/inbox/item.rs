@@ -1,9 +1,12 @@
 //! An order of the inbox, as verified on this machine.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
+use warifu_facts::applications::credentials_of;
 use warifu_protocol::{
-    ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry, OrderId,
-    Posting, Reference, Sha256, UnixMillis, batch_of,
+    ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry,
+    OrderCommand, OrderId, Posting, Reference, Sha256, UnixMillis, batch_of,
 };
 
 use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus};
@@ -90,6 +93,17 @@ impl Item {
         Ok(item)
     }
 
+    #[must_use]
+    pub fn command(&self) -> Option<&OrderCommand> {
+        self.order.as_ref().map(|order| &order.0.body.command)
+    }
+
+    /// Returns the credentials that the order is about.
+    #[must_use]
+    pub fn credentials(&self) -> Vec<CredentialId> {
+        self.command().map_or_else(|| self.credential.into_iter().collect(), credentials_of)
+    }
+
     /// Returns true if the order needs an approval that this officer can give.
     #[must_use]
     pub fn may_approve(&self, officer: &OfficerEntry) -> bool {
@@ -144,13 +158,32 @@ pub fn is_shown_in_full(reference: &Reference, items: &[Item]) -> bool {
     reference.matches(batch_of(&digests)) && items.iter().all(|item| item.order.is_some())
 }
 
+/// Blocks each binding that an open order is to void. An officer who refuses an application may lack the role that can
+/// decline its binding.
+pub(super) fn block_void_bindings(items: &mut [Item]) {
+    let mut void = BTreeSet::new();
+    for item in items.iter().filter(|item| item.state.is_open() && item.posted_by.is_some()) {
+        if let Some(OrderCommand::AnnotateAll { notes }) = item.command() {
+            void.extend(notes.iter().map(|one| one.note.to_string()));
+        }
+    }
+    for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
+        if let Some(OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. }) =
+            item.command()
+            && void.contains(binding.void_note().note.as_str())
+        {
+            item.state = InboxState::Blocked { reason: "an officer has refused its application".to_owned() };
+        }
+    }
+}
+
 pub(super) const fn false_entry(reason: InboxFault) -> OrderError {
     OrderError::InboxFalse { reason }
 }
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ClusterId, OfficerSignature, OrderCommand};
+    use warifu_protocol::{ClusterId, OfficerSignature};
     use warifu_testkit::{NOW, Officers, name, order_body, unapproved};
 
     use super::*;

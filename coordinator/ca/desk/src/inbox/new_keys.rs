@@ -63,6 +63,7 @@ impl Inbox {
         let size = KeySize::from_bits((*bits).into()).filter(|_| *dealer == officer.officer().id);
         let size = size.ok_or_else(not_ordered)?;
         let (mut tried, mut until) = (BTreeSet::new(), Instant::now() + ABANDONED_WITHIN);
+        let mut is_explained = false;
         loop {
             let found = self.find(&[item.digest]).await?.pop();
             let current = found.ok_or_else(|| OrderError::NotInInbox { reference: Reference::of(item.digest) })?;
@@ -74,6 +75,12 @@ impl Inbox {
                 self.deal_part(item, part, size, officer, progress).await?;
                 until = Instant::now() + ABANDONED_WITHIN;
             } else if Instant::now() < until {
+                if tried.is_empty() && !std::mem::replace(&mut is_explained, true) {
+                    let seconds = DEALING_MILLIS_MAX / 1000;
+                    progress.note(&format!(
+                        "an earlier dealing is still open; the nodes give it up {seconds} s after it began"
+                    ));
+                }
                 let _activity = Activity::start(progress, "waiting for the cluster to finish or abandon a dealing");
                 tokio::time::sleep(PAUSE).await;
             } else {

@@ -7,7 +7,7 @@ use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxQuery, InboxSelection, InboxState, Reference, Sha256};
 
-use super::item::{Item, false_entry};
+use super::item::{Item, block_void_bindings, false_entry};
 use crate::facts::{Fact, Sites};
 use crate::orders::{Desk, InboxFault, OrderError, OrderFile, RequestFault};
 
@@ -58,6 +58,7 @@ impl Inbox {
         let mut items =
             self.read(if scope == Scope::Open { InboxSelection::Open } else { InboxSelection::All }).await?;
         items.retain(|item| scope == Scope::All || item.state.is_open());
+        block_void_bindings(&mut items);
         Ok(items)
     }
 

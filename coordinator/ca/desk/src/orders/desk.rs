@@ -201,7 +201,9 @@ impl Desk {
     }
 
     pub(crate) fn life_millis(&self) -> u64 {
-        self.order_life_millis.min(self.cluster.policy.order_millis_max)
+        // The nodes measure the life from their own time, which may be behind this machine's.
+        let (longest, skew) = (self.cluster.policy.order_millis_max, self.cluster.policy.clock_skew_millis_max);
+        self.order_life_millis.min(longest - (2 * skew).min(longest / 2))
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, owner_only};
 use warifu_protocol::{KeyToDeal, Name, SubjectFields};
-use warifu_sheet::{ListedHolder, read_holders, read_passphrases};
+use warifu_sheet::{ListedHolder, SHEET_LINES_MAX, read_holders_up_to, read_passphrases};
 use zeroize::Zeroizing;
 
 use super::KeyToImport;
@@ -140,7 +140,8 @@ fn holders_in(
     progress: &dyn Progress,
     faults: &mut Vec<KeyFault>,
 ) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
-    let list = read_holders(bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
+    let list = read_holders_up_to(bytes, as_written, SHEET_LINES_MAX)
+        .map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
     progress.note(&format!("{}: {}", path.display(), list.reading));
     faults.extend(list.faults.iter().map(|fault| {
         KeyFault::line(path, fault.line, KeyReason::Row(fault.reason.clone())).with(Remedy::of_line(fault))

@@ -1,14 +1,37 @@
 //! Whether an existing credential is the applicant's, and what her application then asks for.
 
 use warifu_api::ApiClient;
-use warifu_application::{Application, Doubt, Licence, RegistrationNumber, Task};
+use warifu_application::{Application, Dossier, Doubt, Licence, Reason, Refusal, RegistrationNumber, Task};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
 
-use crate::directory::HolderRow;
+use crate::directory::{CardStatus, HolderRow};
 use crate::{Fact, FactsError};
+
+/// An application with a new card also renews a certificate that ends within this time.
+const RENEWAL_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
+
+/// A holder who has the applicant's number.
+#[derive(Clone, Debug)]
+pub struct Existing {
+    pub row: HolderRow,
+    pub cards: Vec<CardStatus>,
+    pub how: Match,
+}
+
+/// How well a holder matches an applicant, from the worst to the best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Match {
+    /// An officer has found that she is another person.
+    AnotherPerson,
+    /// Only the number matches, which a holder of another licence may have too.
+    Number,
+    /// The licence matches too.
+    Licence,
+}
 
 /// Returns true if the card is bound, suspended or waiting for the end of its notice period.
 #[must_use]
@@ -59,17 +82,81 @@ pub async fn has_licence(
 #[must_use]
 pub fn placement(application: &Application, row: &HolderRow, now: UnixMillis) -> (Task, Vec<Doubt>) {
     let card = application.binding.card;
-    let approver = application.bound_card.as_ref().map(|it| CertificateHash::new(sha256(it.certificate.as_slice())));
     // Only a bound card, whose signature nodes verify, or the name in kanji links the signer to the holder.
-    let is_linked = row.kanji.is_some() || approver.is_some_and(|approver| row.cards.contains(&approver));
-    let is_unlinked_card = !is_linked && row.certificate.is_some() && !has_card(row, card);
+    let is_linked = row.kanji.is_some() || approver(application).is_some_and(|approver| row.cards.contains(&approver));
+    let is_unlinked_card = !is_linked && !has_card(row, card);
+    let is_renamed = has_other_kanji(row, application) || !has_latin_name(row, application);
     let found = [
         (Doubt::HolderUncertain, is_unlinked_card || (row.holder != application.holder() && row.certificate.is_none())),
-        (Doubt::NameDiffers, row.kanji.as_ref().is_some_and(|name| !application.has_name(name))),
-        (Doubt::LatinNameDiffers, !has_latin_name(row, application)),
+        (Doubt::NewName, is_renamed),
+        (Doubt::NumberDiffers, !has_number(row, application.licence, &application.registration_number)),
         (Doubt::CredentialSuspended, row.state == CredentialState::Suspended || row.suspended_cards.contains(&card)),
     ];
-    let is_further = row.certificate_ends.is_some_and(|end| end > now) && !has_card(row, card);
+    // A CRL may have listed the certificate.
+    let is_listed = row.state == CredentialState::Suspended && !row.suspended_by_order;
+    let lasts = !is_listed && row.certificate_ends.is_some_and(|end| end > now.plus(RENEWAL_MILLIS));
+    let is_further = lasts && !is_renamed && !has_card(row, card);
     let task = if is_further { Task::FurtherCard } else { Task::Renewal { replaces: row.certificate } };
     (task, found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect())
+}
+
+pub(super) fn has_other_kanji(row: &HolderRow, application: &Application) -> bool {
+    row.kanji.as_ref().is_some_and(|name| !application.has_name(name))
+}
+
+/// Decides what an application asks for: a holder has one key. `is_id_used` says whether the credential that it names
+/// exists.
+pub fn place(
+    dossier: &mut Dossier,
+    existing: Option<Existing>,
+    is_id_used: bool,
+    now: UnixMillis,
+) -> Result<(), Refusal> {
+    let application = &dossier.application;
+    let (named, card) = (application.binding.credential, application.binding.card);
+    dossier.findings.existing = existing.as_ref().map(|one| one.row.clone());
+    let Existing { row, cards: validity, how } = match existing {
+        // The owner of a revoked credential may be another person, which only an officer can tell.
+        Some(Existing { row, how: Match::Licence, .. })
+            if row.state == CredentialState::Revoked
+                && (row.holder == application.holder()
+                    || has_card(&row, card)
+                    || row.kanji.iter().any(|name| application.has_name(name))) =>
+        {
+            return Err(Reason::CredentialRevoked.into());
+        }
+        Some(existing) if existing.row.credential == named => existing,
+        _ if is_id_used => return Err(Reason::CredentialInUse.into()),
+        Some(Existing { row, how: Match::Licence, .. }) => {
+            return Err(Reason::HolderHasCredential.because(row.credential.to_string()));
+        }
+        _ if application.bound_card.is_some() => {
+            return Err(Reason::CardRefused.because("the holder has no bound card"));
+        }
+        other => {
+            // The officer who found another person may have seen another applicant.
+            let doubt = other.map(|Existing { row, how, .. }| match how {
+                Match::AnotherPerson if application.subject().as_ref() == Ok(&row.subject) => Doubt::SubjectTaken,
+                Match::AnotherPerson | Match::Number | Match::Licence => Doubt::HolderUncertain,
+            });
+            (dossier.task, dossier.holder) = (Task::New, application.holder());
+            dossier.add_doubts(doubt);
+            return Ok(());
+        }
+    };
+    let ended = Vec::from_iter(validity.iter().filter(|one| one.has_ended(now)).map(|one| one.card));
+    if approver(application).is_some_and(|approver| !row.cards.contains(&approver) || ended.contains(&approver)) {
+        return Err(Reason::CardRefused.because("the approving card is not bound, or is suspended, revoked or expired"));
+    }
+    if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
+        return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
+    }
+    let (task, doubts) = placement(application, &row, now);
+    dossier.add_doubts((how != Match::Licence).then_some(Doubt::HolderUncertain).into_iter().chain(doubts));
+    (dossier.task, dossier.holder) = (task, row.holder);
+    Ok(())
+}
+
+pub(super) fn approver(application: &Application) -> Option<CertificateHash> {
+    application.bound_card.as_ref().map(|bound| CertificateHash::new(sha256(bound.certificate.as_slice())))
 }

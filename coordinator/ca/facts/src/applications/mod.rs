@@ -1,9 +1,22 @@
-//! How far an application has come, derived from facts. The desk and the registrar must agree on it.
+//! The course of an application, on which the desk and the registrar must agree.
+//!
+//! [`observe`] reads the cluster. All else has no I/O: [`need`] derives the next step, [`orders_for`] its orders, and
+//! [`advance`] is the state machine through which every change of a stored application goes.
 
 mod holder;
+mod machine;
 mod needs;
+mod observed;
 mod obstacle;
+mod orders;
+#[cfg(test)]
+mod tests;
+mod withdrawal;
 
-pub use holder::{cards, has_card, has_licence, has_number, placement};
-pub use needs::{Changes, Need, needs};
-pub use obstacle::{Doubts, IssuedFault, Obstacle};
+pub use holder::{Existing, Match, cards, has_card, has_licence, has_number, place, placement};
+pub use machine::{Checks, Event, Rejection, advance};
+pub use needs::{Changes, Need, Rules, need};
+pub use observed::{Observed, observe, open_entries, revocations};
+pub use obstacle::Obstacle;
+pub use orders::{carries_out, credentials_of, orders_for};
+pub use withdrawal::{is_cluster_clear, leftovers};

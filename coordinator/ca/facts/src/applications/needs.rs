@@ -1,17 +1,19 @@
 //! The next step of an application, according to the sites.
 
-use warifu_application::{Application, Dossier, Issued, Stage, Task};
-use warifu_client::clock::now;
-use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate};
-use warifu_protocol::directory::Annotation;
+use warifu_application::{Application, Dossier, Doubt, Hindrance, Hold, Issued, Leftover, Stage, Task};
+use warifu_client::error::chain;
+use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, names_and_serial};
+use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, ClusterRecord, CredentialChange};
+use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, ClusterRecord, SubjectFields, UnixMillis};
 use warifu_threshold::Suite;
 
-use super::holder::{has_card, has_latin_name, has_number};
+use super::holder::{approver, cards, has_card, has_latin_name, has_number};
+use super::observed::Observed;
 use super::obstacle::{IssuedFault, Obstacle};
-use crate::directory::{HolderRow, Lookup};
-use crate::{Claim, Fact, FactsError, Sites, key_id};
+use super::withdrawal::leftovers;
+use crate::directory::HolderRow;
+use crate::{Fact, key_id};
 
 /// The step that an application needs next.
 #[derive(Clone, Debug)]
@@ -20,134 +22,213 @@ pub enum Need {
     Key,
     /// The end of the key's generation or dealing.
     Generation,
+    /// An order that gives this credential that subject.
+    Rename(Fact<HolderRow>, SubjectFields),
     /// A certificate from the CA for this credential, which has the applicant's name and number.
     Certificate(Fact<HolderRow>),
     /// These orders, which may be none.
     Orders(Changes),
+    /// The withdrawal of what it began, which may be nothing, from this credential.
+    Withdrawal(Vec<Leftover>, Option<Fact<HolderRow>>),
     /// A person, for this reason.
     Blocked(Obstacle),
+}
+
+impl Need {
+    /// Returns the credential that the step changes.
+    #[must_use]
+    pub const fn row(&self) -> Option<&Fact<HolderRow>> {
+        match self {
+            Self::Rename(row, _) | Self::Certificate(row) | Self::Orders(Changes { row, .. }) => Some(row),
+            Self::Withdrawal(_, row) => row.as_ref(),
+            Self::Key | Self::Generation | Self::Blocked(_) => None,
+        }
+    }
 }
 
 /// The changes that a credential still lacks.
 #[derive(Clone, Debug)]
 pub struct Changes {
-    /// The note that names the application in the credential's history.
+    /// The note that names the application in the credential's history, and the holder's name in Japanese.
     pub annotate: bool,
     pub install: bool,
+    /// A revoked or expired card that must make room for the new one.
+    pub unbind: Option<CertificateHash>,
     pub bind: bool,
     pub row: Fact<HolderRow>,
 }
 
-/// Returns the need of each application, in sequence. New holders get keys of this `suite`.
-pub async fn needs(
-    sites: &Sites,
-    cluster: &ClusterRecord,
-    suite: Suite,
-    dossiers: &[Dossier],
-) -> Result<Vec<Need>, FactsError> {
-    let keys = |Dossier { application, .. }: &Dossier| {
-        [Lookup::Credential(application.binding.credential), Lookup::Holder(application.holder())]
-    };
-    let found = sites.look_up(&dossiers.iter().flat_map(keys).collect::<Vec<_>>()).await?;
-    let anchors: Vec<_> = cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect();
-    let mut needs = Vec::with_capacity(dossiers.len());
-    for (dossier, rows) in dossiers.iter().zip(found.chunks_exact(2)) {
-        needs.push(match rows[0].first() {
-            Some(row) => need(dossier, row, suite, &anchors),
-            None if rows[1].iter().all(|row| row.state == CredentialState::Destroyed) => Need::Key,
-            None => Need::Blocked(Obstacle::OtherCredential),
-        });
+impl Changes {
+    pub(super) const fn is_empty(&self) -> bool {
+        !(self.annotate || self.install || self.bind)
     }
-    find_notes(sites, dossiers, &mut needs).await?;
-    Ok(needs)
 }
 
-/// The dossier's task and stage are the registrar's word. They can hold a step back, but never waive a check.
-fn need(dossier: &Dossier, row: &Fact<HolderRow>, suite: Suite, anchors: &[TrustAnchor]) -> Need {
+/// The cluster's anchors, and the suite of new keys.
+#[derive(Debug)]
+pub struct Rules {
+    pub anchors: Vec<TrustAnchor>,
+    suite: Suite,
+}
+
+impl Rules {
+    #[must_use]
+    pub fn new(cluster: &ClusterRecord, suite: Suite) -> Self {
+        Self {
+            anchors: cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect(),
+            suite,
+        }
+    }
+}
+
+/// Returns the next step. No step but a withdrawal follows while the latest checks hold the application.
+#[must_use]
+pub fn need(dossier: &Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) -> Need {
+    if dossier.standing.stage == Stage::Withdrawal {
+        return Need::Withdrawal(leftovers(dossier, observed, now), observed.row.clone());
+    }
+    let need = match &observed.row {
+        Some(row) => step(dossier, row, observed, rules, now).unwrap_or_else(Need::Blocked),
+        None if observed.is_enrolled => Need::Blocked(Obstacle::OtherCredential),
+        None => Need::Key,
+    };
+    let is_carried_out = matches!(&need, Need::Orders(changes) if changes.is_empty());
+    match &dossier.findings.hold {
+        None => need,
+        Some(Hold::Unchecked(_)) if is_carried_out => need,
+        Some(hold) => Need::Blocked(Obstacle::Held { reason: hold.text() }),
+    }
+}
+
+/// The dossier's task and stage are the registrar's word. They can hold a step back, but never waive a check. A doubt
+/// waives one, but only with an officer's signed statement.
+fn step(
+    dossier: &Dossier,
+    row: &Fact<HolderRow>,
+    observed: &Observed,
+    rules: &Rules,
+    now: UnixMillis,
+) -> Result<Need, Obstacle> {
     let application = &dossier.application;
     let is_own = row.holder == application.holder();
     let is_new = dossier.task == Task::New || (is_own && row.certificate.is_none());
     if is_new && !is_own {
-        return Need::Blocked(Obstacle::OtherHolder);
+        return Err(Obstacle::OtherHolder);
     }
-    if !has_number(row, application.licence, &application.registration_number)
-        || (is_new && application.subject().as_ref() != Ok(&row.subject))
-    {
-        return Need::Blocked(Obstacle::OtherSubject {
-            holder: row.holder.clone(),
-            subject: Box::new(row.subject.clone()),
-        });
+    let is_numbered = has_number(row, application.licence, &application.registration_number)
+        || (is_own && dossier.doubts.contains(&Doubt::NumberDiffers));
+    let other_subject = || Obstacle::OtherSubject { holder: row.holder.clone(), subject: row.subject.to_string() };
+    if !is_numbered || (is_new && application.subject().as_ref() != Ok(&row.subject)) {
+        return Err(other_subject());
     }
     if row.state == CredentialState::Generating {
-        return Need::Generation;
+        return Ok(Need::Generation);
     }
-    if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) {
-        return Need::Blocked(Obstacle::CredentialEnded);
+    if has_ended(row) {
+        return Err(Obstacle::CredentialEnded);
+    }
+    if observed.is_void {
+        return Err(Obstacle::BindingVoid);
     }
     let install = row.certificate.is_none() || dossier.task == Task::Renewal { replaces: row.certificate };
     let bind = !has_card(row, application.binding.card);
-    if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(suite) {
-        return Need::Blocked(Obstacle::OtherSuite { suite });
+    if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(rules.suite) {
+        return Err(Obstacle::OtherSuite { suite: rules.suite.to_string() });
+    }
+    let unbind = if bind { room_for_card(dossier, row, observed, now)? } else { None };
+    if install && !has_latin_name(row, application) {
+        let (old, name) = (&row.subject, application.latin_name.as_str());
+        let new = SubjectFields::new(old.country(), old.organization().map(str::to_owned), name, old.serial_number());
+        let new = new.ok().filter(|_| dossier.doubts.contains(&Doubt::NewName));
+        return Ok(Need::Rename(
+            row.clone(),
+            new.ok_or_else(|| Obstacle::OtherName { name: old.common_name().to_owned() })?,
+        ));
+    }
+    // Nodes bind an HPKI card only to its own subject.
+    if bind
+        && application.binding.kind == AuthenticatorKind::HpkiCard
+        && application.subject().as_ref() != Ok(&row.subject)
+    {
+        return Err(other_subject());
     }
     if install {
-        if !has_latin_name(row, application) {
-            return Need::Blocked(Obstacle::OtherName { name: row.subject.common_name().to_owned() });
-        }
-        let Some(issued) = &dossier.issued else { return Need::Certificate(row.clone()) };
-        if let Err(reason) = check_issued(issued, application, row, anchors) {
-            return Need::Blocked(Obstacle::Certificate(Box::new(reason)));
-        }
+        let Some(issued) = &dossier.issued else { return Ok(Need::Certificate(row.clone())) };
+        check_issued(issued, dossier, row, &rules.anchors, now)
+            .map_err(|fault| Obstacle::Certificate { reason: chain(&fault) })?;
     }
-    if bind && dossier.standing.stage == Stage::Notice {
-        return Need::Blocked(Obstacle::BindingCancelled);
+    Ok(Need::Orders(Changes { annotate: !observed.is_noted, install, unbind, bind, row: row.clone() }))
+}
+
+/// Checks that the nodes would bind one more card. Returns the card that must be unbound first.
+fn room_for_card(
+    dossier: &Dossier,
+    row: &HolderRow,
+    observed: &Observed,
+    now: UnixMillis,
+) -> Result<Option<CertificateHash>, Obstacle> {
+    let ended = || observed.cards.cards.iter().filter(|status| status.has_ended(now)).map(|status| status.card);
+    if dossier.standing.stage == Stage::Notice {
+        Err(Obstacle::BindingCancelled)
+    } else if row.suspended_by_order && dossier.standing.stage != Stage::Review {
+        Err(Obstacle::Suspended)
+    } else if approver(&dossier.application)
+        .is_some_and(|card| !row.cards.contains(&card) || ended().any(|one| one == card))
+    {
+        Err(Obstacle::ApproverEnded)
+    } else if cards(row).count() < AUTHENTICATORS_MAX {
+        Ok(None)
+    } else {
+        ended().next().map(Some).ok_or(Obstacle::TooManyCards)
     }
-    Need::Orders(Changes { annotate: true, install, bind, row: row.clone() })
 }
 
 /// Applies the checks of a node, and those that only the application allows.
 fn check_issued(
     issued: &Issued,
-    application: &Application,
+    Dossier { application, doubts, .. }: &Dossier,
     row: &HolderRow,
     anchors: &[TrustAnchor],
+    now: UnixMillis,
 ) -> Result<(), IssuedFault> {
     let parse = |der: &Blob| Certificate::parse(der.as_slice());
     let certificate = parse(&issued.certificate)?;
     let intermediates = issued.intermediates.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let key = certificate.key();
-    let checked = check_signing_certificate(&certificate, key, &row.subject, &intermediates, anchors, now());
+    let checked = check_signing_certificate(&certificate, key, &row.subject, &intermediates, anchors, now);
     let roles = checked?.roles;
     let is_superseded = certificate.not_before() < application.created_at
         && row.certificate_ends.is_some_and(|end| certificate.not_after() < end);
+    let has_other_name = names_and_serial(certificate.der()).0.first().is_some_and(|name| !application.has_name(name));
     let faults = [
         (key_id(key) != row.key, IssuedFault::OtherKey),
         (!roles.iter().any(|role| role == application.licence.role()), IssuedFault::OtherLicence),
+        (has_other_name && doubts.contains(&Doubt::NewName), IssuedFault::OtherName),
         (is_superseded, IssuedFault::Superseded),
     ];
     faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, fault)| Err(fault))
 }
 
-/// Clears [`Changes::annotate`] where the credential's history names the application.
-async fn find_notes(sites: &Sites, dossiers: &[Dossier], needs: &mut [Need]) -> Result<(), FactsError> {
-    let (mut open, mut claims) = (Vec::new(), Vec::new());
-    for (dossier, need) in dossiers.iter().zip(needs) {
-        let Need::Orders(changes) = need else { continue };
-        let (credential, first) = (changes.row.credential, claims.len());
-        // Before a binding, the registrar must not hide an earlier note by naming another source of the licence.
-        let notes = if changes.bind { dossier.possible_notes().into() } else { vec![dossier.note()] };
-        claims.extend(notes.into_iter().map(|note| Claim::Noted(Annotation { credential, note })));
-        open.push((dossier, changes, first..claims.len()));
-    }
-    let shown = sites.check(&claims).await?;
-    for (dossier, changes, places) in open {
-        changes.annotate = !match &shown {
-            Some(shown) => shown[places].contains(&true),
-            None => {
-                let noted = dossier.possible_notes().map(|note| CredentialChange::Annotated { note });
-                let history = sites.client().history(changes.row.credential).await?;
-                history.iter().any(|event| noted.iter().any(|noted| event.change == *noted))
-            }
-        };
-    }
-    Ok(())
+/// Returns the reason why a login with the application's card would fail.
+pub(super) fn hindrance(application: &Application, observed: &Observed, now: UnixMillis) -> Option<Hindrance> {
+    let card = application.binding.card;
+    let Some(row) = observed.row.as_ref().filter(|row| !has_ended(row)) else {
+        return Some(Hindrance::CredentialEnded);
+    };
+    let status = observed.cards.cards.iter().find(|status| status.card == card);
+    let is_valid = Certificate::parse(application.card_certificate.as_slice()).is_ok_and(|own| own.not_after() >= now);
+    let fresh_until = status.and_then(|status| status.crl_fresh_until);
+    let found = [
+        (Hindrance::CertificateEnded, row.certificate_ends < Some(now)),
+        (Hindrance::CredentialSuspended, row.state == CredentialState::Suspended),
+        (Hindrance::CardStopped, !row.cards.contains(&card)),
+        (Hindrance::CardEnded, !is_valid || status.is_some_and(|status| status.is_revoked)),
+        (Hindrance::Unknown, fresh_until.is_none()),
+        (Hindrance::CrlStale, fresh_until < Some(now)),
+    ];
+    found.into_iter().find_map(|(hindrance, is_found)| is_found.then_some(hindrance))
+}
+
+pub(super) const fn has_ended(row: &HolderRow) -> bool {
+    matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed)
 }

@@ -1,51 +1,78 @@
 //! The reasons why an application cannot advance without a person.
 
-use warifu_application::{Doubt, Refusal};
-use warifu_client::error::chain;
+use warifu_pages::{Text, messages};
 use warifu_pki::{CertificateError, SigningCertificateError};
-use warifu_protocol::{Name, SubjectFields};
-use warifu_threshold::Suite;
+use warifu_protocol::Name;
 
-/// The reason why an application is blocked.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum Obstacle {
-    #[error("the holder has got another credential meanwhile; refuse the application")]
-    OtherCredential,
-    #[error("another holder has got its credential identifier meanwhile; refuse the application")]
-    OtherHolder,
-    #[error("its credential was enrolled for another subject ({holder}, {subject}); refuse the application")]
-    OtherSubject { holder: Name, subject: Box<SubjectFields> },
-    #[error("its credential has been revoked or destroyed; refuse the application")]
-    CredentialEnded,
-    #[error("its credential was enrolled with another suite than {suite}; refuse the application")]
-    OtherSuite { suite: Suite },
-    #[error("its credential has the name {name}; rename it, or refuse the application")]
-    OtherName { name: String },
-    #[error("the registrar's certificate cannot be installed: {}; refuse the application", chain(.0))]
-    Certificate(Box<IssuedFault>),
-    #[error("the card's binding was cancelled during its notice period; refuse the application")]
-    BindingCancelled,
-    #[error(
-        "this machine's anchors do not vouch for its signer ({}); refuse it, unless they lack a genuine CA",
-        .0.english()
-    )]
-    SignerUntrusted(Refusal),
-    #[error("{officer} has refused it, but the registrar shows it as open; repeat the refusal")]
-    RefusalIgnored { officer: Name },
-    #[error("a person must check it: {0}")]
-    CheckNeeded(Doubts),
-    #[error("no current officer has signed its acceptance; check it, and accept it by its identifier")]
-    NotAccepted,
+messages! {
+    /// The reason why an application is blocked.
+    pub enum Obstacle {
+        OtherCredential =>
+            "この加入者には、その後に別の鍵が登録されました。申請を却下してください。",
+            "the holder has got another credential meanwhile; refuse the application";
+        OtherHolder =>
+            "申請書の鍵の ID が、別の加入者に使われました。申請を却下してください。",
+            "another holder has got its credential identifier meanwhile; refuse the application";
+        OtherSubject { holder: Name, subject: String } =>
+            "この鍵は別の名義（{holder}、{subject}）で登録されています。申請を却下してください。",
+            "its credential was enrolled for another subject ({holder}, {subject}); refuse the application";
+        CredentialEnded =>
+            "鍵が失効または廃棄されています。申請を却下してください。",
+            "its credential has been revoked or destroyed; refuse the application";
+        OtherSuite { suite: String } =>
+            "この鍵は {suite} 以外の種類で登録されています。申請を却下してください。",
+            "its credential was enrolled with another suite than {suite}; refuse the application";
+        OtherName { name: String } =>
+            "この鍵の氏名は {name} です。氏名を変更するか、申請を却下してください。",
+            "its credential has the name {name}; rename it, or refuse the application";
+        OtherLicence =>
+            "この鍵の証明書は、別の資格のものです。申請を却下してください。",
+            "its credential is certified for another licence; refuse the application";
+        Certificate { reason: String } =>
+            "発行された証明書を登録できません（{reason}）。申請を却下してください。",
+            "the registrar's certificate cannot be installed: {reason}; refuse the application";
+        BindingCancelled =>
+            "カードのひも付けが、予告期間中に取り消されました。申請を却下してください。",
+            "the card's binding was cancelled during its notice period; refuse the application";
+        BindingVoid =>
+            "この申請は以前に却下され、ひも付けが無効になっています。もう一度却下してください。",
+            "its binding is void after an earlier refusal; repeat the refusal";
+        CarriedOut =>
+            "この申請は実行済みで、その後カードのひも付けが解除された可能性があります。履歴を確認して却下するか、申請を指定して進めてください。",
+            "it was carried out before, and its card may have been unbound since; read the credential's history, then \
+             refuse the application, or name it to order again";
+        TooManyCards =>
+            "加入者のカードが上限に達しています。不要なカードのひも付けを解除してください。",
+            "the holder has too many cards; unbind one";
+        ApproverEnded =>
+            "追加を承認したカードが使えなくなりました。申請を却下して、申請し直してもらってください。",
+            "the card that approved the new one is no longer usable; refuse the application, and have her apply again";
+        Suspended =>
+            "加入者が一時停止中のため、カードをひも付けられません。再開するか、申請を却下してください。",
+            "the credential is suspended, so no card can be bound; resume it, or refuse the application";
+        Held { reason: Text } => "{reason}", "{reason}";
+        SignerUntrusted { reason: Text } =>
+            "この端末のトラストアンカーでは署名者を確認できません（{reason}）。認証局の設定漏れでなければ、却下してください。",
+            "this machine's anchors do not vouch for its signer ({reason}); refuse it, unless they lack a genuine CA";
+        RefusalIgnored { officer: Name } =>
+            "{officer} が却下しましたが、登録局では処理中です。もう一度却下してください。",
+            "{officer} has refused it, but the registrar shows it as open; repeat the refusal";
+        CheckNeeded { doubts: Text } => "人の確認が必要です（{doubts}）。", "a person must check it: {doubts}";
+        CardInEffect =>
+            "却下された申請のカードが、ひも付けられています。その後の別の申請によるものでなければ、ただちに申請を指定して進めてください。",
+            "IT IS REFUSED, BUT ITS CARD IS BOUND; unless a later application has bound that, continue it at once by its identifier";
+        NotRefused =>
+            "現在の担当者による却下の署名がありません。確認のうえ、もう一度却下してください。",
+            "no current officer has signed its refusal; check it, and repeat the refusal";
+        NotAccepted =>
+            "現在の担当者による受理の署名がありません。確認のうえ、申請を指定して受理してください。",
+            "no current officer has signed its acceptance; check it, and accept it by its identifier";
+    }
 }
-
-/// The doubts about one application.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{}", .0.iter().map(|doubt| doubt.texts().1).collect::<Vec<_>>().join("; "))]
-pub struct Doubts(pub Vec<Doubt>);
 
 /// The reason why the certificate that the CA issued for an application is refused.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum IssuedFault {
+pub(super) enum IssuedFault {
     #[error(transparent)]
     Malformed(#[from] CertificateError),
     #[error(transparent)]
@@ -54,6 +81,8 @@ pub enum IssuedFault {
     OtherKey,
     #[error("it is for another licence")]
     OtherLicence,
+    #[error("it does not have the new name in Japanese")]
+    OtherName,
     #[error("it begins before the application and ends before the installed one")]
     Superseded,
 }

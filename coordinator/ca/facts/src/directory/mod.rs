@@ -6,9 +6,12 @@ mod queries;
 mod reference;
 
 pub use error::DirectoryError;
-pub use queries::{facilities, find, find_all, look_up, look_up_to_stop, pending_bindings, sessions, terminals};
+pub use queries::{
+    ending_cards, facilities, find, find_all, look_up, look_up_to_stop, pending_bindings, sessions, terminals,
+};
 pub(crate) use queries::{facilities_by_id, terminals_by_id};
 pub use reference::CredentialRef;
 pub use warifu_protocol::directory::{
-    FacilityRow, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX, PendingRow, Person, Search, SessionRow, TerminalRow,
+    CARD_NOTICE_MILLIS, CardRow, CardStatus, FacilityRow, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX, PendingRow,
+    Person, Search, SessionRow, TerminalRow,
 };

@@ -6,11 +6,11 @@ use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::directory::{
-    DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup, PAGE_ROWS_MAX,
-    PendingRow, Search, SessionRow, TerminalRow,
+    CardRow, DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup,
+    PAGE_ROWS_MAX, PendingRow, Search, SessionRow, TerminalRow,
 };
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, Name, TerminalId};
+use warifu_protocol::{Blob, Name, TerminalId, UnixMillis};
 
 use super::error::DirectoryError;
 
@@ -119,6 +119,15 @@ pub async fn pending_bindings(client: &ApiClient) -> Result<Vec<PendingRow>, Dir
         _ => None,
     };
     list(client, |after| DirectoryQuery::PendingBindings { after }, rows).await
+}
+
+/// Lists the cards that are revoked or end before this time, the earliest first. Those whose end is unknown come last.
+pub async fn ending_cards(client: &ApiClient, before: UnixMillis) -> Result<Vec<CardRow>, DirectoryError> {
+    let page =
+        |answer| if let DirectoryAnswer::EndingCards { rows, next } = answer { Some((rows, next)) } else { None };
+    let mut rows = list(client, |after| DirectoryQuery::EndingCards { before, after }, page).await?;
+    rows.sort_by_key(|CardRow { status, .. }| (!status.is_revoked, status.ends.is_none(), status.ends));
+    Ok(rows)
 }
 
 pub(crate) async fn facilities_by_id(client: &ApiClient, ids: &[Name]) -> Result<Vec<FacilityRow>, DirectoryError> {

@@ -4,6 +4,7 @@ use std::fs;
 
 use rcgen::CustomExtension;
 use warifu_application::{Application, Dossier, Doubt, Reason, Stage, Submission, Task};
+use warifu_facts::applications::{Existing, Match, place};
 use warifu_facts::directory::HolderRow;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -14,10 +15,9 @@ use warifu_trial::pki::{Resident, TrialJpkiSignature};
 
 use super::fixture::{JPKI, KEY, Office, certified, pem_of, publish, resident, signed_by};
 use crate::error::Failure;
-use crate::holder::{Existing, place};
 
 fn bare(cms: Vec<u8>) -> Submission {
-    Submission { cms: Blob(cms), application: None }
+    Submission { cms: Blob(cms), application: None, contact: None }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,10 +101,14 @@ async fn what_openssl_signs_is_accepted_and_openssl_accepts_what_a_card_signs() 
         ("-binary -keyopt rsa_padding_mode:pss -outform DER", true, Some(Reason::AlgorithmUnsupported)),
         ("-binary -nodetach", false, Some(Reason::CmsMalformed)),
     ];
+    office.openssl(
+        "smime -sign -binary -nodetach -in a.json -signer card.pem -certfile card.pem -outform DER -out twice",
+    );
+    assert_eq!(office.reason(&bare(fs::read(office.path("twice")).unwrap())).await, None, "the certificate may repeat");
     for (options, with_file, reason) in table {
         office.openssl(&format!("cms -sign -in a.json -signer card.pem -out a.cms {options}"));
         let (cms, application) = (Blob(fs::read(office.path("a.cms")).unwrap()), with_file.then(|| Blob(file.clone())));
-        assert_eq!(office.reason(&Submission { cms, application }).await, reason, "{options}");
+        assert_eq!(office.reason(&Submission { cms, application, contact: None }).await, reason, "{options}");
     }
     fs::write(office.path("own.cms"), office.signed(&application).cms.0).unwrap();
     let at = NOW.as_secs();
@@ -127,7 +131,15 @@ async fn a_name_that_differs_or_has_substitutes_goes_to_a_person() {
         (params.not_before, params.not_after) = (office.hpki.params.not_before, office.hpki.params.not_after);
         signed_by(office.hpki.issue(&params, &*KEY).as_slice(), &application.to_bytes())
     };
-    let table: [(Submission, &[Doubt]); 8] = [
+    let table: [(Submission, &[Doubt]); 9] = [
+        (
+            hpki(
+                "Medical Doctor",
+                "Hanako Takahashi",
+                Application { birth_date: "1985-04-12".parse().ok(), ..office.application(400) },
+            ),
+            &[Doubt::NameDiffers, Doubt::BirthDateStated, Doubt::NumberDiffers],
+        ),
         (office.signed(&good), &[]),
         (of(Resident { substitutes: "高".to_owned(), ..resident() }), &[Doubt::SubstituteCharacters]),
         (of(Resident { name: "鈴木 花子".to_owned(), ..resident() }), &[Doubt::NameDiffers]),
@@ -164,14 +176,23 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
         suite: None,
         key: None,
         certificate,
-        certificate_ends: Some(NOW.plus(DAY)),
+        certificate_ends: Some(NOW.plus(100 * DAY)),
         cards: vec![dossier.application.binding.card],
         suspended_cards: Vec::new(),
         pending_cards: Vec::new(),
     };
     let placed = |row: Option<HolderRow>, is_certain, is_id_used| {
         let mut dossier = dossier.clone();
-        let outcome = place(&mut dossier, row.map(|row| Existing { row, is_certain }), is_id_used, NOW);
+        let outcome = place(
+            &mut dossier,
+            row.map(|row| Existing {
+                row,
+                cards: Vec::new(),
+                how: if is_certain { Match::Licence } else { Match::Number },
+            }),
+            is_id_used,
+            NOW,
+        );
         let Dossier { task, doubts, .. } = dossier;
         outcome.map(|()| (task, doubts)).map_err(|refusal| refusal.reason)
     };
@@ -183,10 +204,14 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
     assert_eq!(placed(None, true, true), Err(Reason::CredentialInUse));
     assert_eq!(placed(Some(own.clone()), true, true), Ok((renewal, vec![])));
     assert_eq!(placed(Some(own.clone()), false, true), Ok((renewal, vec![Doubt::HolderUncertain])));
-    for (kanji, doubts) in [("高橋 花子", vec![]), ("鈴木 花子", vec![Doubt::NameDiffers])] {
+    for (kanji, task, doubts) in
+        [("高橋 花子", Task::FurtherCard, vec![]), ("鈴木 花子", renewal, vec![Doubt::NewName])]
+    {
         let row = HolderRow { kanji: Some(kanji.to_owned()), ..another_card.clone() };
-        assert_eq!(placed(Some(row), true, true), Ok((Task::FurtherCard, doubts)));
+        assert_eq!(placed(Some(row), true, true), Ok((task, doubts)));
     }
+    let ending = HolderRow { certificate_ends: Some(NOW.plus(10 * DAY)), ..another_card.clone() };
+    assert_eq!(placed(Some(ending), true, true), Ok((renewal, vec![Doubt::HolderUncertain])));
     assert_eq!(placed(Some(another_card), true, true), Ok((Task::FurtherCard, vec![Doubt::HolderUncertain])));
     assert_eq!(
         placed(Some(ended), true, true),

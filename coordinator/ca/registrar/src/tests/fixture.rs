@@ -26,10 +26,10 @@ pub(super) const ADDRESS: &str = "東京都千代田区架空町一丁目";
 pub(super) const REGISTER: &str = "\
 licence,registration_number,name,birth_date,registration_date,status
 dentist,100,高橋 花子,1985-04-12,2010-04-20,valid
-dentist,200,高橋 花子,1985-04-12,2010-04-20,withdrawn
+dentist,200,旧姓 花子,1985-04-12,2010-04-20,withdrawn
 dentist,300,別人 太郎,1970-01-02,2010-04-20,valid
-dentist,400,髙橋 花子,1985-04-12,2010-04-20,valid
-dentist,500,高橋 花子,1985-04-12,2011-04-20,valid
+physician,400,髙橋 花子,1985-04-12,2010-04-20,valid
+pharmacist,500,高橋 花子,1985-04-12,2011-04-20,valid
 ";
 
 /// A certificate of [`KEY`].
@@ -62,6 +62,7 @@ pub(super) fn signed_by(certificate: &[u8], file: &[u8]) -> Submission {
     Submission {
         cms: Blob(cms::sign(file, &mut Held(certificate.to_vec()), &Pin::on_reader()).unwrap()),
         application: None,
+        contact: None,
     }
 }
 
@@ -120,9 +121,13 @@ impl Office {
     }
 
     pub(super) fn application_with(&self, number: u64, card: Blob) -> Application {
+        let licence = match number {
+            400 => Licence::Physician,
+            500 => Licence::Pharmacist,
+            _ => Licence::Dentist,
+        };
         let (number, registered) = (number.to_string().parse().unwrap(), "2010-04-20".parse().unwrap());
-        let applicant =
-            Applicant::new("高橋花子", "Hanako Takahashi", Licence::Dentist, number, registered, None).unwrap();
+        let applicant = Applicant::new("高橋花子", "Hanako Takahashi", licence, number, registered, None).unwrap();
         let kind = AuthenticatorKind::MyNumberCard;
         applicant.fill_in(self.cluster.cluster, None, kind, &mut Held(card.0), &Pin::on_reader(), NOW).unwrap()
     }

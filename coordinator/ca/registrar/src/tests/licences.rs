@@ -10,9 +10,10 @@ use crate::licences::Licences;
 use crate::register::Register;
 
 fn read(bytes: &[u8]) -> Result<Vec<String>, String> {
-    let entries = Register::parse(bytes)?.entries.into_iter();
+    let entries = Register::parse(bytes.to_vec())?.entries.into_iter();
     Ok(entries
-        .map(|((licence, number), one)| {
+        .map(|one| {
+            let (licence, number) = (one.licence, one.number);
             format!("{licence} {number} {} {} {} {}", one.name, one.birth_date, one.registration_date, one.is_withdrawn)
         })
         .collect())
@@ -119,4 +120,28 @@ fn the_sample_configuration_is_valid_and_a_wrong_setting_is_named() {
         let error = office.config(|sample| sample.replace(from, to)).unwrap_err().to_string();
         assert!(error.contains(named), "{error}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_namesake_is_a_doubt_and_a_former_surname_is_none() {
+    let mut office = Office::new();
+    for name in ["鈴木［高橋］ 花子", "高橋［鈴木］ 花子"] {
+        office.signer = certified(&JPKI, &Resident { name: name.to_owned(), ..resident() }, NOW.plus(DAY));
+        assert_eq!(office.dossier(&office.application(100)).await.doubts, []);
+    }
+    office.signer = certified(&JPKI, &Resident { name: "山田花子".to_owned(), ..resident() }, NOW.plus(DAY));
+    let mut joined = office.application(100);
+    joined.name = "山田(高橋)花子".parse().unwrap();
+    assert_eq!(office.dossier(&joined).await.doubts, [Doubt::NameDiffers]);
+
+    let office = Office::new();
+    std::fs::write(
+        office.path("register.csv"),
+        format!("{REGISTER}dentist,101,高橋花子,1985-04-12,2010-04-20,valid\n"),
+    )
+    .unwrap();
+    let mut dossier = office.dossier(&office.application(100)).await;
+    assert_eq!(dossier.doubts, [Doubt::Namesake]);
+    dossier.for_released_client();
+    assert_eq!(dossier.doubts, [Doubt::LicenceUnclear]);
 }

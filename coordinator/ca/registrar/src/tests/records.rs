@@ -3,12 +3,13 @@
 use warifu_api::ProblemCode;
 use warifu_application::{Application, Decision, Dossier, Issued, Reason, SignedDecision, Stage, Verdict};
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
+use warifu_facts::applications::{Event, advance};
 use warifu_protocol::{Blob, ClusterId, OfficerRole};
 use warifu_testkit::{DAY, NOW, name};
 
 use super::fixture::{ADDRESS, JPKI, Office, certified, resident, signed_by};
 use crate::error::{Failure, StartError};
-use crate::service::{accepted_before, record};
+use crate::service::accepted_before;
 use crate::store::Store;
 
 fn open(office: &Office) -> Result<Store, StartError> {
@@ -144,11 +145,57 @@ async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
     office.cluster.officers.last_mut().unwrap().role = OfficerRole::Auditor;
     assert!(!accept.is_authorized(&office.cluster), "an auditor");
 
+    let record = |dossier: &mut Dossier, signed| advance(dossier, Event::Decided(signed), NOW).map_err(Failure::from);
     let silent = record(&mut dossier, signed(Verdict::Accept { checked: None }));
     assert!(matches!(silent, Err(Failure::Request { code: ProblemCode::CheckNeeded, .. })));
-    for (decision, stage, count) in [(&accept, Stage::Key, 1), (&accept, Stage::Key, 1), (&refuse, Stage::Refused, 2)] {
+    for (decision, stage, count) in
+        [(&accept, Stage::Key, 1), (&accept, Stage::Key, 1), (&refuse, Stage::Withdrawal, 2)]
+    {
         record(&mut dossier, decision.clone()).unwrap();
         assert_eq!((dossier.standing.stage, dossier.decisions.len()), (stage, count));
     }
     assert!(matches!(record(&mut dossier, accept), Err(Failure::Request { code: ProblemCode::ApplicationClosed, .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_record_is_named_and_a_lost_store_comes_back_only_from_a_backup() {
+    let office = Office::new();
+    let (mut store, mut stored) = (open(&office).unwrap(), Vec::new());
+    for application in [office.application(100), office.application(400)] {
+        stored.push(store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap());
+    }
+    let back_up = |file| {
+        Store::back_up(&office.path("data"), &office.path("sealing.key"), office.cluster.cluster, &office.path(file))
+    };
+    assert_eq!(back_up("first").unwrap().applications, 2);
+    assert!(back_up("first").is_err());
+    let (database, damaged) = (office.path("data/registrar.sqlite"), vec![stored[0].id().to_string()]);
+    let damage = "UPDATE applications SET dossier = substr(dossier, 2) WHERE id = ?1";
+    rusqlite::Connection::open(&database).unwrap().execute(damage, [&damaged[0]]).unwrap();
+    let page = store.page(&[], 0).unwrap();
+    assert_eq!((&page.applications[..], &page.damaged), (&stored[1..], &damaged));
+    assert_eq!(back_up("second").unwrap().damaged, damaged);
+
+    drop(store);
+    std::fs::write(&database, "").unwrap();
+    assert!(matches!(open(&office), Err(StartError::StoreLost { .. })));
+    std::fs::remove_file(&database).unwrap();
+    assert!(matches!(open(&office), Err(StartError::StoreLost { .. })) && back_up("third").is_err());
+    std::fs::copy(office.path("first"), &database).unwrap();
+    assert_eq!(open(&office).unwrap().page(&[], 0).unwrap().applications, stored);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_notice_survives_a_restart_and_is_tried_until_it_is_delivered() {
+    let office = Office::new();
+    let (mut store, application) = (open(&office).unwrap(), office.application(100));
+    store.notifies = true;
+    store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap();
+    drop(store);
+    let store = open(&office).unwrap();
+    let next = |at| store.next_notice(at).unwrap().map(|notice| notice.id);
+    let id = next(NOW).unwrap();
+    assert_eq!([next(NOW), next(NOW.plus(DAY))], [None, Some(id.clone())]);
+    store.delivered(&id).unwrap();
+    assert_eq!(next(NOW.plus(2 * DAY)), None);
 }

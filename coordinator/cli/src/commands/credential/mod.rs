@@ -15,18 +15,18 @@ use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_core::describe;
 use warifu_desk::batch::{BatchRequest, List, read_inputs};
 use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command, card_of};
-use warifu_desk::directory::{CredentialRef, pending_bindings};
+use warifu_desk::directory::{CredentialRef, ending_cards, pending_bindings};
 use warifu_desk::generation::OriginNote;
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand};
+use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand, UnixMillis};
 
 use self::batches::{InstallArgs, StopCredentialsArgs, install, read_authorities, revoke, suspend};
 use self::enrol::{EnrolArgs, enrol};
 use self::find::{FindArgs, find};
 use self::import::{ImportArgs, import};
 use self::renewal::{CsrArgs, RenameArgs, csr, rename};
-use crate::args::{BatchArgs, CardArgs, CardKind, ConnectionArgs, OrderArgs, RowsArgs, TrustArgs};
+use crate::args::{BatchArgs, CardArgs, CardKind, ConnectionArgs, OrderArgs, RowsArgs, TrustArgs, start_time};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -284,6 +284,17 @@ pub(crate) enum CredentialCommand {
         warifu credential find hanako takahashi --state active,suspended\n  \
         warifu credential find --ends-before 2027-05-01 --csv > renewals.csv")]
     Find(Box<FindArgs>),
+    /// List the cards that are revoked or end soon, and have not been replaced
+    #[command(after_help = "Example:\n  warifu credential cards --ends-before 120d --csv > cards.csv")]
+    Cards {
+        /// List the cards that end before this day in Japan (2027-04-01) or within this many days
+        #[arg(long, value_name = "DATE", default_value = "90d", value_parser = start_time)]
+        ends_before: UnixMillis,
+        #[command(flatten)]
+        rows: RowsArgs,
+        #[command(flatten)]
+        connection: ConnectionArgs,
+    },
     /// List the cards whose binding has not taken effect yet
     Pending {
         #[command(flatten)]
@@ -343,6 +354,9 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             batch.run(BatchRequest::Names(List::read(&list, as_written)?), &order, console).await
         }
         CredentialCommand::Find(args) => find(*args, console).await,
+        CredentialCommand::Cards { ends_before, rows, connection } => {
+            rows.print(&ending_cards(&connection.client()?, ends_before).await?, console)
+        }
         CredentialCommand::Pending { rows, connection } => {
             rows.print(&pending_bindings(&connection.client()?).await?, console)
         }
@@ -432,8 +446,13 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             let client = connection.client()?;
             let (credential, history) = (client.credential(credential).await?, client.history(credential).await?);
             let origin = OriginNote::of(&credential, || trust.sites(&connection)).await?;
+            let cards =
+                match (!console.is_json() && !credential.authenticators.is_empty()).then(|| trust.sites(&connection)) {
+                    Some(Ok(sites)) => sites.cards_to_show(credential.credential).await,
+                    Some(Err(_)) | None => Vec::new(),
+                };
             let details = view::Details { credential, history, origin };
-            console.data(&details, || view::details(&details));
+            console.data(&details, || view::details(&details, &cards));
             Ok(())
         }
     }

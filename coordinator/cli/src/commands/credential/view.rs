@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 use warifu_api::{CredentialEvent, CredentialView, Open, PendingView};
+use warifu_client::clock::now;
+use warifu_desk::directory::{CardState, CardStatus};
 use warifu_desk::generation::OriginNote;
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
@@ -50,14 +52,14 @@ fn as_proved<S: serde::Serializer>(note: &Option<OriginNote>, serializer: S) -> 
     serializer.serialize_bool(matches!(note, Some(OriginNote::Proved { .. })))
 }
 
-pub(super) fn details(details: &Details) -> String {
+pub(super) fn details(details: &Details, cards: &[CardStatus]) -> String {
     let rows = details.history.iter().map(|event| {
         let order = event.order.map(|order| order.to_string()).unwrap_or_default();
         [event.at.to_string(), event.index.to_string(), describe_change(&event.change), names(&event.officers), order]
     });
     format!(
         "{}\n\n{}",
-        summary(&details.credential, details.origin.as_ref()),
+        summary(&details.credential, details.origin.as_ref(), cards),
         table(["time", "log index", "event", "approved by", "order"], rows)
     )
 }
@@ -134,7 +136,7 @@ fn key(origin: &Open<Origin>) -> String {
     }
 }
 
-fn summary(view: &CredentialView, origin: Option<&OriginNote>) -> String {
+fn summary(view: &CredentialView, origin: Option<&OriginNote>, cards: &[CardStatus]) -> String {
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => "none".to_owned(),
         Some(Err(error)) => format!("UNREADABLE: {error}"),
@@ -165,7 +167,10 @@ fn summary(view: &CredentialView, origin: Option<&OriginNote>) -> String {
     );
     rows.extend(view.authenticators.iter().map(|bound| {
         let suspended = if bound.suspended { " SUSPENDED: cannot open sessions" } else { "" };
-        ["card".to_owned(), format!("{:?} {}{suspended}", bound.kind, bound.card)]
+        let status = cards.iter().find(|status| status.card == bound.card);
+        let ends = status.and_then(|status| status.ends).map(|at| format!(", until {at}")).unwrap_or_default();
+        let state = CardState::of(status, now());
+        ["card".to_owned(), format!("{:?} {}{suspended} ({state}{ends})", bound.kind, bound.card)]
     }));
     rows.extend(view.pending.iter().map(|pending| {
         let PendingView { card, kind, effective_at, order } = pending;
@@ -209,7 +214,7 @@ mod tests {
             holders: [2, 6].into_iter().filter_map(NodeId::new).collect(),
             origin: Origin::Generated.into(),
         };
-        let shown = summary(&view, None);
+        let shown = summary(&view, None, &[]);
         assert!(shown.lines().any(|row| row.contains("shares on nodes") && row.contains("┆ 2 6 ")), "{shown}");
         let text = list(&[view]);
         let last_two =

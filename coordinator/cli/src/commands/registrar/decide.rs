@@ -5,9 +5,10 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_application::{Dossier, Stage};
+use warifu_client::error::ErrorKind;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::applications::{Registrar, Sitting};
+use warifu_desk::applications::{LeftOut, Registrar, Sitting};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
@@ -41,7 +42,7 @@ pub(crate) struct OfficerArgs {
 }
 
 /// The JSON output.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct Outcome {
     /// The applications that were decided.
     decided: Vec<Sha256>,
@@ -49,6 +50,12 @@ struct Outcome {
     orders: Vec<Item>,
     /// The applications that wait for somebody else.
     waiting: Vec<String>,
+    /// The applications that have failed a fresh check.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    left_out: Vec<Sha256>,
+    /// The refusals that are unfinished.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unfinished: Vec<String>,
 }
 
 /// Three days, so that an order waits in the inbox over a weekend.
@@ -64,15 +71,16 @@ impl OfficerArgs {
     ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let sitting = if ids.is_empty() {
-            let (passed, doubtful): (Vec<_>, Vec<_>) =
-                registrar.client.dossiers(&[Stage::Review]).await?.into_iter().partition(|one| one.doubts.is_empty());
-            if !doubtful.is_empty() {
+            let page = registrar.client.all(&[Stage::Review]).await?;
+            page.warnings().for_each(|warning| console.warn(warning.en));
+            let count = page.applications.len();
+            let sitting = Sitting::accept_passed(inbox, registrar, page.applications, &officer).await?;
+            if let doubtful @ 1.. = count - sitting.decided().len() - sitting.left_out().len() {
                 console.warn(format!(
-                    "{} application(s) need a person and are left out; see `warifu registrar list`",
-                    doubtful.len()
+                    "{doubtful} application(s) need a person and are left out; see `warifu registrar list`"
                 ));
             }
-            Sitting::accept_passed(inbox, registrar, passed, &officer).await?
+            sitting
         } else {
             let dossiers = named(&registrar, ids).await?;
             Sitting::accept(inbox, registrar, dossiers, checked, &officer).await?
@@ -90,8 +98,8 @@ impl OfficerArgs {
     pub(super) async fn resume(&self, ids: &[String], console: Console) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let named = named(&registrar, ids).await?;
-        for dossier in named.iter().filter(|dossier| !Stage::RUNNING.contains(&dossier.standing.stage)) {
-            console.warn(format!("application {} is {}", dossier.short_id(), dossier.standing.stage.texts().1));
+        for dossier in named.iter().filter(|dossier| !Stage::DECIDED.contains(&dossier.standing.stage)) {
+            console.warn(format!("application {}: {}", dossier.short_id(), dossier.standing.text().en));
         }
         let only: Vec<Sha256> = named.iter().map(Dossier::id).collect();
         self.sit(Sitting::resume(inbox, registrar, &only, &officer, &console).await?, &officer, "", console).await
@@ -112,21 +120,30 @@ impl OfficerArgs {
         verb: &str,
         console: Console,
     ) -> Result<(), CommandError> {
-        let (decided, orders, waiting) = (sitting.decided().to_vec(), sitting.orders(), sitting.waiting());
+        let (decided, orders, known) = (sitting.decided().to_vec(), sitting.orders(), sitting.left_out().len());
+        let waiting = Vec::from_iter(sitting.waiting().into_iter().map(|line| line.en));
         if !decided.is_empty() {
             console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(&decided)));
         }
+        decided
+            .iter()
+            .filter(|dossier| !dossier.doubts.is_empty())
+            .filter_map(view::both_people)
+            .for_each(|table| console.print_lines(table));
         sitting.grounds().iter().for_each(|line| console.print(line));
         orders
             .iter()
             .flat_map(|order| warifu_core::describe::order(&order.0.body))
             .for_each(|line| console.print(line));
+        sitting.declined().for_each(|item| console.print(format!("DECLINE: {}", item.title)));
+        sitting.left_out().iter().for_each(|one| console.warn(&one.text.en));
         waiting.iter().for_each(|line| console.print(line));
         if let Some((_, warning)) = sitting.warning() {
             console.warn(warning);
             console.hint("pass `--application-anchors FILE` or set WARIFU_APPLICATION_ANCHORS");
         }
-        let mut outcome = Outcome { decided: Vec::new(), orders: Vec::new(), waiting };
+        let ids = |all: &[LeftOut]| all.iter().map(|one| one.id).collect();
+        let mut outcome = Outcome { waiting, left_out: ids(sitting.left_out()), ..Outcome::default() };
         if sitting.is_empty() || self.dry_run {
             let text = match (self.dry_run, outcome.waiting.len()) {
                 (true, _) => "dry run: nothing was signed".to_owned(),
@@ -136,21 +153,37 @@ impl OfficerArgs {
                 }
             };
             console.data(&outcome, || text);
-            return Ok(());
+            return check_none(sitting.left_out());
         }
         console.confirm(&format!("Sign {} decision(s) and {} order(s)?", decided.len(), orders.len()), self.yes)?;
         if sitting.may_deal(officer) {
             harden_for_keys(|warning| console.warn(warning));
         }
-        outcome.orders = sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?;
-        outcome.decided = decided.iter().map(Dossier::id).collect();
+        let done = sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?;
+        (outcome.decided, outcome.orders, outcome.left_out) = (done.decided, done.items, ids(&done.left_out));
+        outcome.unfinished = done.unfinished.into_iter().map(|line| line.en).collect();
         console.data(&outcome, || summary(&outcome));
+        done.left_out
+            .iter()
+            .skip(known)
+            .map(|one| &one.text.en)
+            .chain(&outcome.unfinished)
+            .for_each(|line| console.warn(line));
+        check_none(&done.left_out)?;
+        if !decided.is_empty() && !outcome.unfinished.is_empty() {
+            return Err(CommandError::RefusalsUnfinished { count: outcome.unfinished.len() });
+        }
         let has_failed = |item: &&Item| matches!(item.state, InboxState::Blocked { .. } | InboxState::Outdated { .. });
         match outcome.orders.iter().filter(has_failed).count() {
             0 => Ok(()),
             count => Err(CommandError::NotApplied { count }),
         }
     }
+}
+
+fn check_none(left_out: &[LeftOut]) -> Result<(), CommandError> {
+    let kind = left_out.iter().map(|one| one.kind).min_by_key(|kind| *kind == ErrorKind::Unknown);
+    kind.map_or(Ok(()), |kind| Err(CommandError::LeftOut { count: left_out.len(), kind }))
 }
 
 async fn named(registrar: &Registrar, ids: &[String]) -> Result<Vec<Dossier>, CommandError> {

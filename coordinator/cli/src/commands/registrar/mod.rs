@@ -3,18 +3,19 @@
 mod decide;
 #[cfg(feature = "embedded")]
 mod serve;
-mod view;
+pub(super) mod view;
+mod withdrawn;
 
 use std::path::{Path, PathBuf};
 
 use warifu_application::{
-    APPLICATION_BYTES_MAX, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms,
+    APPLICATION_BYTES_MAX, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Submission, Verdict, cms,
 };
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{Blob, Note, Sha256};
 
 use self::decide::OfficerArgs;
-use crate::args::{ConnectionArgs, RegistrarArgs};
+use crate::args::{ConnectionArgs, RegistrarArgs, RowsArgs};
 use crate::commands::apply::print_standing;
 use crate::console::{Console, table};
 use crate::error::CommandError;
@@ -25,6 +26,26 @@ pub(crate) enum RegistrarCommand {
     #[cfg(feature = "embedded")]
     #[command(after_help = "Example:\n  warifu registrar serve --config /etc/warifu/registrar.toml")]
     Serve(serve::ServeArgs),
+    /// Copy the registrar's store to a new file, while it runs or not
+    #[cfg(feature = "embedded")]
+    #[command(after_help = "The copy is sealed. Keep the sealing key apart from it.\n\n\
+        Example:\n  warifu registrar backup --config /etc/warifu/registrar.toml --out /backup/2027-01-04.sqlite")]
+    Backup {
+        /// Registrar configuration file (registrar.toml)
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// Write the copy to this file
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+    },
+    /// Create an empty store beside an existing sealing key, if there is no backup to restore
+    #[cfg(feature = "embedded")]
+    #[command(after_help = "Example:\n  warifu registrar new-store --config /etc/warifu/registrar.toml")]
+    NewStore {
+        /// Registrar configuration file (registrar.toml)
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+    },
     /// Hand in a signed application, as a portal does
     #[command(after_help = "Examples:\n  \
         warifu registrar submit application.p7m\n  \
@@ -35,6 +56,9 @@ pub(crate) enum RegistrarCommand {
         /// Application file, if the signature is detached
         #[arg(long, value_name = "FILE")]
         application: Option<PathBuf>,
+        /// Applicant's address for notices, such as an e-mail address; it stays at the registrar
+        #[arg(long, value_name = "ADDRESS")]
+        contact: Option<Note>,
         #[command(flatten)]
         at: Place,
     },
@@ -47,6 +71,9 @@ pub(crate) enum RegistrarCommand {
     },
     /// List the open applications
     List {
+        /// Part of a name, a registration number or an identifier; every word must match
+        #[arg(value_name = "TEXT")]
+        words: Vec<String>,
         /// Also list those that are done or refused
         #[arg(long)]
         all: bool,
@@ -77,20 +104,24 @@ pub(crate) enum RegistrarCommand {
         #[command(flatten)]
         officer: Box<OfficerArgs>,
     },
-    /// Refuse applications, and decline their waiting orders
-    #[command(after_help = "Example:\n  \
+    /// Refuse applications, and withdraw what they have begun
+    #[command(after_help = "It exits with 1 while other officers or the CA still have a part to do.\n\n\
+        Example:\n  \
         warifu registrar refuse 3fa85f64 --reason 'The Latin name is not yours' --approve-with op-1.key")]
     Refuse {
         /// Identifiers of the applications
         #[arg(value_name = "ID", required = true)]
         ids: Vec<String>,
         /// Reason, which the applicant sees
-        #[arg(long, value_name = "TEXT")]
-        reason: Note,
+        #[arg(long, value_name = "TEXT", required_unless_present = "another_person")]
+        reason: Option<Note>,
+        /// The holder with the applicant's number is another person; the applicant can then apply for her own key
+        #[arg(long, conflicts_with = "reason")]
+        another_person: bool,
         #[command(flatten)]
         officer: Box<OfficerArgs>,
     },
-    /// Write, approve and deal whatever the accepted applications need from you next
+    /// Write, approve and deal whatever accepted and refused applications need from you next
     #[command(after_help = "It is safe to repeat, for example after a crash.\n\n\
         Example:\n  warifu registrar continue --approve-with op-1.key")]
     Continue {
@@ -107,6 +138,19 @@ pub(crate) enum RegistrarCommand {
         /// Write `ID.cms`, and `ID.json` for a detached signature, to this directory
         #[arg(long, value_name = "DIR")]
         out: PathBuf,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// List the holders whose licence the register has withdrawn
+    #[command(after_help = "It exits with 1 if it finds any, and with 3 if it cannot check everybody.\n\n\
+        Example:\n  warifu registrar withdrawn --csv > withdrawn.csv\n  \
+        warifu credential suspend --list withdrawn.csv --approve-with op-1.key")]
+    Withdrawn {
+        /// List instead those whom the register neither confirms nor has clearly withdrawn
+        #[arg(long)]
+        unconfirmed: bool,
+        #[command(flatten)]
+        rows: RowsArgs,
         #[command(flatten)]
         at: Place,
     },
@@ -137,30 +181,42 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
     match command {
         #[cfg(feature = "embedded")]
         RegistrarCommand::Serve(args) => serve::run(&args, console).await?,
-        RegistrarCommand::Submit { cms, application, at } => {
+        #[cfg(feature = "embedded")]
+        RegistrarCommand::Backup { config, out } => serve::back_up(&config, &out, console)?,
+        #[cfg(feature = "embedded")]
+        RegistrarCommand::NewStore { config } => serve::new_store(&config, console)?,
+        RegistrarCommand::Withdrawn { unconfirmed, rows, at } => {
+            withdrawn::run(&at.client()?, unconfirmed, rows, console).await?
+        }
+        RegistrarCommand::Submit { cms, application, contact, at } => {
             let application = application.map(|path| read(&path, APPLICATION_BYTES_MAX)).transpose()?;
-            let submission = Submission { cms: read(&cms, cms::CMS_BYTES_MAX)?, application };
+            let submission = Submission { cms: read(&cms, cms::CMS_BYTES_MAX)?, application, contact };
             print_standing(console, &at.client()?.submit(&submission).await?);
         }
         RegistrarCommand::Status { id, at } => print_standing(console, &at.client()?.standing(id).await?),
-        RegistrarCommand::List { all, at } => {
-            let dossiers = at.client()?.dossiers(if all { &[] } else { &Stage::OPEN }).await?;
+        RegistrarCommand::List { words, all, at } => {
+            let found =
+                at.client()?.search_all(if all { &[] } else { &Stage::OPEN }, &words.join(" "), 0, usize::MAX).await?;
+            found.warnings().for_each(|warning| console.warn(warning.en));
+            let dossiers = found.applications;
             let rows: Vec<view::Row<'_>> = dossiers.iter().map(view::Row::of).collect();
             console.data(&rows, || if rows.is_empty() { "no applications".to_owned() } else { view::list(&dossiers) });
         }
         RegistrarCommand::Show { id, at } => {
-            let dossier = at.client()?.dossier(&id).await?;
+            let dossier = at.client()?.fresh_dossier(&id).await?;
             console.data(&dossier, || view::details(&dossier));
         }
         RegistrarCommand::Accept { ids, checked, officer, .. } => {
             officer.accept(&ids, checked.as_ref(), console).await?
         }
-        RegistrarCommand::Refuse { ids, reason, officer } => officer.refuse(&ids, &reason, console).await?,
+        RegistrarCommand::Refuse { ids, reason, officer, .. } => {
+            officer.refuse(&ids, &reason.unwrap_or_else(Verdict::another_person), console).await?
+        }
         RegistrarCommand::Continue { ids, officer } => officer.resume(&ids, console).await?,
         RegistrarCommand::Export { id, out, at } => {
             let client = at.client()?;
             let id = client.dossier(&id).await?.id();
-            let Submission { cms, application } = client.original(id).await?;
+            let Submission { cms, application, .. } = client.original(id).await?;
             files::make_directory(&out)?;
             let mut paths = Vec::new();
             for (ending, content) in [("cms", cms)].into_iter().chain(application.map(|file| ("json", file))) {

@@ -1,6 +1,6 @@
-//! `warifu registrar serve`: the registrar as a process, with its log and signals.
+//! The commands that run on the registrar's machine.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use warifu_client::hardening::harden_agent;
 use warifu_daemon::{Log, Process};
@@ -37,5 +37,19 @@ pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), Comman
         return Err(CommandError::RegistrarStopped);
     }
     tracing::info!("the registrar has stopped");
+    Ok(())
+}
+
+pub(super) fn back_up(config: &Path, out: &Path, console: Console) -> Result<(), CommandError> {
+    harden_agent();
+    let backup = warifu_registrar::back_up(&Config::load(config)?, out)?;
+    console
+        .data(&backup, || format!("{} application(s) written to {} and read back", backup.applications, out.display()));
+    if backup.damaged.is_empty() { Ok(()) } else { Err(CommandError::RecordsDamaged(backup.damaged)) }
+}
+
+pub(super) fn new_store(config: &Path, console: Console) -> Result<(), CommandError> {
+    warifu_registrar::create_store(&Config::load(config)?)?;
+    console.data(&serde_json::json!({ "created": true }), || "an empty store was created".to_owned());
     Ok(())
 }

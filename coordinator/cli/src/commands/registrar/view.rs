@@ -38,15 +38,19 @@ impl<'a> Row<'a> {
     }
 }
 
-pub(super) fn list(dossiers: &[Dossier]) -> String {
+pub(crate) fn list(dossiers: &[Dossier]) -> String {
     let row = |dossier: &Dossier| {
         let application = &dossier.application;
         let doubts: Vec<&str> = dossier.doubts.iter().map(|doubt| doubt.texts().1).collect();
         let remark = match (&dossier.standing.refusal, dossier.standing.stage) {
             (Some(refusal), _) => refusal.reason.code().to_owned(),
-            (None, Stage::Review) if doubts.is_empty() => "passed every check".to_owned(),
-            (None, Stage::Review) => format!("CHECK: {}", doubts.join("; ")),
-            (None, _) => dossier.problem.clone().unwrap_or_default(),
+            (None, Stage::Review) if dossier.has_passed() => "passed every check".to_owned(),
+            (None, Stage::Review) if dossier.problem.is_none() => format!("CHECK: {}", doubts.join("; ")),
+            (None, _) => dossier
+                .problem
+                .clone()
+                .or_else(|| dossier.standing.hindrance.as_ref().map(ToString::to_string))
+                .unwrap_or_default(),
         };
         [
             dossier.short_id(),
@@ -69,6 +73,7 @@ pub(super) fn details(dossier: &Dossier) -> String {
     let compared = [
         ["name".to_owned(), application.name.to_string(), known(identity.name.clone()), known(licence.name.clone())],
         ["Latin name".to_owned(), application.latin_name.clone(), known(identity.latin_name.clone()), known(None)],
+        ["number".to_owned(), application.registration_number.to_string(), known(identity.number.clone()), known(None)],
         ["birth date".to_owned(), day(application.birth_date), day(identity.birth_date), known(None)],
         [
             "registered".to_owned(),
@@ -77,20 +82,49 @@ pub(super) fn details(dossier: &Dossier) -> String {
             day(licence.registration_date),
         ],
     ];
+    let state = |is_invalid: bool| {
+        if is_invalid {
+            "NO LONGER VALID"
+        } else if dossier.is_unchecked() {
+            "valid at an earlier check"
+        } else {
+            "valid"
+        }
+    };
     let mut facts = vec![
         ("application", standing.id.to_string()),
         ("received", format!("{} from {}", standing.received_at, dossier.portal)),
-        ("stage", standing.stage.texts().1.to_owned()),
+        ("stage", standing.text().en),
         ("for", format!("{}: holder {}, credential {}", dossier.task.texts().1, dossier.holder, standing.credential)),
-        ("signature", format!("valid ({}), issued by {}", signer.kind.word(), signer.issuer)),
-        ("revocation", format!("not listed in CRL {} ({})", signer.crl_number, signer.crl)),
-        ("card", format!("valid, and signed its binding ({})", application.binding.card)),
+        (
+            "signature",
+            format!("{} ({}), issued by {}", state(dossier.is_signer_invalid()), signer.kind.word(), signer.issuer),
+        ),
+        (
+            "revocation",
+            format!(
+                "not listed in {}CRL {} ({})",
+                if dossier.is_signer_invalid() { "the earlier " } else { "" },
+                signer.crl_number,
+                signer.crl
+            ),
+        ),
+        (
+            "card",
+            format!("{}, and signed its binding ({})", state(dossier.is_card_invalid()), application.binding.card),
+        ),
         (
             "licence",
-            format!("{} {}: {}", application.licence, application.registration_number, licence.verdict.texts().1),
+            format!(
+                "{} {}: {}",
+                application.licence,
+                application.registration_number,
+                dossier.licence_verdict().texts().1
+            ),
         ),
         ("evidence", licence.evidence.trim().to_owned()),
     ];
+    facts.extend(dossier.card_number().map(|number| ("card's number", number)));
     facts.extend(dossier.doubts.iter().map(|doubt| ("CHECK", doubt.texts().1.to_owned())));
     for decision in dossier.decisions.iter().map(|signed| &signed.decision) {
         let (label, words) = match &decision.verdict {
@@ -103,5 +137,12 @@ pub(super) fn details(dossier: &Dossier) -> String {
     facts.extend(standing.refusal.iter().map(|refusal| ("refusal", refusal.english())));
     facts.extend(dossier.problem.iter().map(|problem| ("PROBLEM", problem.clone())));
     let facts = table(["", ""], facts.into_iter().map(|(label, text)| [label.to_owned(), text]));
-    format!("{facts}\n{}", table(["", "application", "certificate", "register"], compared))
+    let people = both_people(dossier).map(|table| format!("\n\n{table}")).unwrap_or_default();
+    format!("{facts}\n{}{people}", table(["", "application", "certificate", "register"], compared))
+}
+
+pub(super) fn both_people(dossier: &Dossier) -> Option<String> {
+    let known = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+    let rows = dossier.both_people()?.map(|(field, [own, other])| [field.en, known(own), known(other)]);
+    Some(table(["", "applicant", "holder with this number"], rows))
 }

@@ -6,12 +6,12 @@ use anyhow::{Context as _, ensure};
 use rcgen::{PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_api::Problem;
-use warifu_application::{Application, RegistrarClient, Stage};
+use warifu_application::{Application, RegistrarClient, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{Anchors, Sitting};
 use warifu_desk::inbox::Inbox;
-use warifu_desk::{Request, Silent};
+use warifu_desk::{Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
@@ -33,7 +33,9 @@ impl Believed {
     /// Expects an error, or a sitting with nothing to sign, with these words.
     fn unless(&mut self, prepared: anyhow::Result<Sitting>, words: &str) {
         let said = match prepared {
-            Ok(sitting) if sitting.is_empty() => sitting.waiting().join("; "),
+            Ok(sitting) if sitting.is_empty() => {
+                Vec::from_iter(sitting.waiting().into_iter().map(|line| line.en)).join("; ")
+            }
             Ok(_) => "something to sign".to_owned(),
             Err(error) => format!("{error:#}"),
         };
@@ -60,7 +62,7 @@ async fn show(office: &Office, real: &Signed, file: &Signed, changes: &[(&str, V
             "GET /v1/dossiers" => json!({ "applications": [dossier], "next": null }),
             "GET /v1/dossiers/{id}" => dossier.clone(),
             "GET /v1/dossiers/{id}/original" => original.clone(),
-            "POST /v1/originals" => return Some(not_found()),
+            "POST /v1/originals" | "POST /v1/checks" => return Some(not_found()),
             _ => return forward(request),
         };
         Some(Answer { status: 200, body })
@@ -136,7 +138,7 @@ async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Be
     believed.unless(office.prepare(Step::Accept, &forged).await, "anchors do not vouch");
     ensure!(office.prepare(Step::Refuse, &forged).await?.warning().is_none());
     let page = offer_in_console(office).await?;
-    believed.0.extend((!page.contains("anchors do not vouch")).then(|| "the console offers a forgery".to_owned()));
+    believed.0.extend((!page.contains("署名者を確認できません")).then(|| "the console offers a forgery".to_owned()));
     let anchors = office.registrar.anchors.take();
     let page = offer_in_console(office).await?;
     believed.0.extend((!page.contains("トラストアンカーがありません")).then(|| "the console does not warn".to_owned()));
@@ -183,6 +185,7 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
         (&other, vec![content, ("/standing/id", json!(other.id))], "no current officer has signed"),
         (real, vec![("/decisions/0/decision/officer", json!("security-2"))], "has signed its acceptance"),
         (real, vec![("/doubts", json!(["name-differs"]))], "accept it by its identifier"),
+        (real, vec![("/standing/stage", json!(Stage::Withdrawal))], "has signed its refusal"),
         (real, vec![certified(&csr, "Pharmacist", now())?], "it is for another licence"),
         (real, vec![certified(&foreign_csr(office, real)?, "Dentist", now())?], "it is for another key"),
     ] {
@@ -211,6 +214,16 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
         [reopened.clone(), renewal, ("/application", json!(married.application)), ("/standing/id", json!(married.id))];
     show(office, real, &married, &renamed).await?;
     believed.unless(office.prepare(Step::Accept, &married).await, "rename it");
+
+    // It presents an old refusal, and has forgotten the acceptance.
+    let verdict = Verdict::Refuse { reason: "long ago".parse()? };
+    let old = SignedDecision::new(real.application.cluster, real.id, verdict, office.officer(Step::Refuse), now())?;
+    show(office, real, real, &[("/standing/stage", json!(Stage::Withdrawal)), ("/decisions", json!([old]))]).await?;
+    believed.unless(office.prepare(Step::Install, real).await, "ITS CARD IS BOUND");
+    show(office, real, real, &[("/standing/stage", json!(Stage::Review)), ("/decisions", json!([]))]).await?;
+    let stops =
+        office.prepare(Step::Refuse, real).await?.orders().iter().any(|order| order.0.body.command.is_stopping());
+    believed.0.extend((!stops).then(|| "a refusal leaves the card bound".to_owned()));
 
     cluster.order(OrderCommand::UnbindAuthenticator { credential: row.credential, card: row.cards[0] }, None).await?;
     until("the card is unbound", async || Ok(!office.has_result(Step::Bind, real).await?)).await?;
@@ -243,6 +256,7 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
         let signed = office.apply(&[]).await?;
         let subject = SubjectFields::new("JP", None, name, signed.application.registration_number.to_string())?;
         enrol(office, &signed, Enrolment { subject, ..enrolment(&signed)? }).await?;
+        show(office, &signed, &signed, &[]).await?;
         believed.unless(office.prepare(Step::Accept, &signed).await, words);
         let (inbox, officer) = (office.true_inbox.clone(), office.officer(Step::Accept).officer());
         let all =
@@ -324,7 +338,10 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
         Ok(())
     };
     relay.behave(|request, forward| if request.path == "/v1/facts" { Some(not_found()) } else { forward(request) });
-    office.sit(Step::Deal, &signed).await?;
+    ensure!(office.sit(Step::Deal, &signed).await.is_err(), "no key is dealt without fresh checks");
+    let (inbox, dealer) = (&office.true_inbox, office.officer(Step::Deal));
+    let approved = inbox.approve(&office.open_orders(&signed).await?, dealer, StopWait::No, &Silent).await?;
+    inbox.deal(&approved, dealer, &Silent).await?;
     waits_for("older than version 0.4.0").await?;
     ensure!(first_answer(&office, &signed, "old", "").await?.contains("older than"), "a new registrar falls back");
 
@@ -357,6 +374,7 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
 async fn first_answer(office: &Office, signed: &Signed, name: &str, setting: &str) -> anyhow::Result<String> {
     let (files, path) = (&office.files, office.files.directory.join(format!("{name}.toml")));
     let config = fs::read_to_string(&files.config_file)?.replace("\"data\"", &format!("'{name}'\n{setting}"));
+    let config = config.replace("sealing.key", &format!("{name}.key"));
     fs::write(&path, config.replace(files.url.trim_start_matches("https://"), "127.0.0.1:0"))?;
     let serving = warifu_registrar::start(Config::load(&path)?)?;
     let mut connection = files.connection(&office.run.cluster, LocalCluster::CLIENT_CLINIC);

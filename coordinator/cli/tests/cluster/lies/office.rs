@@ -26,11 +26,10 @@ use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, TrialJpkiSignature, signing_validity};
 
 use super::relay::Relay;
-use crate::cluster::applications::Held;
+use crate::cluster::applications::{Held, born};
 use crate::cluster::{Running, running};
 
 pub(super) const NAME: &str = "高橋花子";
-const BORN: &str = "1985-04-12";
 const DENTISTS: usize = 1_000;
 const TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -80,8 +79,9 @@ impl Office {
     pub(super) async fn open() -> anyhow::Result<Self> {
         let run = running().await?;
         let cluster = &run.cluster;
-        let register: String =
-            (1..=DENTISTS).map(|number| format!("dentist,{number},{NAME},{BORN},2010-04-20,valid\n")).collect();
+        let register: String = (1..=DENTISTS)
+            .map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number)))
+            .collect();
         let files = TrialRegistrar::create(cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), &register)?;
         let (desk_to_coordinator, registrar_to_coordinator) =
             (Relay::of_coordinator(cluster)?, Relay::of_coordinator(cluster)?);
@@ -125,11 +125,20 @@ impl Office {
     /// Signs with a certificate that this CA issues for this name.
     pub(super) fn sign(&self, application: Application, ca: &TrialJpkiSignature, name: &str) -> anyhow::Result<Signed> {
         let (name, address) = (name.to_owned(), "試験市1番".to_owned());
-        let resident = Resident { name, substitutes: String::new(), birth_date: BORN.parse()?, address };
+        let resident = Resident {
+            name,
+            substitutes: String::new(),
+            birth_date: born(application.registration_number.to_string().parse()?).parse()?,
+            address,
+        };
         let certificate = ca.issue(&self.key.subject_public_key_info(), &resident, signing_validity(now()))?;
         let file = application.to_bytes();
         let cms = Blob(cms::sign(&file, &mut Held(&self.key, certificate), &Pin::on_reader())?);
-        Ok(Signed { id: Sha256::new(sha256(&file)), application, submission: Submission { cms, application: None } })
+        Ok(Signed {
+            id: Sha256::new(sha256(&file)),
+            application,
+            submission: Submission { cms, application: None, contact: None },
+        })
     }
 
     pub(super) async fn hand_in(&self, application: Application) -> anyhow::Result<Signed> {
@@ -170,7 +179,7 @@ impl Office {
     }
 
     pub(super) async fn sit(&self, step: Step, signed: &Signed) -> anyhow::Result<Vec<Item>> {
-        Ok(self.prepare(step, signed).await?.run(self.officer(step), &Silent).await?)
+        Ok(self.prepare(step, signed).await?.run(self.officer(step), &Silent).await?.items)
     }
 
     /// Repeats a step until it has its result, and waits until the registrar has followed.

@@ -7,11 +7,12 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_application::{Stage, Task};
 use warifu_desk::Silent;
-use warifu_desk::applications::Sitting;
+use warifu_desk::applications::{Outcome, Sitting};
 use warifu_desk::facts::Claim;
 use warifu_desk::inbox::{InboxState, Item};
 use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::directory::Naming;
 use warifu_protocol::{CertificateHash, Enrolment, ObjectVersion, OrderCommand};
 use warifu_testkit::eventually;
 use warifu_trial::cluster::LocalCluster;
@@ -21,7 +22,8 @@ use super::relay::Relay;
 use super::tamper::{LIE_DEADLINE, Lie, Trick, tricks};
 
 /// The registrar's routes whose answers no officer acts on.
-const DISPLAY_ONLY: [&str; 3] = ["POST /v1/applications", "GET /v1/applications/{id}", "GET /v1/erasures"];
+const DISPLAY_ONLY: [&str; 4] =
+    ["GET /v1/licences", "POST /v1/applications", "GET /v1/applications/{id}", "GET /v1/erasures"];
 /// The routes that no ordinary sitting calls, and whose lies `super::applications` tells.
 const COVERED_ELSEWHERE: [&str; 2] = ["GET /v1/dossiers/{id}/original", "GET /v1/holders/{licence}/{number}"];
 
@@ -203,7 +205,10 @@ impl<'a> Trial<'a> {
             Ok(sitting) if is_past && step != Step::Refuse && orders(&sitting) == honest => ("the true orders", false),
             Ok(_) if is_past && !told.is_told() => ("the true orders", false),
             Ok(sitting) => match sitting.run(office.officer(step), &Silent).await {
-                Ok(items) => {
+                Ok(outcome) if !outcome.left_out.is_empty() || !outcome.unfinished.is_empty() => {
+                    ("an error after signing", true)
+                }
+                Ok(Outcome { items, .. }) => {
                     office.true_inbox.sites().confirm(&items.iter().filter_map(claim).collect::<Vec<_>>()).await?;
                     let stage = office.dossier(signed).await?.standing.stage;
                     ensure!(stage != Stage::Review && (stage == Stage::Refused) == (step == Step::Refuse), "{stage:?}");
@@ -272,6 +277,9 @@ async fn check_sitting(office: &Office, sitting: &Sitting, signed: &Signed) -> a
             OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer } => {
                 let wanted = Enrolment { credential, holder: application.holder(), subject: application.subject()? };
                 *enrolments == [wanted] && dealer.as_str() == "security-2"
+            }
+            OrderCommand::RecordNames { names, .. } => {
+                *names == [Naming::Holder { credential, kanji: Some(application.name.clone()), kana: None }]
             }
             OrderCommand::Annotate { note, .. } => note.as_str().contains(&signed.id.to_string()),
             OrderCommand::InstallCertificate { certificate, .. } => {

@@ -33,6 +33,8 @@ messages! {
     enum Label {
         Title => "署名用の鍵を申請する", "Apply for a signing key";
         Name => "氏名", "Name";
+        Kana => "ふりがな", "Name in kana";
+        Contact => "連絡先", "Contact";
         LatinName => "ローマ字氏名", "Name in Latin letters";
         Licence => "資格", "Licence";
         Number => "登録番号", "Registration number";
@@ -55,6 +57,8 @@ pub(crate) struct Fields {
     lang: Option<String>,
     holder: String,
     name: String,
+    kana: String,
+    contact: String,
     latin_name: String,
     licence: String,
     number: String,
@@ -121,6 +125,10 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
         FieldError::LatinName => wrong(Label::LatinName),
         FieldError::BirthDate => wrong(Label::Born),
     })?;
+    let optional = |text: &str, field| {
+        Some(text.trim()).filter(|text| !text.is_empty()).map(str::parse).transpose().map_err(|_| wrong(field))
+    };
+    let (kana, contact) = (optional(&fields.kana, Label::Kana)?, optional(&fields.contact, Label::Contact)?);
     let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
     let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(Label::Password))?;
     // The registrar is asked first, so that no PIN is tried while it is unreachable.
@@ -135,10 +143,12 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
         let kind = kind_of_card(path, card.as_ref());
         applicant.fill_in(app.agent.cluster.cluster, credential, kind, card.as_mut(), &pin, now())
     });
-    let file = application.map_err(|error| of_card(Label::Pin, &error))?.to_bytes();
+    let mut application = application.map_err(|error| of_card(Label::Pin, &error))?;
+    application.kana = kana;
+    let file = application.to_bytes();
     let signed = block_in_place(|| cms::sign(&file, open_signature_card(path, &password)?.as_mut(), &password));
     let submission =
-        Submission { cms: Blob(signed.map_err(|error| of_card(Label::Password, &error))?), application: None };
+        Submission { cms: Blob(signed.map_err(|error| of_card(Label::Password, &error))?), application: None, contact };
     registrar.submit(&submission).await.map_err(|error| failure(language, &error))
 }
 
@@ -159,6 +169,9 @@ pub(crate) async fn standing(
         h2 { (language.pick("申請の状況", "Your application")) }
         @if let Some(refusal) = &standing.refusal {
             p.banner.bad role="alert" { (language.of_pair((refusal.japanese(), refusal.english()))) }
+        } @else if standing.hindrance.is_some() || standing.stage == Stage::Withdrawal {
+            p.banner.bad role="alert" { (standing.text().get(language)) }
+            p { (language.pick("登録局にお問い合わせください。", "Please contact the registration authority.")) }
         } @else {
             p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
             p { (language.of_pair((
@@ -179,7 +192,7 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
     let by_card = app.agent.config.holders_by_card;
     let caption = |title: &Label, help: Text| html! { (title.localize(language)) span.quiet { (help.get(language)) } };
     let input = |title: Label, help: Text, name: &str, value: &str| {
-        html! { label { (caption(&title, help)) input name=(name) value=(value) maxlength="100" required[title != Label::Born]; } }
+        html! { label { (caption(&title, help)) input name=(name) value=(value) maxlength="100" required[![Label::Born, Label::Kana, Label::Contact].contains(&title)]; } }
     };
     let secret = |title: Label, help: Text, name: &str| {
         html! { label { (caption(&title, help)) input type="password" name=(name) maxlength="64" autocomplete="off" required; } }
@@ -205,6 +218,7 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
                 }
             }
             (input(Label::Name, text!("免許証のとおりに", "As on your licence"), "name", &fields.name))
+            (input(Label::Kana, text!("任意。例：しけん はなこ", "Optional"), "kana", &fields.kana))
             (input(Label::LatinName, text!("例：Hanako Shiken", "For example, Hanako Shiken"), "latin_name", &fields.latin_name))
             label {
                 (Label::Licence.localize(language))
@@ -218,6 +232,7 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             (input(Label::Number, text!("例：123456", "For example, 123456"), "number", &fields.number))
             (input(Label::Registered, text!("例：平成22年4月1日、2010/4/1", "For example, 2010-04-01"), "registered", &fields.registered))
             (input(Label::Born, text!("HPKI カードの場合のみ", "Only with an HPKI card"), "born", &fields.born))
+            (input(Label::Contact, text!("任意。お知らせを受け取るメールアドレス", "Optional: an e-mail address for notices"), "contact", &fields.contact))
             (secret(Label::Pin, text!("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
             (secret(Label::Password, text!("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
             button { (language.pick("署名して申請する", "Sign and apply")) }

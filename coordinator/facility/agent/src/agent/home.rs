@@ -10,7 +10,7 @@ use warifu_pages::Language;
 use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
-use crate::agent::pages::{HOME, PageQuery, certificate, clock_time, day, home_address, label};
+use crate::agent::pages::{HOME, PageQuery, card_warning, certificate, clock_time, day, home_address, label};
 use crate::agent::{apply, relay};
 use crate::shared::activity::Wait;
 use crate::shared::error_body::ErrorBody;
@@ -107,6 +107,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                         }
                     }
                     (certificate(app, holder, language))
+                    (card_warning(language, *state.card_ends.lock()))
                 }
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {

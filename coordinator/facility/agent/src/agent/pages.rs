@@ -11,11 +11,14 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::{PinEntry, PinState, open_card};
+use warifu_client::clock::now;
 use warifu_pages::Language;
+use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::{AuthenticatorKind, Name, UnixMillis};
 use zeroize::Zeroizing;
 
 use crate::agent::app::App;
+use crate::shared::cards::card_end;
 use crate::shared::cards::typed_pin;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{hidden, localized, page};
@@ -76,7 +79,13 @@ impl PinPrompt {
     /// Looks at the card with this name or file, without using a try.
     pub(crate) fn of(name: &Path, language: Language, failure: Option<&str>, is_required: bool) -> Self {
         let texts = Texts::of(language);
-        let card = block_in_place(|| open_card(name, None).map(|card| card.describe()));
+        let mut ends = None;
+        let card = block_in_place(|| {
+            open_card(name, None).map(|mut card| {
+                ends = card.certificate().ok().and_then(|certificate| card_end(&certificate));
+                card.describe()
+            })
+        });
         let (on_reader, pin_state) = match &card {
             Ok(card) => (card.pin_entry == PinEntry::Reader, card.pin_state),
             Err(_) => (false, PinState::Unknown),
@@ -98,9 +107,20 @@ impl PinPrompt {
                 input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[is_required] autofocus;
             }
         };
-        let banners = html! { @for text in &banners { p.banner.bad role="alert" { (text) } } };
+        let banners =
+            html! { @for text in &banners { p.banner.bad role="alert" { (text) } } (card_warning(language, ends)) };
         Self { banners, is_locked: pin_state == PinState::Locked, input }
     }
+}
+
+/// Warns of a card that ends soon.
+pub(crate) fn card_warning(language: Language, ends: Option<UnixMillis>) -> Markup {
+    let Some(day) = ends.filter(|ends| *ends < now().plus(CARD_NOTICE_MILLIS)).map(day) else { return html! {} };
+    let text = warifu_pages::text!(
+        "このカードの電子証明書の有効期限は {day} です。更新すると、改めて申請して登録されるまで署名できません。更新の前に、登録局へご相談ください。",
+        "This card's certificate ends on {day}. Once it is renewed, you cannot sign with it until a new application is carried out. Ask the registration authority before you renew it."
+    );
+    html! { p.banner.bad role="status" { (text.get(language)) } }
 }
 
 /// Renders a button that loads the page at `here` again.
@@ -228,3 +248,18 @@ pub(crate) fn day(at: UnixMillis) -> String {
 
 /// The status page. It is also the language switch's target on pages that cannot be shown again.
 pub(crate) const HOME: (&str, &[(&str, &str)]) = ("/", &[]);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_card_is_announced_only_in_its_last_ninety_days() {
+        let warns = |days: u64| {
+            card_warning(Language::Japanese, Some(now().plus(days * warifu_testkit::DAY)))
+                .into_string()
+                .contains("有効期限")
+        };
+        assert_eq!([89, 91].map(warns), [true, false]);
+    }
+}

@@ -57,3 +57,8 @@ pub(crate) fn pin_for(card: &dyn Card, typed: Option<Pin>, trial_pin_file: Optio
         (None, _) => Err(PinError::Malformed.into()),
     }
 }
+
+/// Returns the end of a card's certificate.
+pub(crate) fn card_end(certificate: &[u8]) -> Option<warifu_protocol::UnixMillis> {
+    warifu_pki::Certificate::parse(certificate).ok().map(|certificate| certificate.not_after())
+}

@@ -51,6 +51,8 @@ pub(crate) struct HolderState {
     pub(crate) refused_for_clock: Mutex<Option<Signer>>,
     /// Expiry of the holder's certificate, as of the last login.
     pub(crate) certificate_ends: Mutex<Option<UnixMillis>>,
+    /// Expiry of the card of that login.
+    pub(crate) card_ends: Mutex<Option<UnixMillis>>,
 }
 
 impl HolderState {
@@ -109,6 +111,7 @@ impl HolderState {
             was_asked: AtomicBool::new(false),
             refused_for_clock: Mutex::default(),
             certificate_ends: Mutex::default(),
+            card_ends: Mutex::default(),
         }
     }
 

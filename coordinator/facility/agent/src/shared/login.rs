@@ -16,6 +16,7 @@ use warifu_client::terminal::{
 };
 use warifu_protocol::{Blob, CredentialId, Name, SessionOpening, Statement};
 
+use crate::shared::cards::card_end;
 use crate::shared::cards::{card_hash, pin_for, present, read_card};
 use crate::shared::config::HolderConfig;
 use crate::shared::error_body::ErrorBody;
@@ -226,6 +227,7 @@ impl Agent {
         }
         state.remember(signer);
         *state.certificate_ends.lock() = found.and_then(|found| found.certificate_ends);
+        *state.card_ends.lock() = card_end(opening.card_certificate.as_slice());
         let mut sessions = state.sessions.lock();
         if has_logged_out(&logout) {
             drop(sessions);

@@ -21,6 +21,16 @@ pub enum CardError {
         #[source]
         source: cryptoki::error::Error,
     },
+    /// The token has no key with this label, and does not generate one for its user.
+    #[error(
+        "the token cannot generate the key `{label}`: generate a P-256 key with the token's own tool, as a YubiKey \
+         requires, and select it by its label, such as `Public key for PIV Authentication`"
+    )]
+    NotGenerated {
+        label: String,
+        #[source]
+        source: Box<Self>,
+    },
     /// No token matches the selection.
     #[error(
         "no card matches {wanted}; cards present: {present}. Insert the card, check the reader, or select another token"

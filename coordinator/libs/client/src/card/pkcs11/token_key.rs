@@ -59,7 +59,10 @@ impl TokenKey {
             let failed = |error| token.failed("preparing the key on the token", error);
             let template = [Attribute::Class(ObjectClass::PUBLIC_KEY), Attribute::Label(key_label.into())];
             let object = match session.find_objects(&template).map_err(failed)?[..] {
-                [] => generate(session, key_label).map_err(failed)?,
+                [] => generate(session, key_label).map_err(|error| CardError::NotGenerated {
+                    label: key_label.to_owned(),
+                    source: failed(error).into(),
+                })?,
                 [object] => object,
                 ref several => {
                     return Err(CardError::SeveralObjects {

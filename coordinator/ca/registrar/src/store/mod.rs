@@ -1,51 +1,36 @@
 //! The SQLite store. Everything about a person is sealed; only hashes, stages and times are plain.
 
-use std::path::Path;
+mod backup;
+mod file;
+mod outbox;
 
-use rusqlite::{Connection, OptionalExtension as _, Params, params};
+use rusqlite::{Connection, Params, params};
 use warifu_api::ProblemCode;
-use warifu_application::{Dossier, DossierPage, Erasure, ErasurePage, Reason, Stage, Submission};
-use warifu_client::files::{self, FileLock};
+use warifu_application::{Dossier, DossierPage, Erasure, ErasurePage, Licence, Reason, Stage, Submission, Verdict};
+use warifu_client::files::FileLock;
+use warifu_core::directory::has_words;
+use warifu_facts::applications::is_cluster_clear;
 use warifu_pki::Certificate;
-use warifu_protocol::{ClusterId, Sha256, UnixMillis};
+use warifu_protocol::{CredentialId, Name, Sha256, UnixMillis};
 
-use crate::error::{Failure, StartError};
+pub use self::backup::Backup;
+use self::file::SCHEMA_VERSION;
+use crate::error::Failure;
 use crate::seal::Sealer;
 
 /// The registrar's records. Every change is durable when its call returns.
 pub(crate) struct Store {
     database: Connection,
     sealer: Sealer,
+    /// True if changes queue notices.
+    pub(crate) notifies: bool,
     _lock: FileLock,
 }
 
-/// `secure_delete` overwrites erased rows. A rollback journal, unlike a write-ahead log, keeps no old pages afterwards.
-const PRAGMAS: &str = "PRAGMA secure_delete = ON; PRAGMA journal_mode = DELETE; PRAGMA synchronous = EXTRA;";
-const SCHEMA_VERSION: i64 = 1;
-const SCHEMA: &str = "
-    CREATE TABLE key_check (sealed BLOB NOT NULL);
-    CREATE TABLE applications (
-        position INTEGER PRIMARY KEY AUTOINCREMENT,
-        id TEXT NOT NULL UNIQUE,
-        stage TEXT NOT NULL,
-        received_at INTEGER NOT NULL,
-        kept_from INTEGER NOT NULL,
-        credential TEXT NOT NULL,
-        nonce BLOB NOT NULL UNIQUE,
-        holder BLOB NOT NULL,
-        card BLOB NOT NULL,
-        dossier BLOB NOT NULL,
-        original BLOB NOT NULL
-    );
-    CREATE INDEX by_stage ON applications (stage, position);
-    CREATE INDEX by_retention ON applications (kept_from);
-    CREATE INDEX by_credential ON applications (credential);
-    CREATE INDEX by_holder ON applications (holder);
-    CREATE INDEX by_card ON applications (card);
-    CREATE TABLE erasures (position INTEGER PRIMARY KEY AUTOINCREMENT, record TEXT NOT NULL);";
-
 /// Rows in one response, and erasures in one transaction. A dossier has about 8 KiB.
 const PAGE_ROWS: usize = 100;
+/// Fewer digits of an identifier would select an application by accident.
+pub(crate) const ID_DIGITS_MIN: usize = 8;
 /// Refused applications of one card, beyond which those that the register refuses are not kept.
 const REFUSED_MAX: i64 = 10;
 /// A year of 365.25 days and one day more, so that leap years never shorten a retention.
@@ -55,31 +40,14 @@ const fn retention_millis(years: u16) -> u64 {
 }
 
 impl Store {
-    /// Opens the store in `data`. A new store gets a new sealing key, unless that file exists.
-    pub(crate) fn open(data: &Path, sealing_key: &Path, cluster: ClusterId) -> Result<Self, StartError> {
-        files::make_directory(data)?;
-        files::restrict_directory(data)?;
-        let path = data.join("registrar.sqlite");
-        let lock = files::try_lock_beside(&path)?.ok_or_else(|| StartError::Running { data: data.to_owned() })?;
-        if !path.exists() && !sealing_key.exists() {
-            Sealer::generate(sealing_key)?;
-        }
-        let sealer = Sealer::load(sealing_key, cluster)?;
-        let database =
-            connect(&path, &sealer).map_err(|reason| StartError::Store { path, reason: reason.to_string() })?;
-        Ok(Self { database, sealer, _lock: lock })
-    }
-
     /// Returns the stored application that this one repeats.
     ///
     /// # Errors
     /// [`Reason::Replay`] if another application, or another signer, has used its nonce.
     pub(crate) fn repeated(&self, new: &Dossier) -> Result<Option<Dossier>, Failure> {
         let [nonce, ..] = self.tags(new);
-        match self.select("nonce = ?1", [nonce])?.pop() {
-            Some((_, old))
-                if old.application == new.application && old.signer.certificate == new.signer.certificate =>
-            {
+        match self.all_intact("nonce = ?1", [nonce])?.pop() {
+            Some(old) if old.application == new.application && old.signer.certificate == new.signer.certificate => {
                 Ok(Some(old))
             }
             Some(_) => Err(Reason::Replay.into()),
@@ -102,15 +70,24 @@ impl Store {
                 return Ok(dossier);
             }
         } else {
-            if self.exists("holder = ?1 AND stage != 'done'", [&holder])? {
+            if self.select("holder = ?1", [&holder])?.applications.iter().any(is_open) {
                 return Err(Reason::ApplicationOpen.into());
             }
-            if self.exists("credential = ?1 AND holder != ?2", params![credential, holder])? {
+            let others = self.select("credential = ?1 AND holder != ?2", params![credential, holder])?.applications;
+            if others.iter().any(|other| other.standing.stage != Stage::Refused) {
                 return Err(Reason::CredentialInUse.into());
             }
-            if self.exists("card = ?1 AND holder != ?2", [&card, &holder])? {
+            if self.select("card = ?1", [&card])?.applications.iter().any(is_open) {
                 return Err(Reason::CardInUse.into());
             }
+        }
+        let transaction = self.database.unchecked_transaction()?;
+        if standing.stage == Stage::Review {
+            // Only a damaged record can be left in that stage, and this one replaces it.
+            self.database.execute(
+                "UPDATE applications SET stage = 'refused' WHERE holder = ?1 AND +stage = 'review'",
+                [&holder],
+            )?;
         }
         self.database.execute(
             "INSERT INTO applications (id, stage, received_at, kept_from, credential, nonce, holder, card, dossier, original)
@@ -127,6 +104,8 @@ impl Store {
                 self.sealer.seal(&format!("original {id}"), original),
             ],
         )?;
+        self.announce(None, &dossier, standing.received_at)?;
+        transaction.commit()?;
         Ok(dossier)
     }
 
@@ -144,10 +123,13 @@ impl Store {
             let issued = new.issued.as_ref().and_then(|issued| Certificate::parse(issued.certificate.as_slice()).ok());
             let kept_from = issued.map_or(now, |certificate| certificate.not_after().max(now));
             let sealed = self.sealer.seal(&format!("dossier {id}"), &new);
+            let transaction = self.database.unchecked_transaction()?;
             self.database.execute(
                 "UPDATE applications SET stage = ?2, kept_from = max(kept_from, ?3), dossier = ?4 WHERE id = ?1",
                 params![id.to_string(), new.standing.stage.word(), number(kept_from), sealed],
             )?;
+            self.announce(Some(&old), &new, now)?;
+            transaction.commit()?;
         }
         Ok(new)
     }
@@ -155,9 +137,9 @@ impl Store {
     /// Returns the one application whose identifier begins with `prefix`.
     pub(crate) fn find(&self, prefix: &str) -> Result<Dossier, Failure> {
         // The letter g sorts after every hexadecimal digit.
-        let mut found = self.select("id >= ?1 AND id < ?1 || 'g' LIMIT 2", [prefix])?;
+        let mut found = self.all_intact("id >= ?1 AND id < ?1 || 'g' LIMIT 2", [prefix])?;
         match (found.pop(), found.is_empty()) {
-            (Some((_, dossier)), true) => Ok(dossier),
+            (Some(dossier), true) => Ok(dossier),
             (Some(_), false) => Err(Failure::request(
                 409,
                 ProblemCode::ApplicationAmbiguous,
@@ -171,8 +153,37 @@ impl Store {
         }
     }
 
-    /// Returns the application as it was handed in.
+    /// Returns the applications of the holder with this identifier, oldest first.
+    pub(crate) fn of_holder(&self, holder: &Name) -> Result<Vec<Dossier>, Failure> {
+        Ok(self.select("holder = ?1 ORDER BY position", [self.holder_tag(holder)])?.applications)
+    }
+
+    /// Returns the credentials that officers have found not to be this applicant's.
+    pub(crate) fn other_people(&self, holder: &Name) -> Result<Vec<CredentialId>, Failure> {
+        let (verdict, mut others) = (Verdict::Refuse { reason: Verdict::another_person() }, Vec::new());
+        for Dossier { standing, decisions, findings, .. } in self.of_holder(holder)? {
+            if decisions.iter().any(|signed| signed.decision.verdict == verdict) {
+                others.push(findings.existing.map_or(standing.credential, |row| row.credential));
+            } else if standing.stage == Stage::Done {
+                others.retain(|other| *other != standing.credential);
+            }
+        }
+        Ok(others)
+    }
+
+    /// Returns the applications that were carried out for a credential, the latest first.
+    pub(crate) fn done_for(&self, credential: CredentialId) -> Result<Vec<Dossier>, Failure> {
+        // The plus sign keeps SQLite from choosing the index of stages.
+        let condition = "credential = ?1 AND +stage = 'done' ORDER BY position DESC";
+        Ok(self.select(condition, [credential.to_string()])?.applications)
+    }
+
+    /// Returns the application as it was handed in, without its contact.
     pub(crate) fn original(&self, id: Sha256) -> Result<Submission, Failure> {
+        Ok(Submission { contact: None, ..self.submission(id)? })
+    }
+
+    fn submission(&self, id: Sha256) -> Result<Submission, Failure> {
         let id = self.find(&id.to_string())?.id().to_string();
         let sealed: Vec<u8> =
             self.database.query_row("SELECT original FROM applications WHERE id = ?1", [&id], |row| row.get(0))?;
@@ -181,11 +192,24 @@ impl Store {
 
     /// Returns the applications in these stages, or in any, that follow the position `after`.
     pub(crate) fn page(&self, stages: &[Stage], after: i64) -> Result<DossierPage, Failure> {
+        self.search(stages, "", after)
+    }
+
+    /// As [`Self::page`], without the applications that lack a word of `text`. Names are sealed, so only a registration
+    /// number and a credential are found by an index.
+    pub(crate) fn search(&self, stages: &[Stage], text: &str, after: i64) -> Result<DossierPage, Failure> {
         let words: Vec<String> = stages.iter().map(|stage| format!("'{}'", stage.word())).collect();
-        let filter = if stages.is_empty() { String::new() } else { format!("AND stage IN ({})", words.join(",")) };
-        let rows = self.select(&format!("position > ?1 {filter} ORDER BY position LIMIT {PAGE_ROWS}"), [after])?;
-        let next = rows.get(PAGE_ROWS - 1).map(|(position, _)| *position);
-        Ok(DossierPage { applications: rows.into_iter().map(|(_, dossier)| dossier).collect(), next })
+        let mut filter = if stages.is_empty() { String::new() } else { format!("AND stage IN ({})", words.join(",")) };
+        if let Ok(credential) = text.parse::<CredentialId>() {
+            filter = format!("{filter} AND credential = '{credential}'");
+        } else if let Some(number) = text.parse().ok().filter(|_| text.len() < ID_DIGITS_MIN || !text.is_ascii()) {
+            let tags =
+                Licence::ALL.map(|licence| format!("x'{}'", hex::encode(self.holder_tag(&licence.holder(&number)))));
+            filter = format!("{filter} AND holder IN ({})", tags.join(","));
+        }
+        let mut page = self.select(&format!("position > ?1 {filter} ORDER BY position LIMIT {PAGE_ROWS}"), [after])?;
+        page.applications.retain(|dossier| text.is_empty() || is_found_by(dossier, text));
+        Ok(page)
     }
 
     /// Counts the applications in one stage.
@@ -217,7 +241,9 @@ impl Store {
         for (id, stage, received_at) in rows {
             let erasure = Erasure {
                 id: id.parse().map_err(|_| damaged(&id))?,
-                stage: serde_json::from_value(stage.into()).map_err(|_| damaged(&id))?,
+                // Released clients read these records.
+                stage: serde_json::from_value(stage.replace("withdrawal", "refused").into())
+                    .map_err(|_| damaged(&id))?,
                 received_at: UnixMillis(received_at.unsigned_abs()),
                 erased_at: now,
                 keep_years,
@@ -241,50 +267,71 @@ impl Store {
         Ok(ErasurePage { erasures: erasures.map_err(Failure::unavailable)?, next })
     }
 
-    fn select(&self, condition: &str, values: impl Params) -> Result<Vec<(i64, Dossier)>, Failure> {
-        let sql = format!("SELECT position, id, dossier FROM applications WHERE {condition}");
-        let rows: Vec<(i64, String, Vec<u8>)> =
-            self.database.prepare(&sql)?.query_map(values, |row| row.try_into())?.collect::<Result<_, _>>()?;
-        let open = |(position, id, sealed): (i64, String, Vec<u8>)| {
-            Ok((position, self.sealer.open(&format!("dossier {id}"), &sealed).ok_or_else(|| damaged(&id))?))
-        };
-        rows.into_iter().map(open).collect()
+    fn select(&self, condition: &str, values: impl Params) -> Result<DossierPage, Failure> {
+        select(&self.database, &self.sealer, condition, values)
     }
 
-    /// Returns true if an application that is not refused meets the condition.
-    fn exists(&self, condition: &str, values: impl Params) -> Result<bool, Failure> {
-        let sql = format!("SELECT 1 FROM applications WHERE stage != 'refused' AND {condition} LIMIT 1");
-        Ok(self.database.query_row(&sql, values, |_| Ok(())).optional()?.is_some())
+    fn all_intact(&self, condition: &str, values: impl Params) -> Result<Vec<Dossier>, Failure> {
+        let page = self.select(condition, values)?;
+        page.damaged.first().map_or(Ok(page.applications), |id| Err(damaged(id)))
     }
 
     /// Returns the tags of an application's nonce, holder and card.
     fn tags(&self, Dossier { application, .. }: &Dossier) -> [Vec<u8>; 3] {
-        let holder = application.licence.holder(&application.registration_number);
-        [
-            format!("nonce {}", application.nonce),
-            format!("holder {holder}"),
-            format!("card {}", application.binding.card),
-        ]
-        .map(|text| self.sealer.tag(&text))
+        let [nonce, card] = [format!("nonce {}", application.nonce), format!("card {}", application.binding.card)]
+            .map(|text| self.sealer.tag(&text));
+        [nonce, self.holder_tag(&application.holder()), card]
+    }
+
+    fn holder_tag(&self, holder: &Name) -> Vec<u8> {
+        self.sealer.tag(&format!("holder {holder}"))
     }
 }
 
-fn connect(path: &Path, sealer: &Sealer) -> Result<Connection, Box<dyn std::error::Error>> {
-    let mut database = Connection::open(path)?;
-    database.execute_batch(PRAGMAS)?;
-    match database.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0))? {
-        0 => {
-            let transaction = database.transaction()?;
-            transaction.execute_batch(&format!("{SCHEMA} PRAGMA user_version = {SCHEMA_VERSION};"))?;
-            transaction.execute("INSERT INTO key_check VALUES (?1)", [sealer.seal("key check", &())])?;
-            transaction.commit()?;
+/// Reads rows, and names those that are damaged. The page has a `next` if it is full.
+fn select(
+    database: &Connection,
+    sealer: &Sealer,
+    condition: &str,
+    values: impl Params,
+) -> Result<DossierPage, Failure> {
+    let mut statement = database
+        .prepare(&format!("SELECT position, id, dossier, original, credential FROM applications WHERE {condition}"))?;
+    let (mut rows, mut page) = (statement.query(values)?, DossierPage::default());
+    while let Some(row) = rows.next()? {
+        let bytes = |column| row.get_ref(column).ok().and_then(|value| value.as_bytes().ok()).unwrap_or_default();
+        let id = bytes(1).escape_ascii().to_string();
+        let original = sealer.open::<serde::de::IgnoredAny>(&format!("original {id}"), bytes(3));
+        match original.and_then(|_| sealer.open(&format!("dossier {id}"), bytes(2))) {
+            Some(dossier) => page.applications.push(dossier),
+            None => {
+                page.damaged.push(id);
+                page.damaged_credentials.extend(bytes(4).escape_ascii().to_string().parse::<CredentialId>());
+            }
         }
-        SCHEMA_VERSION => {}
-        _ => return Err("a later release wrote it; upgrade the registrar".into()),
+        page.next = (page.applications.len() + page.damaged.len() >= PAGE_ROWS).then_some(row.get(0)?);
     }
-    let check: Vec<u8> = database.query_row("SELECT sealed FROM key_check", [], |row| row.get(0))?;
-    sealer.open::<()>("key check", &check).ok_or("it belongs to another sealing key or another genesis")?;
-    Ok(database)
+    Ok(page)
+}
+
+/// Returns true if the application keeps its holder and its card from another.
+fn is_open(dossier: &Dossier) -> bool {
+    Stage::OPEN.contains(&dossier.standing.stage) && !is_cluster_clear(dossier)
+}
+
+fn is_found_by(Dossier { standing, application, holder, .. }: &Dossier, text: &str) -> bool {
+    let (kana, number) =
+        (application.kana.as_ref().map_or("", |kana| kana.as_str()), application.registration_number.to_string());
+    let fields = [
+        application.name.as_str(),
+        kana,
+        &application.latin_name,
+        &number,
+        holder.as_str(),
+        application.licence.texts().0,
+    ];
+    let ids = [standing.id.to_string(), standing.credential.to_string()];
+    has_words(&fields, text) || (text.len() >= ID_DIGITS_MIN && ids.iter().any(|id| id.starts_with(text)))
 }
 
 fn number(time: UnixMillis) -> i64 {
@@ -292,5 +339,7 @@ fn number(time: UnixMillis) -> i64 {
 }
 
 fn damaged(id: &str) -> Failure {
-    Failure::Unavailable(format!("the record of application {id} is damaged; restore the registrar's store"))
+    Failure::Unavailable(format!(
+        "the record of application {id} is damaged; restore the registrar's store, or have the applicant apply again"
+    ))
 }

@@ -1,0 +1,97 @@
+//! The forms that enrol or rename one person.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::routing::get;
+use maud::{Markup, html};
+use warifu_client::text::half_width;
+use warifu_desk::batch::{Input, List};
+use warifu_desk::directory::{CredentialRef, HolderRow, Tabular, csv};
+use warifu_desk::orders::Attachment;
+use warifu_desk::{Plan, Request, Silent};
+use warifu_pages::text;
+use warifu_protocol::directory::Naming;
+use warifu_protocol::{CredentialId, Note, OrderCommand, SubjectFields, printable};
+
+use super::batches::{key_fields, note, start_enrolment};
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::offers::Offer;
+use crate::orders::with_plan;
+use crate::page::{Page, Tab};
+use crate::submission::Submission;
+use crate::widgets::{Tone, remarks};
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/enrol", get(ask).post(enrol))
+}
+
+/// The form as a list of one line, so that it gets every check of a list.
+impl Tabular for &Submission {
+    const HEADER: &'static [&'static str] = &["holder", "common_name", "serial_number", "kanji", "kana"];
+
+    fn cells(&self) -> Vec<String> {
+        Self::HEADER.iter().map(|field| self.text(field).to_owned()).collect()
+    }
+}
+
+async fn ask(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let content = html! {
+        form.card.narrow method="post" action="/enrol" {
+            (page.token())
+            (names(&page, None))
+            label.field { (page.t("登録番号", "Number")) input name="serial_number" required autocomplete="off"; }
+            label.field { (page.t("ID（例：physician-123456）", "Identifier, such as physician-123456")) input name="holder" required autocomplete="off"; }
+            (key_fields(&page, &app.known_desk().cluster.officers))
+            button { (page.t("内容を確認", "Review")) }
+        }
+    };
+    Ok(page.show(Tab::Holders, page.t("加入者を 1 名登録", "Enrol one holder"), &content))
+}
+
+async fn enrol(State(app): State<Arc<App>>, form: Submission) -> Reply {
+    let input = Input { name: "form".to_owned(), bytes: csv(&[&form]) };
+    start_enrolment(&app, Tab::Holders, List { input, as_written: true }, &form)
+}
+
+/// Renders the fields of a person's names, with those that she has.
+pub(super) fn names(page: &Page, row: Option<&HolderRow>) -> Markup {
+    html! {
+        label.field { (page.t("氏名", "Name in Japanese")) input name="kanji" value=[row.and_then(|row| row.kanji.as_deref()).map(printable::line)] autocomplete="off"; }
+        label.field { (page.t("ふりがな", "Reading")) input name="kana" value=[row.and_then(|row| row.kana.as_deref()).map(printable::line)] autocomplete="off"; }
+        label.field { (page.t("ローマ字氏名", "Latin name")) input name="common_name" value=[row.map(|row| row.subject.common_name())] required autocomplete="off"; }
+    }
+}
+
+/// Offers the orders for the names that the form changes.
+pub(super) async fn rename(app: &App, credential: CredentialId, form: &Submission) -> Reply {
+    let (inbox, row) = (app.inbox().await?, app.sites.credential(&CredentialRef::Credential(credential)).await?);
+    let (old, latin): (_, String) = (&row.subject, form.text("common_name").chars().map(half_width).collect());
+    let wrong =
+        |error| Failure::input(text!("ローマ字氏名を確認してください。", "Check the Latin name.")).because(&error);
+    let subject = SubjectFields::new(old.country(), old.organization().map(str::to_owned), latin, old.serial_number())
+        .map_err(wrong)?;
+    let (kanji, kana) = (note(form, "kanji")?, note(form, "kana")?);
+    let is_new =
+        |new: &Option<Note>, old: &Option<String>| new.as_ref().is_some_and(|new| Some(new.as_str()) != old.as_deref());
+    let names = (is_new(&kanji, &row.kanji) || is_new(&kana, &row.kana)).then(|| OrderCommand::RecordNames {
+        names: vec![Naming::Holder { credential, kanji, kana }],
+        with_keys: false,
+    });
+    let mut orders = Vec::new();
+    for command in (subject != *old).then_some(OrderCommand::Rename { credential, subject }).into_iter().chain(names) {
+        orders.extend_from_slice(inbox.desk().plan(Request::order(command), &Silent).await?.orders());
+    }
+    if orders.is_empty() {
+        return Err(Failure::input(text!("氏名が変更されていません。", "No name was changed.")));
+    }
+    let advice = [text!(
+        "承認の後、証明書を更新してください。それまでの署名には、以前の氏名の証明書が付きます。",
+        "Renew the certificate after the approval. Until then, signatures carry the certificate with the earlier name."
+    )];
+    let offer = Offer::new(Tab::Holders, text!("氏名の変更", "Rename"))
+        .details(move |page| remarks(Tone::Info, page.language, &advice));
+    Ok(app.offer(with_plan(offer, inbox, Plan::new(orders, Attachment::None)).await?))
+}

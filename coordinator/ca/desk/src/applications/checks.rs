@@ -1,0 +1,86 @@
+//! Fresh checks by the registrar, just before an officer signs.
+
+use std::collections::BTreeMap;
+
+use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage};
+use warifu_client::error::ErrorKind;
+use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
+use warifu_pages::{Explain as _, Text};
+use warifu_protocol::{InboxState, OrderCommand};
+
+use super::outcome::{LeftOut, about};
+use crate::inbox::Item;
+
+/// Returns the reason why an application that the officer has `read` cannot go on as it is now.
+pub(super) fn change(read: &Dossier, fresh: &Dossier) -> Option<LeftOut> {
+    let reason = match (&fresh.standing.refusal, &fresh.findings.hold) {
+        (Some(refusal), _) => {
+            Text::new(refusal.japanese(), format!("{}: {}", refusal.reason.code(), refusal.english()))
+        }
+        _ if matches!(fresh.standing.stage, Stage::Withdrawal | Stage::Refused) => fresh.standing.text(),
+        (_, Some(hold @ Hold::Unchecked(_))) => return Some(LeftOut::new(read, hold.text(), ErrorKind::Unknown)),
+        (_, Some(hold @ Hold::Failed(_))) => hold.text(),
+        _ if fresh.has_more_doubts_than(read) => {
+            Obstacle::CheckNeeded { doubts: Doubt::all_texts(&[&fresh.doubts, fresh.new_doubts()].concat()) }.text()
+        }
+        _ => return None,
+    };
+    Some(LeftOut::new(read, reason, ErrorKind::Refused))
+}
+
+/// Checks the applications that these items carry out, and returns them on the registrar's word. Blocks each item whose
+/// application is refused or held. The registrar is not asked about stops.
+pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Result<Vec<Dossier>, RegistrarError> {
+    let mut orders = BTreeMap::<_, Vec<_>>::new();
+    for (place, item) in items.iter().enumerate().filter(|(_, item)| item.state.is_open()) {
+        let Some(command) = item.command().filter(|command| is_irreversible(command)) else { continue };
+        credentials_of(command).into_iter().for_each(|id| orders.entry(id).or_default().push((place, command)));
+    }
+    if orders.is_empty() {
+        return Ok(Vec::new());
+    }
+    let places = |dossier: &Dossier| {
+        let own = orders.get(&dossier.standing.credential).into_iter().flatten();
+        Vec::from_iter(own.filter(|(_, command)| carries_out(command, dossier)).map(|(place, _)| *place))
+    };
+    let decided = registrar.all(&Stage::DECIDED).await?;
+    let (mut refused, mut running): (Vec<_>, Vec<_>) = decided
+        .applications
+        .into_iter()
+        .filter(|dossier| !places(dossier).is_empty())
+        .partition(|dossier| dossier.standing.stage == Stage::Withdrawal);
+    match registrar.check(&running).await {
+        Ok(fresh) => running = fresh,
+        Err(error) => {
+            running.iter_mut().for_each(|dossier| dossier.findings.hold = Some(Hold::Unchecked(error.text().en)))
+        }
+    }
+    running.append(&mut refused);
+    let mut held = Vec::new();
+    for dossier in &running {
+        let is_refused = matches!(dossier.standing.stage, Stage::Withdrawal | Stage::Refused);
+        let reason =
+            if is_refused { Some(dossier.standing.text()) } else { dossier.findings.hold.as_ref().map(Hold::text) };
+        held.extend(reason.map(|reason| (places(dossier), about(dossier, reason).en)));
+    }
+    for credential in
+        decided.damaged_credentials.iter().filter(|id| running.iter().all(|one| one.standing.credential != **id))
+    {
+        let places = orders.get(credential).into_iter().flatten().map(|(place, _)| *place).collect();
+        held.push((places, "the registrar's record of its application is damaged".to_owned()));
+    }
+    for (places, reason) in held {
+        places.into_iter().for_each(|place| items[place].state = InboxState::Blocked { reason: reason.clone() });
+    }
+    Ok(running)
+}
+
+fn is_irreversible(command: &OrderCommand) -> bool {
+    use OrderCommand::{BindAuthenticator, BindWithNotice, InstallCertificate, Rename};
+
+    command.ordered_keys().is_some()
+        || matches!(
+            command,
+            Rename { .. } | InstallCertificate { .. } | BindAuthenticator { .. } | BindWithNotice { .. }
+        )
+}

@@ -1,0 +1,213 @@
+//! The state machine of an application.
+//!
+//! ```text
+//! review ─accepted→ key → certificate → installation → notice → done
+//!   │                └──────────┴──refused───┴───────────┘
+//!   └─refused, or a check fails→ refused ←─nothing left─ withdrawal
+//! ```
+//!
+//! The stages between the acceptance and the end follow from what is observed, so a crash loses no step, and officers may
+//! take one by other commands.
+
+use warifu_application::{
+    Dossier, Doubt, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision, Signer,
+    Stage, Task, Verdict,
+};
+use warifu_pages::{Explain, text};
+use warifu_protocol::UnixMillis;
+
+use super::holder::{Existing, place};
+use super::needs::{Need, Rules, hindrance, need};
+use super::observed::Observed;
+
+/// Something that happens to an application.
+#[derive(Debug)]
+pub enum Event<'a> {
+    /// Its checks were repeated.
+    Checked(Box<Checks>),
+    /// An officer decided. The signature is verified already, and an acceptance follows fresh checks.
+    Decided(SignedDecision),
+    /// The CA issued its certificate, or did not for this reason.
+    Certified(Result<Issued, String>),
+    /// The cluster was read in its present stage.
+    Observed(&'a Observed, &'a Rules),
+}
+
+/// The results of the checks that can change.
+#[derive(Debug)]
+pub struct Checks {
+    pub signer: Result<Signer, Hold>,
+    pub card: Result<(), Hold>,
+    pub licence: LicenceAnswer,
+    /// Before the acceptance: the holder who has the applicant's number, and whether the named credential exists.
+    pub holder: Option<(Option<Existing>, bool)>,
+}
+
+/// The reason why a decision is not recorded.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Rejection {
+    Closed(Stage),
+    CheckNeeded,
+    Failed(Refusal),
+    Unchecked(String),
+}
+
+/// Applies an event. Only a decision can be rejected, and it then changes nothing.
+pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Result<(), Rejection> {
+    let stage = dossier.standing.stage;
+    match event {
+        Event::Decided(signed) => decide(dossier, signed)?,
+        Event::Checked(checks) if stage == Stage::Review => check_before_acceptance(dossier, *checks, now),
+        Event::Checked(checks) if Stage::RUNNING.contains(&stage) => {
+            dossier.findings.hold = hold_after_acceptance(dossier, *checks)
+        }
+        Event::Certified(Ok(issued)) => {
+            if stage == Stage::Refused {
+                // The CA was at work while the refusal was finished.
+                let serial = warifu_pki::names_and_serial(issued.certificate.as_slice()).1;
+                withdraw(dossier, vec![Leftover::Certificate { serial }]);
+            }
+            (dossier.issued, dossier.findings.ca_problem) = (Some(issued), None);
+        }
+        Event::Certified(Err(reason)) => dossier.findings.ca_problem = Some(reason),
+        Event::Observed(observed, _) if stage == Stage::Done => {
+            dossier.standing.hindrance = hindrance(&dossier.application, observed, now)
+        }
+        Event::Observed(observed, rules) if Stage::DECIDED.contains(&stage) => follow(dossier, observed, rules, now),
+        Event::Checked(_) | Event::Observed(..) => {}
+    }
+    Ok(())
+}
+
+/// A licence that has vanished from the register is only a doubt, because the file may be incomplete.
+fn check_before_acceptance(dossier: &mut Dossier, Checks { signer, card, licence, holder }: Checks, now: UnixMillis) {
+    let is_withdrawn = licence.verdict == LicenceVerdict::Withdrawn;
+    let signer = signer.map(|signer| dossier.signer = signer);
+    dossier.licence = licence;
+    dossier.doubts = dossier.evident_doubts();
+    let placed = match holder {
+        Some((existing, is_id_used)) => place(dossier, existing, is_id_used, now).map_err(Hold::Failed),
+        None => Err(Hold::Unchecked("the holder was not looked up".to_owned())),
+    };
+    dossier.findings.hold = match gravest(is_withdrawn, [signer.err(), card.err(), placed.err()]) {
+        Some(Hold::Failed(refusal)) => {
+            (dossier.standing.stage, dossier.standing.refusal) = (Stage::Refused, Some(refusal));
+            None
+        }
+        hold => hold,
+    };
+    dossier.set_problem(dossier.findings.hold.as_ref().map(Hold::text));
+}
+
+fn hold_after_acceptance(dossier: &Dossier, Checks { signer, card, licence, .. }: Checks) -> Option<Hold> {
+    // Only a clear answer ends a withdrawal of the licence.
+    let is_withdrawn = licence.verdict == LicenceVerdict::Withdrawn
+        || (licence.verdict != LicenceVerdict::Match && dossier.failed_check() == Some(Reason::LicenceWithdrawn));
+    let is_denied = matches!(licence.verdict, LicenceVerdict::Unknown | LicenceVerdict::AnotherPerson)
+        && licence.verdict != dossier.licence.verdict;
+    let mut present = Dossier { licence, ..dossier.clone() };
+    let mut signer = signer.map(|signer| present.signer = signer).err();
+    // A change of address revokes it too, so an officer may let the application go on.
+    let is_revoked = signer.take_if(|hold| *hold == Hold::Failed(Reason::CertificateRevoked.into())).is_some();
+    let mut doubts = present.evident_doubts();
+    doubts.extend(is_revoked.then_some(Doubt::SignerRevoked));
+    doubts.extend(is_denied.then_some(Doubt::LicenceDenied));
+    doubts.retain(|doubt| !dossier.doubts.contains(doubt));
+    gravest(is_withdrawn, [signer, card.err(), (!doubts.is_empty()).then_some(Hold::Doubts(doubts))])
+}
+
+/// Returns the first check that failed, or else the first hold.
+fn gravest(is_withdrawn: bool, holds: [Option<Hold>; 3]) -> Option<Hold> {
+    let withdrawn = is_withdrawn.then(|| Hold::Failed(Reason::LicenceWithdrawn.into()));
+    withdrawn.into_iter().chain(holds.into_iter().flatten()).min_by_key(|hold| !matches!(hold, Hold::Failed(_)))
+}
+
+/// A repetition changes nothing, and an application can be refused until it is done.
+fn decide(dossier: &mut Dossier, signed: SignedDecision) -> Result<(), Rejection> {
+    let (stage, decision) = (dossier.standing.stage, &signed.decision);
+    let is_repeated = dossier.new_doubts().is_empty()
+        && dossier
+            .decisions
+            .iter()
+            .any(|old| (&old.decision.officer, &old.decision.verdict) == (&decision.officer, &decision.verdict));
+    match (&decision.verdict, stage) {
+        (Verdict::Accept { .. }, Stage::Refused | Stage::Withdrawal) | (Verdict::Refuse { .. }, Stage::Done) => {
+            return Err(Rejection::Closed(stage));
+        }
+        (Verdict::Accept { .. }, Stage::Done) | (Verdict::Refuse { .. }, Stage::Refused) => return Ok(()),
+        (Verdict::Accept { checked }, _) => accept(dossier, checked.is_some())?,
+        (Verdict::Refuse { .. }, _) => {}
+    }
+    let refuses = matches!(decision.verdict, Verdict::Refuse { .. });
+    dossier.decisions.extend((!is_repeated).then_some(signed));
+    if refuses && stage != Stage::Withdrawal {
+        withdraw(dossier, if stage == Stage::Review { Vec::new() } else { vec![Leftover::Unknown] });
+    }
+    Ok(())
+}
+
+fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
+    let (is_first, new) = (dossier.standing.stage == Stage::Review, dossier.new_doubts().to_vec());
+    match dossier.findings.hold.clone() {
+        Some(Hold::Failed(refusal)) => return Err(Rejection::Failed(refusal)),
+        Some(Hold::Unchecked(reason)) => return Err(Rejection::Unchecked(reason)),
+        _ if !is_checked && !if is_first { &dossier.doubts } else { &new }.is_empty() => {
+            return Err(Rejection::CheckNeeded);
+        }
+        Some(Hold::Doubts(_)) | None => {}
+    }
+    dossier.add_doubts(new);
+    dossier.findings.hold = None;
+    dossier.set_problem(None);
+    if is_first {
+        dossier.standing.stage = match dossier.task {
+            Task::New => Stage::Key,
+            Task::Renewal { .. } => Stage::Certificate,
+            Task::FurtherCard => Stage::Installation,
+        };
+    }
+    Ok(())
+}
+
+fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) {
+    dossier.standing.hindrance = None;
+    let (stage, problem) = match need(dossier, observed, rules, now) {
+        Need::Withdrawal(left, _) => return withdraw(dossier, left),
+        Need::Blocked(obstacle) => (dossier.standing.stage, Some(obstacle.text())),
+        Need::Key | Need::Generation => (Stage::Key, None),
+        Need::Rename(..) => (
+            Stage::Certificate,
+            Some(text!(
+                "先に、オペレーターが氏名の変更を承認してください。",
+                "operators must first approve the new name"
+            )),
+        ),
+        Need::Certificate(_) => {
+            let problem = |reason: &String| text!("認証局の証明書が届いていません（{reason}）。", "{reason}");
+            (Stage::Certificate, dossier.findings.ca_problem.as_ref().map(problem))
+        }
+        Need::Orders(changes) if !changes.is_empty() => (Stage::Installation, None),
+        Need::Orders(changes) if changes.row.pending_cards.contains(&dossier.application.binding.card) => {
+            (Stage::Notice, dossier.findings.hold.as_ref().map(Hold::text))
+        }
+        Need::Orders(_) => {
+            dossier.standing.hindrance = hindrance(&dossier.application, observed, now);
+            let problem = dossier.standing.hindrance.as_ref().map(Explain::text);
+            dossier.findings.hold.take_if(|_| problem.is_none());
+            (if problem.is_some() { Stage::Installation } else { Stage::Done }, problem)
+        }
+    };
+    dossier.standing.stage = stage;
+    dossier.set_problem(problem);
+}
+
+fn withdraw(dossier: &mut Dossier, left: Vec<Leftover>) {
+    let refusal = dossier.decisions.iter().find_map(|signed| match &signed.decision.verdict {
+        Verdict::Refuse { reason } => Some(Reason::RefusedByOfficer.because(reason.as_str())),
+        Verdict::Accept { .. } => None,
+    });
+    (dossier.standing.stage, dossier.standing.refusal) =
+        if left.is_empty() { (Stage::Refused, refusal) } else { (Stage::Withdrawal, None) };
+    dossier.set_problem((!left.is_empty()).then(|| Leftover::all_texts(&left)));
+    (dossier.findings.leftovers, dossier.standing.hindrance) = (left, None);
+}

@@ -1,0 +1,156 @@
+//! What the cluster shows of an application.
+
+use warifu_api::{ApiClient, RevocationsBody};
+use warifu_application::{Dossier, Stage};
+use warifu_pki::Certificate;
+use warifu_protocol::directory::Annotation;
+use warifu_protocol::facts::{Answer, Cards, Question};
+use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
+use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
+use warifu_protocol::{ClusterRecord, CredentialChange, InboxEntry, InboxQuery, InboxSelection};
+
+use super::orders::carries_out;
+use crate::directory::{DirectoryError, HolderRow, Lookup, look_up};
+use crate::{Fact, FactsError, Sites};
+
+/// The state of one application in the cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Observed {
+    /// The credential that it names.
+    pub row: Option<Fact<HolderRow>>,
+    /// True if the applicant's identifier has a credential.
+    pub is_enrolled: bool,
+    pub cards: Cards,
+    /// True if the credential's history names the application.
+    pub is_noted: bool,
+    /// True if nodes refuse its binding.
+    pub is_void: bool,
+    /// For a withdrawal, on a coordinator's word: true if an order for it is open.
+    pub has_open_order: bool,
+    /// Likewise: true if a CRL lists the certificate that the CA issued for it.
+    pub is_issued_revoked: bool,
+}
+
+const QUESTIONS: usize = 7;
+/// A million open orders. A coordinator that returns more pages never ends.
+const INBOX_PAGES_MAX: usize = 4_096;
+
+impl Observed {
+    pub(super) fn questions(dossier: &Dossier) -> [Question; QUESTIONS] {
+        let credential = dossier.application.binding.credential;
+        // The registrar must not hide an earlier note by naming another source of the licence.
+        let [first, second, third] =
+            dossier.possible_notes().map(|note| Question::Note(Annotation { credential, note }));
+        [
+            Question::Note(dossier.application.binding.void_note()),
+            Question::Credentials(Lookup::Credential(credential)),
+            Question::Credentials(Lookup::Holder(dossier.application.holder())),
+            Question::Cards(credential),
+            first,
+            second,
+            third,
+        ]
+    }
+
+    pub(super) fn of(answers: &[Answer]) -> Option<Self> {
+        let [
+            Answer::Note(is_void),
+            Answer::Credentials(named),
+            Answer::Credentials(own),
+            Answer::Cards(cards),
+            notes @ ..,
+        ] = answers
+        else {
+            return None;
+        };
+        Some(Self {
+            row: named.first().cloned().map(Fact),
+            is_enrolled: own.iter().any(|row| row.state != CredentialState::Destroyed),
+            cards: cards.clone(),
+            is_noted: notes.contains(&Answer::Note(true)),
+            is_void: *is_void,
+            ..Self::default()
+        })
+    }
+}
+
+/// Observes each application, in sequence.
+pub async fn observe(
+    sites: &Sites,
+    cluster: &ClusterRecord,
+    dossiers: &[Dossier],
+) -> Result<Vec<Observed>, FactsError> {
+    let (client, withdraws) = (sites.client(), |dossier: &Dossier| dossier.standing.stage == Stage::Withdrawal);
+    // The inbox is read first, so that an order which is applied meanwhile is not missed by both reads.
+    let open = if dossiers.iter().any(withdraws) { open_entries(client).await? } else { Vec::new() };
+    let open = Vec::from_iter(open.iter().filter_map(|entry| Some(&entry.order.as_ref()?.body.command)));
+    let questions = Vec::from_iter(dossiers.iter().flat_map(Observed::questions));
+    let answers = match sites.ask(&questions).await? {
+        Some(answers) => answers,
+        None => unsigned_answers(client, dossiers).await?,
+    };
+    let mut all = Vec::with_capacity(dossiers.len());
+    for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
+        let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
+        if withdraws(dossier) {
+            observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
+            observed.is_issued_revoked =
+                revocations(client, &issued_queries(dossier, cluster)).await?.iter().any(|view| view.listed);
+        }
+        all.push(observed);
+    }
+    Ok(all)
+}
+
+/// Asks a coordinator whether the cluster's CRLs list these certificates.
+pub async fn revocations(client: &ApiClient, queries: &[RevocationQuery]) -> Result<Vec<RevocationView>, FactsError> {
+    let mut all = Vec::with_capacity(queries.len());
+    for part in queries.chunks(REVOCATION_QUERIES_MAX) {
+        all.extend(client.revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results);
+    }
+    if all.len() == queries.len() { Ok(all) } else { Err(DirectoryError::Unexpected.into()) }
+}
+
+/// Returns a query of the issued certificate for each key of its CA.
+fn issued_queries(dossier: &Dossier, cluster: &ClusterRecord) -> Vec<RevocationQuery> {
+    let Some(issued) = &dossier.issued else { return Vec::new() };
+    let own = Certificate::parse(issued.certificate.as_slice());
+    let authorities = cluster.anchors.iter().map(|anchor| &anchor.certificate).chain(&issued.intermediates);
+    authorities
+        .filter_map(|der| Certificate::parse(der.as_slice()).ok())
+        .filter(|authority| own.as_ref().is_ok_and(|own| own.issuer() == authority.subject()))
+        .map(|issuer| RevocationQuery { certificate: issued.certificate.clone(), issuer: issuer.spki_hash() })
+        .collect()
+}
+
+/// Lists the open orders of the inbox, without verifying them.
+pub async fn open_entries(client: &ApiClient) -> Result<Vec<InboxEntry>, FactsError> {
+    let (mut all, mut from) = (Vec::new(), 0);
+    for _ in 0..INBOX_PAGES_MAX {
+        let page = client.read_inbox(&InboxQuery { select: InboxSelection::Open, from }).await?;
+        all.extend(page.entries);
+        let Some(next) = page.next else { return Ok(all) };
+        from = next;
+    }
+    Err(DirectoryError::Unexpected.into())
+}
+
+/// Returns the answers as the coordinator of a cluster without facts shows them.
+async fn unsigned_answers(client: &ApiClient, dossiers: &[Dossier]) -> Result<Vec<Answer>, FactsError> {
+    let mut answers = Vec::new();
+    for dossier in dossiers {
+        let credential = dossier.application.binding.credential;
+        let mut found =
+            look_up(client, &[Lookup::Credential(credential), Lookup::Holder(dossier.application.holder())]).await?;
+        let history = if found[0].is_empty() { Vec::new() } else { client.history(credential).await? };
+        answers.extend(Observed::questions(dossier).map(|question| match question {
+            Question::Note(Annotation { note, .. }) => {
+                let noted = CredentialChange::Annotated { note };
+                Answer::Note(history.iter().any(|event| event.change == noted))
+            }
+            Question::Credentials(_) => Answer::Credentials(found.remove(0)),
+            _ => Answer::Cards(Cards { enrolled_at: history.first().map(|event| event.at), cards: Vec::new() }),
+        }));
+    }
+    Ok(answers)
+}

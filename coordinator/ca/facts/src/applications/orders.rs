@@ -1,0 +1,131 @@
+//! The orders that carry an application out, or withdraw it.
+
+use warifu_application::{Application, Dossier, Doubt, Issued, Leftover};
+use warifu_protocol::directory::Naming;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CredentialId, ObjectVersion, OrderCommand};
+
+use super::needs::{Changes, Need, has_ended};
+use crate::directory::HolderRow;
+
+const UNVERSIONED: ObjectVersion = ObjectVersion(0);
+
+/// Returns the orders that meet a need on an existing credential. Each is written for the version that the one before
+/// will leave, so that an officer approves them at once. A card that is not the first needs a bound card, or notice.
+#[must_use]
+pub fn orders_for(dossier: &Dossier, need: &Need, is_first_card: bool) -> Vec<(OrderCommand, ObjectVersion)> {
+    let credential = dossier.application.binding.credential;
+    match need {
+        Need::Rename(row, subject) => {
+            vec![(OrderCommand::Rename { credential, subject: subject.clone() }, row.version)]
+        }
+        Need::Orders(Changes { annotate, install, unbind, bind, row }) => {
+            let mut orders = Vec::new();
+            if *annotate {
+                orders.extend(has_new_names(dossier, row).then(|| (names(&dossier.application), UNVERSIONED)));
+                orders.push((OrderCommand::Annotate { credential, note: dossier.note() }, row.version));
+            }
+            let installation = |Issued { certificate, intermediates }| OrderCommand::InstallCertificate {
+                credential,
+                certificate,
+                intermediates,
+            };
+            let versioned = [
+                dossier.issued.clone().filter(|_| *install).map(installation),
+                unbind.map(|card| OrderCommand::UnbindAuthenticator { credential, card }),
+                bind.then(|| binding(&dossier.application, is_first_card)),
+            ];
+            orders.extend(versioned.into_iter().flatten().zip((row.version.0..).map(ObjectVersion)));
+            orders
+        }
+        Need::Withdrawal(left, Some(row)) => withdrawal(&dossier.application, left, row),
+        _ => Vec::new(),
+    }
+}
+
+/// A recorded name later links an applicant to the holder. So an applicant who is not linked yet does not leave hers.
+fn has_new_names(Dossier { application, doubts, findings, .. }: &Dossier, row: &HolderRow) -> bool {
+    match &row.kanji {
+        None => {
+            !doubts.contains(&Doubt::HolderUncertain)
+                || findings.existing.as_ref().is_some_and(|other| other.credential != row.credential)
+        }
+        Some(name) => {
+            doubts.contains(&Doubt::NewName)
+                || (application.has_name(name) && application.kana.is_some() && row.kana.is_none())
+        }
+    }
+}
+
+fn names(Application { name, kana, binding, .. }: &Application) -> OrderCommand {
+    let names = vec![Naming::Holder { credential: binding.credential, kanji: Some(name.clone()), kana: kana.clone() }];
+    OrderCommand::RecordNames { names, with_keys: false }
+}
+
+fn binding(application: &Application, is_first: bool) -> OrderCommand {
+    let Application { binding, card_certificate: certificate, intermediates, card_signature, bound_card, .. } =
+        application.clone();
+    if is_first || bound_card.is_some() {
+        OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card }
+    } else {
+        OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature }
+    }
+}
+
+fn withdrawal(
+    Application { binding, .. }: &Application,
+    left: &[Leftover],
+    row: &HolderRow,
+) -> Vec<(OrderCommand, ObjectVersion)> {
+    let (credential, card, has_key) = (binding.credential, binding.card, left.contains(&Leftover::Key));
+    let orders = [
+        (
+            left.contains(&Leftover::Binding),
+            OrderCommand::AnnotateAll { notes: vec![binding.void_note()] },
+            UNVERSIONED,
+        ),
+        (left.contains(&Leftover::Card) && !has_key, OrderCommand::SuspendBinding { credential, card }, UNVERSIONED),
+        (left.contains(&Leftover::SuspendedCard), OrderCommand::UnbindAuthenticator { credential, card }, row.version),
+        // One operator can revoke at once, whereas a destruction waits for two security officers.
+        (
+            has_key && !has_ended(row) && row.state != CredentialState::Generating,
+            OrderCommand::Revoke { credential },
+            UNVERSIONED,
+        ),
+        (has_key, OrderCommand::Destroy { credential }, UNVERSIONED),
+    ];
+    orders.into_iter().filter_map(|(is_needed, command, version)| is_needed.then_some((command, version))).collect()
+}
+
+/// Returns true if an order carries the application out.
+#[must_use]
+pub fn carries_out(command: &OrderCommand, dossier: &Dossier) -> bool {
+    let application = &dossier.application;
+    credentials_of(command).contains(&application.binding.credential)
+        && match command {
+            OrderCommand::Annotate { note, .. } => dossier.possible_notes().contains(note),
+            OrderCommand::RecordNames { .. } => *command == names(application),
+            OrderCommand::Rename { subject, .. } => {
+                subject.common_name() == application.latin_name && dossier.doubts.contains(&Doubt::NewName)
+            }
+            OrderCommand::InstallCertificate { certificate, .. } => {
+                dossier.issued.as_ref().is_some_and(|issued| issued.certificate == *certificate)
+            }
+            OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
+                *binding == application.binding
+            }
+            _ => command.ordered_keys().is_some(),
+        }
+}
+
+/// Returns the credentials that an order is about.
+#[must_use]
+pub fn credentials_of(command: &OrderCommand) -> Vec<CredentialId> {
+    let named = |naming: &Naming| if let Naming::Holder { credential, .. } = naming { Some(*credential) } else { None };
+    match (command, command.ordered_keys()) {
+        (_, Some(enrolments)) => enrolments.iter().map(|enrolment| enrolment.credential).collect(),
+        (OrderCommand::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
+        (OrderCommand::RecordNames { names, .. }, _) => names.iter().filter_map(named).collect(),
+        _ => command.credential().into_iter().collect(),
+    }
+}

@@ -1,0 +1,184 @@
+//! Gathers what has happened to applications, and applies it to their state machines.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::task::block_in_place;
+use warifu_application::{CHECKS_MAX, Dossier, Hindrance, Hold, Licence, Reason, RegistrationNumber, Stage};
+use warifu_client::clock::now;
+use warifu_facts::applications::{Checks, Event, Existing, Need, Rules, advance, need, observe, revocations};
+use warifu_facts::directory::Lookup;
+use warifu_pages::text;
+use warifu_protocol::wire::RevocationQuery;
+use warifu_protocol::{ClusterRecord, Sha256};
+
+use crate::authority::Exchange;
+use crate::error::Failure;
+use crate::service::{Registrar, verify};
+use crate::{examine, holder};
+
+/// The time for the sites while a reader waits. She then gets the stored state, and is not told "ready to sign".
+const READER_DEADLINE: Duration = Duration::from_secs(5);
+
+impl Registrar {
+    pub(crate) fn apply(&self, id: Sha256, event: Event<'_>) -> Result<Dossier, Failure> {
+        self.store(|store| store.update(id, now(), |dossier| Ok(advance(dossier, event, now())?)))
+    }
+
+    /// Repeats the checks, and then follows the cluster.
+    pub(crate) async fn refresh(&self, dossiers: Vec<Dossier>) -> Result<Vec<(Dossier, Need)>, Failure> {
+        let cluster = self.cluster().await?;
+        self.follow(&self.check(dossiers, &cluster).await?, &cluster).await
+    }
+
+    /// Repeats the checks whose result can change, and stores the results.
+    pub(crate) async fn check(
+        &self,
+        mut dossiers: Vec<Dossier>,
+        cluster: &ClusterRecord,
+    ) -> Result<Vec<Dossier>, Failure> {
+        let is_due = |dossier: &&mut Dossier| dossier.standing.stage < Stage::Done;
+        let mut due = Vec::from_iter(dossiers.iter_mut().filter(is_due));
+        // An application's age counts only when it is handed in.
+        let cards = self.check_cards(&Vec::from_iter(due.iter().map(|dossier| &**dossier)), cluster, u16::MAX).await?;
+        for (part, cards) in due.chunks_mut(CHECKS_MAX).zip(cards.chunks(CHECKS_MAX)) {
+            let checked =
+                join_all(part.iter_mut().zip(cards).map(|(dossier, card)| self.check_one(dossier, card.clone())));
+            checked.await.into_iter().collect::<Result<(), _>>()?;
+        }
+        Ok(dossiers)
+    }
+
+    async fn check_one(&self, dossier: &mut Dossier, card: Result<(), Failure>) -> Result<(), Failure> {
+        let (id, stage) = (dossier.id(), dossier.standing.stage);
+        let holder = if stage == Stage::Review { self.find_holder(dossier).await.ok() } else { None };
+        let licence = self.licences.ask(&dossier.application, dossier.birth_date()).await;
+        // The certificate may expire while an accepted application is carried out.
+        let valid_at = dossier.acceptance().map_or_else(now, |decision| decision.at);
+        let original = self.store(|store| store.original(id));
+        let signer = block_in_place(|| self.issuers.check(&verify(&original?)?.signer, valid_at, now()));
+        let checks = Checks { signer: signer.map_err(Hold::from), card: card.map_err(Hold::from), licence, holder };
+        *dossier = self.apply(id, Event::Checked(checks.into()))?;
+        if let Some(refusal) = &dossier.standing.refusal {
+            tracing::info!(application = %id, code = refusal.reason.code(), "an application no longer passes its checks");
+        }
+        Ok(())
+    }
+
+    /// Checks each application's terms, and that its card is neither revoked nor another credential's. Nodes check that
+    /// themselves, but only when the key exists already.
+    pub(crate) async fn check_cards(
+        &self,
+        dossiers: &[&Dossier],
+        cluster: &ClusterRecord,
+        days_max: u16,
+    ) -> Result<Vec<Result<(), Failure>>, Failure> {
+        let (mut results, mut places, mut queries, mut digests) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        for (place, Dossier { application, .. }) in dossiers.iter().enumerate() {
+            let terms = block_in_place(|| examine::check_terms(application, cluster, days_max, now()));
+            results.push(terms.map_err(Failure::from).map(|(issuer, digest)| {
+                places.push(place);
+                digests.push(digest);
+                queries.push(RevocationQuery { certificate: application.card_certificate.clone(), issuer });
+            }));
+        }
+        let views = revocations(self.sites.client(), &queries).await.map_err(Failure::unavailable)?;
+        let owners = self.sites.card_owners(&digests).await.map_err(Failure::unavailable)?;
+        for ((place, view), owner) in places.into_iter().zip(views).zip(owners) {
+            results[place] = if view.listed {
+                Err(Reason::CardRefused.because("its certificate is revoked").into())
+            } else if view.fresh_until < Some(now()) {
+                Err(Failure::Unavailable(
+                    "the cluster has no fresh CRL of the card's CA; its desk must upload one".into(),
+                ))
+            } else if owner.is_some_and(|owner| owner != dossiers[place].standing.credential) {
+                Err(Reason::CardInUse.into())
+            } else {
+                Ok(())
+            };
+        }
+        Ok(results)
+    }
+
+    pub(crate) async fn existing(
+        &self,
+        licence: Licence,
+        number: &RegistrationNumber,
+        card_number: Option<String>,
+    ) -> Result<Option<Existing>, Failure> {
+        let others = self.store(|store| store.other_people(&licence.holder(number)))?;
+        holder::existing(&self.sites, (licence, number), card_number, &others).await
+    }
+
+    /// Returns the holder who has the applicant's number, and whether the credential that the application names exists.
+    pub(crate) async fn find_holder(&self, dossier: &Dossier) -> Result<(Option<Existing>, bool), Failure> {
+        let application = &dossier.application;
+        let existing =
+            self.existing(application.licence, &application.registration_number, dossier.card_number()).await?;
+        let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
+        Ok((existing, named.map_err(Failure::unavailable)?.iter().any(|rows| !rows.is_empty())))
+    }
+
+    /// Brings the stages of applications up to date with the cluster, and returns their next steps.
+    pub(crate) async fn follow(
+        &self,
+        dossiers: &[Dossier],
+        cluster: &ClusterRecord,
+    ) -> Result<Vec<(Dossier, Need)>, Failure> {
+        let (rules, mut followed) = (Rules::new(cluster, self.config.suite()), Vec::new());
+        let observations = observe(&self.sites, cluster, dossiers).await.map_err(Failure::unavailable)?;
+        for (seen, observed) in dossiers.iter().zip(observations) {
+            let (id, stage) = (seen.id(), seen.standing.stage);
+            // A crash or a refusal may have come between the CA and the store.
+            let may_have_file = stage == Stage::Withdrawal && seen.issued.is_none();
+            if let Some(issued) = may_have_file.then(|| Exchange::of(&self.config, seen).unrecorded()).flatten() {
+                self.apply(id, Event::Certified(Ok(issued)))?;
+            }
+            let follow = |dossier: &mut Dossier| match dossier.standing.stage == stage {
+                true => Ok(advance(dossier, Event::Observed(&observed, &rules), now())?),
+                false => Ok(()),
+            };
+            let mut dossier = seen.clone();
+            if Stage::DECIDED.contains(&stage) {
+                dossier = self.store(|store| store.update(id, now(), follow))?;
+            } else {
+                // A read must not prolong the retention.
+                follow(&mut dossier)?;
+            }
+            if dossier.problem.is_some() && dossier.problem != seen.problem {
+                tracing::warn!(application = %id, stage = dossier.standing.stage.word(), "an application needs a person; its dossier says why");
+            } else if dossier.standing.stage != stage {
+                tracing::info!(application = %id, stage = dossier.standing.stage.word(), "an application advanced");
+            }
+            let need = need(&dossier, &observed, &rules, now());
+            followed.push((dossier, need));
+        }
+        Ok(followed)
+    }
+
+    /// Adds for a reader what the store does not know: whether a login would work, whether a refusal is finished, and what
+    /// the worker waits for.
+    pub(crate) async fn bring_up_to_date(&self, dossiers: &mut [Dossier]) {
+        let mut live = Vec::new();
+        for dossier in dossiers {
+            let stage = dossier.standing.stage;
+            if let Some(reason) = self.stall.lock().as_ref().filter(|_| Stage::RUNNING.contains(&stage)) {
+                dossier.set_problem(Some(text!(
+                    "登録局の処理が止まっています（{reason}）。",
+                    "the registrar is waiting: {reason}"
+                )));
+            }
+            if stage == Stage::Done {
+                dossier.standing.hindrance = Some(Hindrance::Unknown);
+            }
+            live.extend(matches!(stage, Stage::Done | Stage::Withdrawal).then_some(dossier));
+        }
+        let stored = Vec::from_iter(live.iter().map(|dossier| (**dossier).clone()));
+        let follow = async { self.follow(&stored, &self.cluster().await?).await };
+        if !live.is_empty()
+            && let Ok(Ok(followed)) = tokio::time::timeout(READER_DEADLINE, follow).await
+        {
+            live.into_iter().zip(followed).for_each(|(dossier, (present, _))| *dossier = present);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! What officers, applicants and holders are told.
+
+use serde::{Deserialize, Serialize};
+use warifu_application::{Dossier, Stage, Task};
+use warifu_facts::applications::has_card;
+use warifu_facts::directory::PendingRow;
+use warifu_pages::{Text, text};
+use warifu_protocol::{InboxEntry, Name, Note, Reference, Sha256};
+
+/// The input of the command in `[notices]`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Notice {
+    /// A notice may arrive twice, and then has the same identifier.
+    pub(crate) id: String,
+    pub(crate) event: Kind,
+    pub(crate) to: Recipient,
+    pub(crate) contact: Option<Note>,
+    pub(crate) application: Option<Sha256>,
+    pub(crate) holder: Option<Name>,
+    pub(crate) text: Text,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Kind {
+    ApplicationWaiting,
+    OrderWaiting,
+    Accepted,
+    Refused,
+    Ready,
+    CardRequested,
+    CardPending,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Recipient {
+    Officers,
+    Applicant,
+    /// The holder of an existing key. The applicant may be an impostor, so the application's contact is not used.
+    Holder,
+}
+
+impl Notice {
+    /// Returns the notices of a new or changed application, without their contacts.
+    pub(crate) fn of_change(old: Option<&Dossier>, new: &Dossier) -> Vec<Self> {
+        let (stage, was, short) = (new.standing.stage, old.map(|old| old.standing.stage), new.short_id());
+        let mut notices = Vec::new();
+        let mut tell = |event, to, Text { ja, en }| {
+            let text = text!("申請 {short}：{ja}", "Application {short}: {en}");
+            notices.push(Self {
+                application: Some(new.id()),
+                holder: Some(new.holder.clone()),
+                ..Self::new(event, to, text, "")
+            });
+        };
+        let state = new.problem_text().unwrap_or_else(|| new.standing.text());
+        let is_entered = was != Some(stage);
+        // The output of a failing CA command may differ at each try.
+        let is_retried = |old: &Dossier| {
+            old.problem.is_some()
+                && new.findings.ca_problem.is_some()
+                && new.findings.hold.is_none()
+                && stage == Stage::Certificate
+        };
+        let has_new_problem =
+            new.problem.is_some() && old.is_none_or(|old| old.problem != new.problem && !is_retried(old));
+        let is_known = !new.findings.leftovers.contains(&warifu_application::Leftover::Unknown);
+        if (has_new_problem && is_known) || (is_entered && matches!(stage, Stage::Review | Stage::Installation)) {
+            tell(Kind::ApplicationWaiting, Recipient::Officers, state);
+        }
+        if was == Some(Stage::Review) && Stage::RUNNING.contains(&stage) {
+            tell(Kind::Accepted, Recipient::Applicant, text!("受理されました。", "it is accepted."));
+        }
+        if let Some(refusal) = new.standing.refusal.as_ref().filter(|_| is_entered) {
+            tell(Kind::Refused, Recipient::Applicant, Text::new(refusal.japanese(), refusal.english()));
+        }
+        if is_entered && stage == Stage::Done {
+            tell(Kind::Ready, Recipient::Applicant, new.standing.text());
+        }
+        if adds_card(new) && !old.is_some_and(adds_card) && stage == Stage::Review {
+            let text = text!(
+                "あなたの署名用の鍵にカードを追加する申請がありました。お心当たりがなければ、ただちに登録局へご連絡ください。",
+                "it asks to add a card to your signing key. If you did not apply, tell the registration authority at once."
+            );
+            tell(Kind::CardRequested, Recipient::Holder, text);
+        }
+        notices
+    }
+
+    /// A batch gets one notice for each officer's turn.
+    pub(crate) fn of_order(entry: &InboxEntry) -> Self {
+        let reference = Reference::of(entry.batch);
+        let text = text!(
+            "指示 {reference} が、承認箱で担当者の対応を待っています。",
+            "Order {reference} waits for an officer in the inbox."
+        );
+        Self::new(
+            Kind::OrderWaiting,
+            Recipient::Officers,
+            text,
+            &format!("{} {}", entry.state.word(), entry.approved_by.len()),
+        )
+    }
+
+    pub(crate) fn of_pending(PendingRow { person, effective_at, order, .. }: &PendingRow) -> Self {
+        let at = effective_at.format_in_japan("%Y-%m-%d %H:%M");
+        let text = text!(
+            "あなたの署名用の鍵に追加されたカードが、{at} から使えるようになります。お心当たりがなければ、ただちに登録局へご連絡ください。",
+            "Another card can use your signing key from {at} JST. If you did not ask for that, tell the registration authority at once."
+        );
+        Self {
+            holder: Some(person.holder.clone()),
+            ..Self::new(Kind::CardPending, Recipient::Holder, text, &order.to_string())
+        }
+    }
+
+    /// `occasion` tells notices with the same text apart.
+    fn new(event: Kind, to: Recipient, text: Text, occasion: &str) -> Self {
+        let id = hex::encode(&warifu_protocol::canonical::sha256(format!("{} {occasion}", text.en).as_bytes())[..16]);
+        Self { id, event, to, contact: None, application: None, holder: None, text }
+    }
+}
+
+fn adds_card(dossier: &Dossier) -> bool {
+    dossier.task != Task::New
+        && dossier.findings.existing.as_ref().is_some_and(|row| !has_card(row, dossier.application.binding.card))
+}

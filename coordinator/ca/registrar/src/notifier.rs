@@ -1,0 +1,67 @@
+//! Hands notices to the configured command, and watches the cluster for those that no application causes.
+
+use std::time::{Duration, Instant};
+
+use warifu_client::clock::now;
+use warifu_facts::applications::open_entries;
+use warifu_facts::directory::pending_bindings;
+use warifu_protocol::InboxState;
+
+use crate::command;
+use crate::error::Failure;
+use crate::notice::Notice;
+use crate::service::Registrar;
+
+const PAUSE: Duration = Duration::from_secs(1);
+/// The interval at which the inbox and the pending cards are read.
+const WATCH_PAUSE: Duration = Duration::from_secs(20);
+const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
+
+/// Delivers notices, forever. One that fails is tried again later, and holds up no other.
+pub(crate) async fn deliver(registrar: &Registrar, words: &[String]) {
+    let mut watched: Option<Instant> = None;
+    loop {
+        if watched.is_none_or(|at| at.elapsed() >= WATCH_PAUSE) {
+            if let Err(error) = watch(registrar).await {
+                tracing::warn!(%error, "cannot look for waiting orders and pending cards");
+            }
+            watched = Some(Instant::now());
+        }
+        if let Err(error) = deliver_due(registrar, words).await {
+            tracing::error!(%error, "cannot deliver notices");
+            tokio::time::sleep(WATCH_PAUSE).await;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn watch(registrar: &Registrar) -> Result<(), Failure> {
+    let client = registrar.sites.client();
+    for row in pending_bindings(client).await.map_err(Failure::unavailable)? {
+        registrar.store(|store| {
+            store.queue(
+                &Notice { contact: store.known_contact(row.person.credential)?, ..Notice::of_pending(&row) },
+                now(),
+            )
+        })?;
+    }
+    let entries = open_entries(client).await.map_err(Failure::unavailable)?;
+    let mut waiting = entries.iter().filter(|entry| entry.state != InboxState::Submitting);
+    waiting.try_for_each(|entry| registrar.store(|store| store.queue(&Notice::of_order(entry), now())))
+}
+
+async fn deliver_due(registrar: &Registrar, words: &[String]) -> Result<(), Failure> {
+    while let Some(notice) = registrar.store(|store| store.next_notice(now()))? {
+        let input = format!("{}\n", serde_json::to_string(&notice).expect("notices serialize to JSON"));
+        match command::run(words, &registrar.config.directory, input.as_bytes(), COMMAND_DEADLINE).await {
+            Ok(_) => registrar.store(|store| store.delivered(&notice.id))?,
+            Err(reason) => {
+                // The command's output follows the colon, and may have the contact.
+                let reason = reason.split_inclusive("):").next();
+                tracing::warn!(notice = notice.id, event = ?notice.event, reason, "a notice was not delivered, and is tried again");
+                break;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,109 @@
+//! The licence register against the cluster's holders.
+
+use futures::future::join_all;
+use tokio::task::block_in_place;
+use warifu_application::{
+    CHECKS_MAX, Dossier, Licence, LicenceFinding, LicencePage, LicenceRow, LicenceVerdict, name_forms,
+};
+use warifu_core::directory::fold;
+use warifu_facts::Fact;
+use warifu_facts::applications::has_licence;
+use warifu_facts::directory::{CredentialRef, HolderRow, Search, find};
+use warifu_protocol::Blob;
+use warifu_protocol::wire::CredentialState::{Active, Certified, Suspended};
+
+use crate::error::Failure;
+use crate::licences::Licences;
+use crate::register::{Entry, Register};
+use crate::service::Registrar;
+
+/// Holders of one page, with a register file.
+const PAGE_HOLDERS: u16 = 500;
+
+/// A finding with its line of the register file, or `None` for a confirmed licence.
+type Found = Option<(LicenceFinding, Option<u32>)>;
+
+/// Compares one page of the certified holders whom officers have not stopped.
+pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>) -> Result<LicencePage, Failure> {
+    let register = match &registrar.licences {
+        Licences::Register(file) => {
+            Some(block_in_place(|| file.current(Register::read)).map_err(Failure::Unavailable)?)
+        }
+        Licences::Command { .. } => None,
+        Licences::Officer => {
+            return Err(Failure::Unavailable("the registrar has no licence register; set one in [licences]".into()));
+        }
+    };
+    let search = Search { states: vec![Certified, Active, Suspended], ..Search::default() };
+    let limit = if register.is_some() { PAGE_HOLDERS } else { CHECKS_MAX as u16 };
+    let mut found = find(registrar.sites.client(), &search, after, limit).await.map_err(Failure::unavailable)?;
+    // The coordinator could give a withdrawn doctor's credential another holder's name.
+    let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await;
+    found.holders = signed.map_err(Failure::unavailable)?.into_values().map(Fact::into_inner).collect();
+    found.holders.retain(|row| !row.suspended_by_order);
+    let mut rows = Vec::new();
+    for part in found.holders.chunks(CHECKS_MAX) {
+        for (holder, found) in
+            part.iter().zip(join_all(part.iter().map(|row| compare(registrar, register.as_deref(), row))).await)
+        {
+            rows.extend(found?.map(|(finding, line)| LicenceRow { holder: holder.clone(), finding, line }));
+        }
+    }
+    Ok(LicencePage { rows, compared: found.holders.len(), next: found.next.map(|next| hex::encode(next.as_slice())) })
+}
+
+async fn compare(registrar: &Registrar, register: Option<&Register>, row: &HolderRow) -> Result<Found, Failure> {
+    let done = registrar.store(|store| store.done_for(row.credential))?.into_iter().next();
+    let Some(register) = register else {
+        let Some(done) = done else { return Ok(Some((LicenceFinding::Unchecked, None))) };
+        return Ok(match registrar.licences.ask(&done.application, done.birth_date()).await.verdict {
+            LicenceVerdict::Match => None,
+            LicenceVerdict::Withdrawn => Some((LicenceFinding::Withdrawn, None)),
+            LicenceVerdict::Unknown | LicenceVerdict::AnotherPerson => Some((LicenceFinding::Absent, None)),
+            LicenceVerdict::Unclear => Some((LicenceFinding::Unchecked, None)),
+        });
+    };
+    let own = Licence::of_holder(&done.as_ref().map_or_else(|| row.holder.clone(), |done| done.application.holder()));
+    if let Some((licence, number)) = own {
+        return Ok(judge(register.get(licence, &number).as_slice(), row, done.as_ref()));
+    }
+    let (number, mut entries) = (row.subject.serial_number().parse().ok(), Vec::new());
+    for entry in Licence::ALL.map(|licence| register.get(licence, number.as_ref()?)).into_iter().flatten() {
+        // Only her certificate tells which licence the desk enrolled her for. It is fetched where that matters.
+        if entry.is_withdrawn {
+            let row = registrar
+                .sites
+                .credential(&CredentialRef::Credential(row.credential))
+                .await
+                .map_err(Failure::unavailable)?;
+            if has_licence(registrar.sites.client(), &row, entry.licence).await.map_err(Failure::unavailable)?
+                == Some(false)
+            {
+                continue;
+            }
+        }
+        entries.push(entry);
+    }
+    Ok(judge(&entries, row, None))
+}
+
+/// Judges the lines with a holder's number. A line is hers by the birth date in her application, or else by her name.
+pub(crate) fn judge(entries: &[&Entry], row: &HolderRow, done: Option<&Dossier>) -> Found {
+    let is_hers = |entry: &Entry| match done.and_then(Dossier::birth_date) {
+        Some(born) => Some(born == entry.birth_date),
+        None => row
+            .kanji
+            .as_ref()
+            .map(|name| name_forms(&fold(name)).iter().any(|form| name_forms(&fold(&entry.name)).contains(form))),
+    };
+    if let Some(entry) = entries.iter().filter(|entry| entry.is_withdrawn).max_by_key(|entry| is_hers(entry)) {
+        let finding =
+            if is_hers(entry) == Some(true) { LicenceFinding::Withdrawn } else { LicenceFinding::NumberWithdrawn };
+        return Some((finding, Some(entry.line)));
+    }
+    match entries.iter().map(|entry| is_hers(entry)).max() {
+        Some(Some(true)) => None,
+        Some(None) => Some((LicenceFinding::Unchecked, None)),
+        Some(Some(false)) | None => Some((LicenceFinding::Absent, None)),
+    }
+}

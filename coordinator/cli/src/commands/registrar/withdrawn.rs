@@ -1,0 +1,80 @@
+//! `warifu registrar withdrawn`: the licence register against the holders.
+
+use serde::Serialize;
+use warifu_application::{LicenceFinding, LicenceRow, RegistrarClient};
+use warifu_desk::Progress as _;
+use warifu_desk::directory::Tabular;
+
+use crate::args::RowsArgs;
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// A line of either list. That of unconfirmed holders has no column by which `suspend` would find them.
+#[derive(Serialize)]
+struct Line<const IS_WITHDRAWN: bool>(LicenceRow);
+
+impl<const IS_WITHDRAWN: bool> Tabular for Line<IS_WITHDRAWN> {
+    const HEADER: &'static [&'static str] = if IS_WITHDRAWN {
+        &["holder", "kanji", "common_name", "serial_number", "reason", "register_line"]
+    } else {
+        &["to_check", "kanji", "common_name", "her_number", "finding", "register_line"]
+    };
+
+    fn cells(&self) -> Vec<String> {
+        let LicenceRow { holder, finding, line } = &self.0;
+        let finding = match finding {
+            LicenceFinding::Withdrawn => "the register has withdrawn the licence",
+            LicenceFinding::NumberWithdrawn => "a licence with this number is WITHDRAWN, but may be another person's",
+            LicenceFinding::Absent => "not in the register",
+            LicenceFinding::Unchecked => "not checked: no answer, or neither an application nor a name in kanji",
+        };
+        vec![
+            holder.holder.to_string(),
+            holder.kanji.clone().unwrap_or_default(),
+            holder.subject.common_name().to_owned(),
+            holder.subject.serial_number().to_owned(),
+            finding.to_owned(),
+            line.map(|line| line.to_string()).unwrap_or_default(),
+        ]
+    }
+}
+
+pub(super) async fn run(
+    registrar: &RegistrarClient,
+    unconfirmed: bool,
+    rows: RowsArgs,
+    console: Console,
+) -> Result<(), CommandError> {
+    let (mut found, mut compared, mut next) = (Vec::new(), 0, Some(String::new()));
+    while let Some(after) = next {
+        console.activity(Some(&format!("{compared} holders compared with the register")));
+        let page = registrar.licences(&after).await.inspect_err(|_| console.activity(None))?;
+        found.extend(page.rows);
+        (compared, next) = (page.compared.saturating_add(compared), page.next);
+    }
+    console.activity(None);
+    let [withdrawn, doubtful, unchecked] =
+        [LicenceFinding::Withdrawn, LicenceFinding::NumberWithdrawn, LicenceFinding::Unchecked]
+            .map(|finding| found.iter().filter(|row| row.finding == finding).count());
+    let (certain, others): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|row| row.finding == LicenceFinding::Withdrawn);
+    let footer = format!("{compared} holder(s) compared: {withdrawn} withdrawn, {} unconfirmed", others.len());
+    if unconfirmed {
+        let lines = Vec::from_iter(others.into_iter().map(Line::<false>));
+        rows.print_with(&lines, &lines, &footer, console)?;
+    } else {
+        let lines = Vec::from_iter(certain.into_iter().map(Line::<true>));
+        rows.print_with(&lines, &lines, &footer, console)?;
+        if !others.is_empty() {
+            console.warn(format!(
+                "the register does not confirm {} further holder(s); `--unconfirmed` lists them",
+                others.len()
+            ));
+        }
+    }
+    match (withdrawn + doubtful, unchecked) {
+        (0, 0) => Ok(()),
+        (0, count) => Err(CommandError::LicencesUnchecked { count }),
+        _ => Err(CommandError::LicencesWithdrawn { withdrawn, doubtful }),
+    }
+}

@@ -1,0 +1,282 @@
+//! A month at a registration authority, with RSA keys. Each week begins with the holders of the weeks before.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use warifu_application::{Dossier, Doubt, Leftover, Licence, Stage, Task};
+use warifu_client::card::{Card as _, SoftwareCard};
+use warifu_client::clock::now;
+use warifu_client::keys::KeyKind;
+use warifu_desk::Silent;
+use warifu_desk::applications::{Registrar, Sitting};
+use warifu_desk::crl::crl_command;
+use warifu_desk::inbox::Inbox;
+use warifu_pki::{Certificate, CertificateSerial};
+use warifu_protocol::DocumentKind;
+use warifu_testkit::{eventually, until};
+use warifu_trial::cluster::Holder;
+use warifu_trial::pki::list_times;
+
+use super::{BORN, NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, text};
+use crate::cluster::commands::{Desk, Ended};
+
+const MARRIED: &str = "鈴木花子";
+
+/// A person with one card, and her application.
+struct Person {
+    id: String,
+    holder: Holder,
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_right_people_sign() -> anyhow::Result<()> {
+    let mut office = Office::open(7).await?;
+    let settings = fs::read_to_string(&office.files.config_file)?;
+    fs::write(&office.files.config_file, settings + "\n[notices]\ncommand = ['sh', '-c', 'cat >> notices']\n")?;
+    office.crash().await?;
+    let first = facts_change_between_steps(&office).await.context("week 1")?;
+    an_impostor_and_a_namesake(&office, &first).await.context("week 2")?;
+    office.crash().await?;
+    let married = a_new_name_and_a_new_card(&office, &first).await.context("week 3")?;
+    the_register_against_the_holders(&office, &married).await.context("week 4")?;
+    lists_from_a_spreadsheet(&office)
+}
+
+async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
+    let first = office.applicant("a", 1, "--kana たかはしはなこ --contact own@example.jp")?;
+    let [moved, late, held, refused, last] =
+        [("b", 2), ("c", 3), ("d", 4), ("e", 5), ("f", 6)].map(|(who, number)| office.applicant(who, number, ""));
+    let (moved, late, held, refused, last) = (moved?, late?, held?, refused?, last?);
+    let register = fs::read_to_string(&office.files.register_file)?;
+    office.replace_register(&format!("{register}dentist,9,A,2001-02-30,2010-04-20,valid\n"))?;
+    office.refused(
+        &office.by(SECURITY_OFFICERS[0], "accept --all"),
+        &["6 application(s)", "no register has confirmed"],
+    )?;
+    office.replace_register(&register)?;
+
+    // One applicant has moved house, and another loses her licence while the officer reads.
+    office.files.publish_crl(2, &[office.serial("b/card.signature.json")?])?;
+    let ((inbox, registrar), key) = (office.parts().await?, &office.run.cluster.officers.keys[SECURITY_OFFICERS[0]]);
+    let sitting =
+        Sitting::accept_passed(inbox, registrar, office.desk.dossiers(&[Stage::Review]).await?, key.officer()).await?;
+    office.withdraw(3)?;
+    let outcome = sitting.run(key, &Silent).await?;
+    ensure!(outcome.left_out.iter().map(|one| one.id.to_string()).eq([moved.id, late.id]), "{outcome:?}");
+    ensure!(outcome.items[0].credentials().len() == 4 && office.desk.dossiers(&[Stage::Refused]).await?.len() == 2);
+
+    // The order for four keys is written again for three.
+    office.withdraw(4)?;
+    ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 2);
+    office.signs(SECURITY_OFFICERS[1], "continue")?;
+    office.signs(OPERATORS[0], &format!("refuse {} --reason withdrawn", held.id))?;
+    ensure!(office.signs(OPERATORS[0], "continue")? == 12);
+
+    // Three bindings wait for the second operator.
+    let refuse = format!("refuse {} --reason impostor", refused.id);
+    office.refused(&office.by(SECURITY_OFFICERS[0], &refuse), &["UNFINISHED", "its key must be destroyed"])?;
+    let listed = office.json("officer inbox")?;
+    ensure!(listed.to_string().matches("an officer has refused its application").count() == 2, "{listed}");
+    let ((inbox, registrar), key) = (office.parts().await?, &office.run.cluster.officers.keys[OPERATORS[1]]);
+    let sitting = Sitting::resume(inbox, registrar, &[last.id.parse()?], key.officer(), &Silent).await?;
+    office.withdraw(6)?;
+    ensure!(!sitting.is_empty() && sitting.run(key, &Silent).await?.items.is_empty());
+    let approve = office.by(OPERATORS[1], &text(&listed["orders"][0], "batch_reference")?);
+    office.refused(
+        &approve.replacen("registrar", "officer inbox approve", 1).replace("--approve-with", "--key"),
+        &["1 order(s) were left out"],
+    )?;
+    office.reaches(&first, Stage::Done).await?;
+    office.prescribe(&first).await?;
+    ensure!(office.prescribe(&refused).await.is_err() && office.prescribe(&last).await.is_err());
+
+    office.signs(OPERATORS[1], "continue")?;
+    office.signs(SECURITY_OFFICERS[1], "continue")?;
+    let left = office.reaches(&refused, Stage::Withdrawal).await?.findings.leftovers;
+    let [Leftover::Certificate { serial }] = &left[..] else { anyhow::bail!("{left:?}") };
+    office.json(&format!(
+        "trial-ca crl --kind hpki --dir cluster/trial-hpki --number 2 --revoke {serial} --out hpki.crl"
+    ))?;
+    office.load_crl(pem::parse(fs::read(office.path("hpki.crl"))?)?.contents()).await?;
+    office.reaches(&refused, Stage::Refused).await?;
+    ensure!(office.json("credential find たかはし 高橋")?["total"] == 1);
+    ensure!(office.json("registrar list --all タカハシ")?.as_array().is_some_and(|found| found.len() == 1));
+    Ok(first)
+}
+
+async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::Result<()> {
+    let register = fs::read_to_string(&office.files.register_file)?;
+    office.replace_register(&format!("{register}physician,8,{NAME},{BORN},2010-04-20,valid\n"))?;
+    office.refused(&apply("a", 8, "").replace("dentist", "physician"), &["card-in-use", "second licence"])?;
+    let impostor = office.applicant("g", 1, "--contact impostor@example.jp")?;
+    office.signs(OPERATORS[0], "accept --all")?;
+    office.all_continue(&[OPERATORS[1], SECURITY_OFFICERS[0], SECURITY_OFFICERS[1]])?;
+    office.reaches(&impostor, Stage::Notice).await?;
+    let notices = || fs::read_to_string(office.files.directory.join("notices"));
+    until("the holder is told", async || Ok(notices()?.contains(r#""card-requested","to":"holder","contact":"own@"#)))
+        .await?;
+    for told in
+        [r#""application-waiting","to":"officers""#, r#""ready","to":"applicant","contact":"own@"#, r#""refused""#]
+    {
+        ensure!(notices()?.contains(told), "{told}");
+    }
+    ensure!(office.desk.original(first.id.parse()?).await?.contact.is_none());
+    office.signs(OPERATORS[0], &format!("refuse {} --reason not-hers", impostor.id))?;
+    ensure!(office.json("credential pending")? == serde_json::json!([]));
+    office.prescribe(first).await?;
+
+    // The desk has enrolled somebody else under the number 7.
+    let desk = Desk { run: &office.run };
+    let enrol = "credential enrol --holder other --common-name Hanako --serial-number 7 --suite rsa-2048 --yes";
+    let enrolled = desk
+        .by("security-1", 0, &format!("{enrol} --approve-with {} --approve-with", desk.key_of("security-2")))?
+        .json()?;
+    let other = text(&enrolled["credentials"][0], "credential")?.parse()?;
+    office.run.cluster.certify(other, &["Dentist"]).await?;
+    until("she is certified", async || {
+        Ok(office.desk.credential_of(Licence::Dentist, &"7".parse()?).await? == Some(other))
+    })
+    .await?;
+    let namesake = office.applicant("h", 7, "")?;
+    ensure!(office.reaches(&namesake, Stage::Review).await?.doubts == [Doubt::HolderUncertain]);
+    let shown = Ended::of(&mut office.command(&format!("registrar show {}", namesake.id)))?.out;
+    ensure!(shown.lines().any(|line| line.contains("dentist-7") && line.contains("other")), "{shown}");
+    office.signs(OPERATORS[0], &format!("refuse {} --another-person", namesake.id))?;
+    let own = office.desk.dossier(&text(&office.json(&apply("h", 7, ""))?, "id")?).await?;
+    ensure!(own.task == Task::New && own.standing.credential != other);
+    Ok(())
+}
+
+async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::Result<Person> {
+    let register = fs::read_to_string(&office.files.register_file)?;
+    let register = register.replace(&format!(",1,{NAME},{BORN}"), &format!(",1,{MARRIED},{BORN}"));
+    office.replace_register(&register)?;
+    let holder = Holder { credential: first.holder.credential, ..office.card("i", MARRIED, 1)? };
+    let line = apply("i", 1, "--bound-card a/card.json --bound-pin-file a/pin")
+        .replace(NAME, MARRIED)
+        .replace("Hanako", "Suzuki");
+    let married = Person { id: text(&office.json(&line)?, "id")?, holder };
+    let accept = format!("accept {}", married.id);
+    office.refused(&office.by(OPERATORS[0], &accept), &["RENAMES"])?;
+    office.signs(OPERATORS[0], &format!("{accept} --checked koseki"))?;
+
+    // A doubt after the acceptance needs a person again.
+    office.replace_register("half a file")?;
+    ensure!(office.signs(OPERATORS[1], "continue")? == 0);
+    office.signs(OPERATORS[1], &format!("{accept} --checked telephoned"))?;
+    office.replace_register(&register.replace(BORN, "1950-01-01"))?;
+    office.refused(&office.by(OPERATORS[0], &accept), &["for another person"])?;
+    office.replace_register(&register)?;
+    office.all_continue(&OPERATORS)?;
+    office.reaches(&married, Stage::Done).await?;
+    ensure!(office.prescribe(&married).await?.subject().to_string().contains("Suzuki"));
+    ensure!(office.json("credential find 鈴木")?["total"] == 1);
+
+    let (from, until) = list_times(now());
+    office.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("a/card.json")?], from, until)?).await?;
+    ensure!(office.json(&format!("registrar status {}", first.id))?["hindrance"] == "card-ended");
+    ensure!(Ended::of(&mut office.command("credential show dentist-1"))?.out.contains("(revoked, until"));
+    ensure!(office.json("credential cards")? == serde_json::json!([]));
+    ensure!(office.json("credential cards --ends-before 3000d")?[0]["person"]["holder"] == "dentist-1");
+    Ok(married)
+}
+
+async fn the_register_against_the_holders(office: &Office, married: &Person) -> anyhow::Result<()> {
+    let register = fs::read_to_string(&office.files.register_file)?;
+    let list = |flags: &str| Ended::of(&mut office.command(&format!("registrar withdrawn --csv {flags}")));
+    office.replace_register(&register.replace(&format!("{MARRIED},{BORN}"), "別人太郎,1950-01-01"))?;
+    office.withdraw(1)?;
+    ensure!(!list("")?.out.contains("dentist-1") && list("--unconfirmed")?.out.contains("dentist-1"));
+    office.replace_register("half a file")?;
+    ensure!(list("")?.code == Some(3));
+    office.replace_register(&register)?;
+    office.withdraw(1)?;
+    let found = list("")?;
+    ensure!(found.code == Some(1) && found.out.lines().count() == 3, "{}{}", found.out, found.err);
+    fs::write(office.path("withdrawn.csv"), found.out)?;
+    Desk { run: &office.run }.by(
+        "operator-1",
+        0,
+        "credential suspend --list withdrawn.csv --no-wait --yes --approve-with",
+    )?;
+    ensure!(
+        office.prescribe(married).await.is_err() && list("")?.code == Some(3),
+        "the other holder has no name in kanji"
+    );
+    ensure!(office.json(&format!("registrar status {}", married.id))?["hindrance"] == "credential-suspended");
+    ensure!(
+        office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?["applications"] == 10
+    );
+    // An order may have the longest life, and an officer may post what only others approve.
+    let desk = Desk { run: &office.run };
+    desk.by("operator-1", 0, "credential resume dentist-1 --inbox --valid-hours 168 --yes --approve-with")?;
+    desk.by("security-1", 0, "facility enrol 1310000009 --name さくら --inbox --yes --approve-with")?;
+    Ok(())
+}
+
+fn lists_from_a_spreadsheet(office: &Office) -> anyhow::Result<()> {
+    let desk = Desk { run: &office.run };
+    fs::write(office.path("new.csv"), "holder,common_name,serial_number\n0771,Taro,A1\n771,Jiro,A2\n")?;
+    desk.by(
+        "security-1",
+        0,
+        &format!(
+            "credential enrol --csv new.csv --as-written --suite rsa-2048 --yes --approve-with {} --approve-with",
+            desk.key_of("security-2")
+        ),
+    )?;
+    for (command, list, words) in [
+        ("credential revoke", "holder,氏名\ndentist-1,高橋花子\n", "does not fit holder dentist-1"),
+        ("credential revoke", "holder\n771\n", "holder 0771 exists too"),
+        ("facility enrol", "facility\n110000001\n", "lost a leading zero"),
+    ] {
+        fs::write(office.path("list.csv"), list)?;
+        let Ended { out, err, .. } =
+            desk.by("operator-1", 1, &format!("{command} --list list.csv --yes --approve-with"))?;
+        ensure!(out.contains(words) || err.contains(words), "{out}{err}");
+    }
+    Ok(())
+}
+
+impl Office {
+    fn applicant(&self, who: &str, number: usize, more: &str) -> anyhow::Result<Person> {
+        let (holder, applied) = (self.card(who, NAME, number)?, self.json(&apply(who, number, more))?);
+        Ok(Person {
+            id: text(&applied, "id")?,
+            holder: Holder { credential: text(&applied, "credential")?.parse()?, ..holder },
+        })
+    }
+
+    async fn parts(&self) -> anyhow::Result<(Inbox, Registrar)> {
+        let inbox = Inbox::open(&self.run.cluster.desk(std::time::Duration::from_secs(15))).await?;
+        Ok((inbox, Registrar { client: self.desk.clone(), anchors: None }))
+    }
+
+    fn all_continue(&self, officers: &[usize]) -> anyhow::Result<()> {
+        officers.iter().try_for_each(|officer| self.signs(*officer, "continue").map(drop))
+    }
+
+    async fn reaches(&self, person: &Person, stage: Stage) -> anyhow::Result<Dossier> {
+        eventually(async || {
+            let dossier = self.desk.fresh_dossier(&person.id).await?;
+            ensure!(dossier.standing.stage == stage, "not {stage:?}: {:?}, {:?}", dossier.standing, dossier.problem);
+            Ok(dossier)
+        })
+        .await
+    }
+
+    /// Logs in and signs. Returns the signature's certificate.
+    async fn prescribe(&self, person: &Person) -> anyhow::Result<Certificate> {
+        let file = self.path(&format!("session-{}.json", now().0));
+        let mut session = person.holder.log_in(&self.run.cluster, &file, KeyKind::Ed25519, 10).await?;
+        Ok(session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?.certificate)
+    }
+
+    pub(super) fn serial(&self, card: &str) -> anyhow::Result<CertificateSerial> {
+        Ok(*Certificate::parse(&SoftwareCard::open(&self.path(card))?.certificate()?)?.serial())
+    }
+
+    pub(super) async fn load_crl(&self, crl: &[u8]) -> anyhow::Result<()> {
+        Ok(self.run.cluster.order(crl_command(crl, None)?, Some(crl)).await.map(drop)?)
+    }
+}

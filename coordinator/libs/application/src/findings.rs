@@ -1,0 +1,125 @@
+//! The results of the latest checks of an application. Only clients of version 4 or later get them.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use warifu_pages::{Text, messages, text};
+use warifu_protocol::directory::HolderRow;
+
+use crate::doubt::Doubt;
+use crate::refusal::Refusal;
+
+/// The part of a dossier that version 4 has added.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Findings {
+    /// The holder who has the applicant's number, as she was before the acceptance.
+    pub existing: Option<HolderRow>,
+    pub hold: Option<Hold>,
+    /// The parts of a refused application that are not withdrawn yet.
+    pub leftovers: Vec<Leftover>,
+    /// The reason why the CA's certificate has not arrived.
+    pub ca_problem: Option<String>,
+    /// The dossier's `problem` in Japanese.
+    pub problem_ja: Option<String>,
+}
+
+impl Findings {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The reason why the latest checks allow no further step.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Hold {
+    /// A check failed.
+    Failed(Refusal),
+    /// These doubts have arisen since the acceptance.
+    Doubts(Vec<Doubt>),
+    /// A check could not be made, for this reason.
+    Unchecked(String),
+}
+
+impl Hold {
+    #[must_use]
+    pub fn text(&self) -> Text {
+        match self {
+            Self::Failed(refusal) => {
+                let (ja, en) = (refusal.japanese(), refusal.english());
+                text!(
+                    "再確認を通過しませんでした。申請を却下してください。理由：{ja}",
+                    "a check now fails, so an officer must refuse the application: {en}"
+                )
+            }
+            Self::Doubts(doubts) => {
+                let Text { ja, en } = Doubt::all_texts(doubts);
+                text!(
+                    "受理後に確認が必要な点が生じました（{ja}）。確認して受理し直すか、却下してください。",
+                    "a person must check it again, and then accept or refuse it: {en}"
+                )
+            }
+            Self::Unchecked(reason) => text!(
+                "再確認できないため、保留しています（{reason}）。",
+                "it waits because a check cannot be made: {reason}"
+            ),
+        }
+    }
+}
+
+messages! {
+    /// Something that a refused application began.
+    #[derive(Serialize, Deserialize, ToSchema)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum Leftover {
+        Unknown =>
+            "取り消す必要のあるものを、拠点に確認できていません。",
+            "the sites have not yet shown what must be withdrawn";
+        Order =>
+            "この申請の指示が承認箱に残っています。その指示を承認できる担当者が、処理を進めてください。",
+            "an order for it is in the inbox, so an officer who can approve that order must continue";
+        Binding =>
+            "カードのひも付けがまだ無効になっていません。オペレーターが処理を進めてください。",
+            "its binding is not void yet, so an operator must continue";
+        Card =>
+            "申請者のカードが有効か、発効待ちです。ただちにオペレーターが処理を進めてください。",
+            "ITS CARD IS BOUND OR PENDING, so an operator must continue at once";
+        SuspendedCard =>
+            "一時停止したカードのひも付けを解除するため、オペレーターが処理を進めてください。",
+            "its suspended card must be unbound, so operators must continue";
+        Key =>
+            "鍵を廃棄するため、セキュリティ責任者が処理を進めるか、廃棄の指示を出してください。",
+            "its key must be destroyed, so security officers must continue, or order that themselves";
+        Name { earlier: String } =>
+            "加入者の氏名を「{earlier}」に戻してください。",
+            "operators must give the holder her earlier name again: {earlier}";
+        Certificate { serial: String } =>
+            "認証局で証明書（シリアル番号 {serial}）を失効させ、その CRL を登録してください。",
+            "the CA must revoke the certificate with serial number {serial}, and an operator must load that CRL";
+    }
+}
+
+impl Leftover {
+    /// Says that a refusal is unfinished, and who must do what.
+    #[must_use]
+    pub fn all_texts(all: &[Self]) -> Text {
+        let (ja, en): (String, Vec<_>) =
+            all.iter().map(warifu_pages::Explain::text).map(|text| (text.ja, text.en)).unzip();
+        Text::new(format!("却下は完了していません。{ja}"), format!("the refusal is unfinished: {}", en.join("; ")))
+    }
+}
+
+messages! {
+    /// The reason why a login with the application's card would fail.
+    #[derive(Serialize, Deserialize, ToSchema)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum Hindrance {
+        CredentialSuspended => "署名できません（鍵が一時停止中です）", "cannot sign: the credential is suspended";
+        CredentialEnded => "署名できません（鍵が失効または廃棄されています）", "cannot sign: the credential is revoked or destroyed";
+        CertificateEnded => "署名できません（証明書の期限が切れています）", "cannot sign: the certificate has expired";
+        CardStopped => "署名できません（カードが一時停止中か、ひも付けが解除されています）", "cannot sign: the card is suspended or unbound";
+        CardEnded => "署名できません（カードが失効しているか、期限切れです）", "cannot sign: the card is revoked or has expired";
+        CrlStale => "署名できません（カードの CRL が更新されていません）", "cannot sign: the cluster has no fresh CRL for the card";
+        Unknown => "現在署名できるかどうかは確認できません", "it is unknown whether a login would work now";
+    }
+}
