@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_application::{Dossier, Stage, Task};
-use warifu_facts::applications::has_card;
+use warifu_facts::applications::{has_card, is_cluster_clear};
 use warifu_facts::directory::PendingRow;
 use warifu_pages::{Text, text};
 use warifu_protocol::{InboxEntry, Name, Note, Reference, Sha256};
@@ -72,10 +72,13 @@ impl Notice {
         if was == Some(Stage::Review) && Stage::RUNNING.contains(&stage) {
             tell(Kind::Accepted, Recipient::Applicant, text!("受理されました。", "it is accepted."));
         }
-        if let Some(refusal) = new.standing.refusal.as_ref().filter(|_| is_entered) {
+        // She is told as soon as she may apply again.
+        let is_free = |one: &Dossier| one.standing.stage == Stage::Refused || is_cluster_clear(one);
+        let refusal = new.standing.refusal.clone().or_else(|| new.officers_refusal());
+        if let Some(refusal) = refusal.filter(|_| is_free(new) && !old.is_some_and(is_free)) {
             tell(Kind::Refused, Recipient::Applicant, Text::new(refusal.japanese(), refusal.english()));
         }
-        if is_entered && stage == Stage::Done {
+        if is_entered && stage == Stage::Done && new.standing.hindrance.is_none() && new.problem.is_none() {
             tell(Kind::Ready, Recipient::Applicant, new.standing.text());
         }
         if adds_card(new) && !old.is_some_and(adds_card) && stage == Stage::Review {

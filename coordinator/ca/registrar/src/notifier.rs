@@ -56,8 +56,8 @@ async fn deliver_due(registrar: &Registrar, words: &[String]) -> Result<(), Fail
         match command::run(words, &registrar.config.directory, input.as_bytes(), COMMAND_DEADLINE).await {
             Ok(_) => registrar.store(|store| store.delivered(&notice.id))?,
             Err(reason) => {
-                // The command's output follows the colon, and may have the contact.
-                let reason = reason.split_inclusive("):").next();
+                let reason =
+                    notice.contact.iter().fold(reason, |reason, contact| reason.replace(contact.as_str(), "CONTACT"));
                 tracing::warn!(notice = notice.id, event = ?notice.event, reason, "a notice was not delivered, and is tried again");
                 break;
             }

@@ -10,7 +10,7 @@ use crate::application::{Application, name_forms};
 use crate::doubt::Doubt;
 use crate::findings::{Findings, Hindrance, Hold};
 use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};
-use crate::refusal::Reason;
+use crate::refusal::{Reason, Refusal};
 use crate::signer::{Signer, SignerKind};
 
 /// An application with everything that the registrar found out. It has the applicant's birth date, but not her address.
@@ -313,6 +313,15 @@ impl Dossier {
                 self.doubts.push(doubt);
             }
         }
+    }
+
+    /// Returns the first refusal among the decisions.
+    #[must_use]
+    pub fn officers_refusal(&self) -> Option<Refusal> {
+        self.decisions.iter().find_map(|signed| match &signed.decision.verdict {
+            Verdict::Refuse { reason } => Some(Reason::RefusedByOfficer.because(reason.as_str())),
+            Verdict::Accept { .. } => None,
+        })
     }
 
     /// Returns the first acceptance among the decisions. Its signature is not verified here.

@@ -67,7 +67,7 @@ pub enum Stage {
     Installation,
     /// The end of the notice period of an additional card.
     Notice,
-    /// Nothing: it was carried out, and a login would then have worked.
+    /// Nothing: it was carried out.
     Done,
     Refused,
     /// The withdrawal of what it began before an officer refused it. Clients before version 4 see `review`.

@@ -10,8 +10,8 @@
 //! take one by other commands.
 
 use warifu_application::{
-    Dossier, Doubt, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision, Signer,
-    Stage, Task, Verdict,
+    Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision,
+    Signer, Stage, Task, Verdict,
 };
 use warifu_pages::{Explain, text};
 use warifu_protocol::UnixMillis;
@@ -192,9 +192,14 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
         }
         Need::Orders(_) => {
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now);
-            let problem = dossier.standing.hindrance.as_ref().map(Explain::text);
-            dossier.findings.hold.take_if(|_| problem.is_none());
-            (if problem.is_some() { Stage::Installation } else { Stage::Done }, problem)
+            let has_failed = dossier.findings.hold.take().is_some_and(|hold| !matches!(hold, Hold::Unchecked(_)));
+            match &dossier.standing.hindrance {
+Some(passing @ (Hindrance::CrlStale | Hindrance::Unknown)) => (Stage::Installation, Some(passing.text())),
+_ => (Stage::Done, has_failed.then(|| text!(
+"実行済みですが、最後の再確認を通過しませんでした。資格とカードを確認し、必要なら加入者を一時停止してください。",
+"it was carried out, but did not pass its last checks; check the licence and the card, and suspend the holder if needed"
+))),
+}
         }
     };
     dossier.standing.stage = stage;
@@ -202,10 +207,7 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
 }
 
 fn withdraw(dossier: &mut Dossier, left: Vec<Leftover>) {
-    let refusal = dossier.decisions.iter().find_map(|signed| match &signed.decision.verdict {
-        Verdict::Refuse { reason } => Some(Reason::RefusedByOfficer.because(reason.as_str())),
-        Verdict::Accept { .. } => None,
-    });
+    let refusal = dossier.officers_refusal();
     (dossier.standing.stage, dossier.standing.refusal) =
         if left.is_empty() { (Stage::Refused, refusal) } else { (Stage::Withdrawal, None) };
     dossier.set_problem((!left.is_empty()).then(|| Leftover::all_texts(&left)));

@@ -93,9 +93,11 @@ pub fn need(dossier: &Dossier, observed: &Observed, rules: &Rules, now: UnixMill
         None => Need::Key,
     };
     let is_carried_out = matches!(&need, Need::Orders(changes) if changes.is_empty());
+    let is_pending = observed.row.iter().any(|row| row.pending_cards.contains(&dossier.application.binding.card));
     match &dossier.findings.hold {
         None => need,
-        Some(Hold::Unchecked(_)) if is_carried_out => need,
+        // After a restore of the store, it may have been done for years.
+        Some(hold) if is_carried_out && (!is_pending || matches!(hold, Hold::Unchecked(_))) => need,
         Some(hold) => Need::Blocked(Obstacle::Held { reason: hold.text() }),
     }
 }

@@ -166,7 +166,11 @@ impl Model {
             verdict => verdict == LicenceVerdict::Match,
         };
         let may_go_on = is_confirmed && !self.revoked.contains(&self.card.serial);
-        assert!(may_go_on || matches!(need, Need::Blocked(_) | Need::Withdrawal(..)), "a step follows a failed check");
+        let is_over = matches!(&need, Need::Orders(changes) if changes.is_empty());
+        assert!(
+            may_go_on || is_over || matches!(need, Need::Blocked(_) | Need::Withdrawal(..)),
+            "a step follows a failed check"
+        );
         match &need {
             Need::Key => {
                 self.signed.push((OrderCommand::Enrol { enrolments: vec![enrolment("Hanako")] }, ObjectVersion(0)))
@@ -317,4 +321,15 @@ fn nobody_signs_after_a_finished_refusal_and_ready_means_that_a_login_works() {
         );
     }
     assert_eq!(reached.len(), 2 * holders.len(), "{reached:?}");
+}
+
+#[test]
+fn an_application_that_a_restore_reopens_is_done_whatever_has_happened_since() {
+    let mut model = Model::new(0, None);
+    [&[Step::Accept], ROUND, ROUND].concat().into_iter().for_each(|step| model.take(step));
+    let backup = model.dossier.clone();
+    [ROUND, &[Step::RevokeCard, Step::Suspend]].concat().into_iter().for_each(|step| model.take(step));
+    model.dossier = backup;
+    ROUND.iter().for_each(|step| model.take(*step));
+    assert!(model.dossier.standing.stage == Stage::Done && model.dossier.problem.is_some() && !model.is_shown_ready());
 }

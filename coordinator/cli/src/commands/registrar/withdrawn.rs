@@ -15,15 +15,15 @@ struct Line<const IS_WITHDRAWN: bool>(LicenceRow);
 
 impl<const IS_WITHDRAWN: bool> Tabular for Line<IS_WITHDRAWN> {
     const HEADER: &'static [&'static str] = if IS_WITHDRAWN {
-        &["holder", "kanji", "common_name", "serial_number", "reason", "register_line"]
+        &["holder", "kanji", "common_name", "serial_number", "reason", "register_line", "credential"]
     } else {
-        &["to_check", "kanji", "common_name", "her_number", "finding", "register_line"]
+        &["to_check", "kanji", "common_name", "her_number", "finding", "register_line", "her_key"]
     };
 
     fn cells(&self) -> Vec<String> {
         let LicenceRow { holder, finding, line } = &self.0;
         let finding = match finding {
-            LicenceFinding::Withdrawn => "the register has withdrawn the licence",
+            LicenceFinding::Withdrawn => "the licence is withdrawn or suspended in the register",
             LicenceFinding::NumberWithdrawn => "a licence with this number is WITHDRAWN, but may be another person's",
             LicenceFinding::Absent => "not in the register",
             LicenceFinding::Unchecked => "not checked: no answer, or neither an application nor a name in kanji",
@@ -35,6 +35,7 @@ impl<const IS_WITHDRAWN: bool> Tabular for Line<IS_WITHDRAWN> {
             holder.subject.serial_number().to_owned(),
             finding.to_owned(),
             line.map(|line| line.to_string()).unwrap_or_default(),
+            holder.credential.to_string(),
         ]
     }
 }
