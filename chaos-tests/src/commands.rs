@@ -42,8 +42,30 @@ impl Commands {
 
     /// What `warifu ARGUMENTS` prints, which must succeed.
     pub(crate) async fn warifu(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let own = std::env::current_exe().is_ok_and(|own| own == self.program);
-        self.must(own.then_some(WARIFU_COMMAND), arguments).await
+        self.must(self.prefix(), arguments).await
+    }
+
+    /// Prepares `warifu LINE` in the cluster's directory.
+    pub(crate) fn in_directory(&self, cluster: &LocalCluster, line: &str) -> Command {
+        let mut process = Command::new(&self.program);
+        process.args(self.prefix()).args(line.split(' ')).current_dir(cluster.directory());
+        process
+            .envs(self.environment.iter().cloned())
+            .env("WARIFU_API", &self.url)
+            .stdin(Stdio::null())
+            .kill_on_drop(true);
+        process
+    }
+
+    /// As [`Self::in_directory`] for `warifu audit`, with a security officer's key.
+    pub(crate) fn audit(&self, cluster: &LocalCluster, line: &str) -> Command {
+        let mut process = self.in_directory(cluster, &format!("audit {line} --officer"));
+        process.args(self.keys(OfficerRole::SecurityOfficer).next()).arg("--passphrase-file").arg(&self.passphrase);
+        process
+    }
+
+    fn prefix(&self) -> Option<&str> {
+        std::env::current_exe().is_ok_and(|own| own == self.program).then_some(WARIFU_COMMAND)
     }
 
     /// The same of `warifu-node ARGUMENTS`.

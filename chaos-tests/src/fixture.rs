@@ -191,7 +191,7 @@ pub(crate) fn append(config: &Path, text: &str) -> anyhow::Result<()> {
     Ok(file.write_all(text.as_bytes())?)
 }
 
-async fn enrol_terminal(cluster: &LocalCluster) -> anyhow::Result<TerminalKey> {
+pub(crate) async fn enrol_terminal(cluster: &LocalCluster) -> anyhow::Result<TerminalKey> {
     let (terminal, facility) = (TerminalKey::generate(KeyKind::Ed25519)?, LocalCluster::CLINIC.parse()?);
     cluster
         .order(OrderCommand::EnrolTerminal { terminal: terminal.terminal, facility, key: terminal.public() }, None)

@@ -12,6 +12,7 @@ mod fixture;
 pub mod gateway_holders;
 pub mod generation;
 mod key_queue;
+pub mod ledger;
 pub mod measure;
 pub mod mutants;
 mod numbers;

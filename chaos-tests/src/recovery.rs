@@ -62,7 +62,7 @@ struct Measurement {
 
 /// A command's mean time at a site, and the largest peak memory of the command or of its node.
 #[derive(Debug, Serialize)]
-struct Cost {
+pub(crate) struct Cost {
     step: &'static str,
     seconds: f64,
     peak_bytes: u64,
@@ -81,23 +81,11 @@ async fn measure(options: &Options, keys: u32) -> anyhow::Result<Measurement> {
 
     let (load, began) = (Load::start(vec![fixture.log_in().await?], RATE)?, Instant::now());
     let cluster = &mut fixture.cluster;
-    let mut steps = vec![at_sites(cluster, &program, nodes, "backup", "backup --to backup --keys-to saved").await?];
+    let mut steps = vec![back_up(cluster, &program, nodes).await?];
     let signing_during_backup = load.stop().await?.between(began, Instant::now());
 
-    cluster.kill_all_nodes();
-    for site in (1..=nodes).map(|site| cluster.node_directory(node(site))) {
-        ["data", "keys"].iter().try_for_each(|part| fs::remove_dir_all(site.join(part)))?;
-    }
     let commands = Commands::of(cluster, &program);
     steps.append(&mut recover(cluster, &commands, &program, majority).await?);
-    cluster.kill_coordinator(0);
-    let config = cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
-    fs::write(&config, format!("roster = '../roster.json'\n{}", fs::read_to_string(&config)?))?;
-    for site in 1..=majority {
-        cluster.start_node(node(site))?;
-    }
-    cluster.start_coordinator(0)?;
-    cluster.wait_ready(DEADLINE).await?;
     // The command verifies the signature of the request.
     commands.warifu(&["credential", "csr", &copy_id(keys - 1).to_string()]).await?;
     Ok(Measurement { keys, steps, signing_during_backup })
@@ -127,9 +115,7 @@ async fn fill(fixture: &mut Fixture, keys: u32, nodes: u8) -> anyhow::Result<()>
         local.store_shares(&shares).await?;
 
         let directory = fixture.cluster.node_directory(site);
-        ["backup", "saved", "journal"].iter().try_for_each(|name| fs::create_dir(directory.join(name)))?;
-        let config = directory.join("config.toml");
-        fs::write(&config, fs::read_to_string(&config)?.replace("[node]\n", "[node]\njournal = 'journal'\n"))?;
+        give_journal(&directory)?;
     }
     for site in 1..=nodes {
         fixture.cluster.start_node(node(site))?;
@@ -138,7 +124,28 @@ async fn fill(fixture: &mut Fixture, keys: u32, nodes: u8) -> anyhow::Result<()>
     Ok(())
 }
 
-async fn recover(cluster: &LocalCluster, desk: &Commands, program: &Path, sites: u8) -> anyhow::Result<Vec<Cost>> {
+pub(crate) fn give_journal(directory: &Path) -> anyhow::Result<()> {
+    ["backup", "saved", "journal"].iter().try_for_each(|name| fs::create_dir(directory.join(name)))?;
+    let config = directory.join("config.toml");
+    fs::write(&config, fs::read_to_string(&config)?.replace("[node]\n", "[node]\njournal = 'journal'\n"))?;
+    Ok(())
+}
+
+pub(crate) async fn back_up(cluster: &LocalCluster, program: &Path, sites: u8) -> anyhow::Result<Cost> {
+    at_sites(cluster, program, sites, "backup", "backup --to backup --keys-to saved").await
+}
+
+/// Kills all nodes, and brings the first `sites` back from their backups alone.
+pub(crate) async fn recover(
+    cluster: &mut LocalCluster,
+    desk: &Commands,
+    program: &Path,
+    sites: u8,
+) -> anyhow::Result<Vec<Cost>> {
+    cluster.kill_all_nodes();
+    for site in (1..=sites).map(|site| cluster.node_directory(node(site))) {
+        ["data", "keys"].iter().try_for_each(|part| fs::remove_dir_all(site.join(part)))?;
+    }
     let step = async |name, rest: &str| {
         at_sites(cluster, program, sites, name, &format!("recover {name} --from backup --keys-from saved {rest}")).await
     };
@@ -159,7 +166,17 @@ async fn recover(cluster: &LocalCluster, desk: &Commands, program: &Path, sites:
     }
     step("consent", "--yes --plan ../plan.json").await?;
     collect("consent", &["recover", "finish", "--out", plan, "--roster-out", text(&roster)?]).await?;
-    Ok(vec![offer, step("apply", "--plan ../plan.json").await?])
+    let costs = vec![offer, step("apply", "--plan ../plan.json").await?];
+
+    cluster.kill_coordinator(0);
+    let config = cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
+    fs::write(&config, format!("roster = '../roster.json'\n{}", fs::read_to_string(&config)?))?;
+    for site in 1..=sites {
+        cluster.start_node(node(site))?;
+    }
+    cluster.start_coordinator(0)?;
+    cluster.wait_ready(DEADLINE).await?;
+    Ok(costs)
 }
 
 /// Runs a command of `warifu-node` at one site after the other, and saves its output under the step's name.

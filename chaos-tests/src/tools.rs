@@ -11,8 +11,8 @@ use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupte
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::simulate::{ReplayError, ReplayOptions};
 use crate::{
-    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, mutants, raft_lines,
-    recovery, runbooks, sign_latency, simulate, state_size, torment, years,
+    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants,
+    raft_lines, recovery, runbooks, sign_latency, simulate, state_size, torment, years,
 };
 
 /// Simulate, disturb and measure Warifu clusters.
@@ -65,6 +65,9 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         Tool::Torment(options) => run_until_interrupted(&options.cluster.common, torment::run(&options)),
         Tool::RaftLines(options) => run_until_interrupted(&options.common, raft_lines::run(&options)),
         Tool::DiskFaults(options) => run_until_interrupted(&options.cluster.common, disk_faults::run(&options)),
+        Tool::Years(years::Options { ledger: Some(extent), cluster, .. }) => {
+            run_until_interrupted(&cluster.common, ledger::run(&cluster, extent))
+        }
         Tool::Years(options) => run_until_interrupted(&options.cluster.common, years::run(&options)),
         Tool::Runbooks(options) => run_until_interrupted(&options.common, runbooks::run(&options)),
         Tool::SignLatency(options) => run_until_interrupted(&options.cluster.common, sign_latency::run(&options)),

@@ -30,7 +30,9 @@ use crate::site::{self, FOLLOW_DEADLINE};
 /// The exit code is 1 if a step failed or a document was not signed.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "years", version)]
-#[command(after_help = "Examples:\n  years --dir /var/tmp\n  years --credentials 20 --rsa-keys 5 --rate 5 --json")]
+#[command(
+    after_help = "Examples:\n  years --dir /var/tmp\n  years --credentials 20 --rsa-keys 5 --rate 5 --json\n  years --ledger"
+)]
 pub struct Options {
     /// Number of Ed25519 keys to generate, in addition to those of the physicians who sign.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -45,6 +47,10 @@ pub struct Options {
     /// Seconds for which a node runs on the lost disk after it is found again.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=120))]
     pub old_disk: u64,
+    /// Sign without load, keep a ledger of all that is done, and compare the audit with it after each phase.
+    #[arg(long, value_name = "EXTENT", num_args = 0..=1, default_missing_value = "whole")]
+    #[arg(conflicts_with_all = ["credentials", "rsa_keys", "rate", "old_disk"])]
+    pub ledger: Option<crate::ledger::Extent>,
     /// Program, directory and output.
     #[command(flatten)]
     pub cluster: ClusterOptions,

@@ -1,5 +1,6 @@
 //! The crate's integration tests. They are one program, which is compiled and linked once.
 
+mod ledger;
 mod preload;
 mod simulate;
 mod state_size;

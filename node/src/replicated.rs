@@ -167,7 +167,7 @@ impl NodeState {
         let (through, count, now) = (*through, missing.len(), clock::now());
         let writes = missing
             .into_iter()
-            .flat_map(|(index, event)| evidence.remove(&index).unwrap_or_default().into_writes(now, event))
+            .flat_map(|(index, event)| evidence.remove(&index).unwrap_or_default().into_writes(None, now, event))
             .collect();
         self.local
             .record_applied(writes, through)
@@ -239,7 +239,7 @@ impl NodeState {
                 tracing::debug!(index = entry.index, kind = outcome.kind, "entry applied");
             }
             let event = applied_event(entry.index, payload, &outcome);
-            writes.extend(evidence.remove(&entry.index).unwrap_or_default().into_writes(now, event));
+            writes.extend(evidence.remove(&entry.index).unwrap_or_default().into_writes(Some(outcome.at), now, event));
             responses.push(
                 postcard::to_stdvec(&outcome.verdict).map_err(|error| StateError::new("encoding a verdict", error))?,
             );

@@ -26,6 +26,10 @@ pub struct Measured {
     pub peak_bytes: f64,
     /// A search for one holder's day through the coordinator, with all proofs verified.
     pub search_millis: f64,
+    /// The same search in a copy of the archive, whose index is kept.
+    pub copy_seconds: f64,
+    /// The most that the tool had resident while it exported all signatures.
+    pub export_bytes: f64,
     /// The rate at which the running node indexed the added entries.
     pub indexed_per_second: f64,
     pub bytes: DiskBytes,
@@ -43,12 +47,14 @@ pub struct DiskBytes {
 
 impl Report {
     /// Returns each ratio of the large log to the small one, with its name and its goal.
-    fn ratios(&self) -> [(&'static str, f64, f64); 3] {
+    fn ratios(&self) -> [(&'static str, f64, f64); 5] {
         let (small, large) = (&self.small, &self.large);
         [
             ("start to ready", large.ready_seconds / small.ready_seconds, 1.3),
             ("memory", large.peak_bytes / small.peak_bytes, 1.3),
             ("one holder's day", large.search_millis / small.search_millis, 2.0),
+            ("that day in a copy", large.copy_seconds / small.copy_seconds, 2.0),
+            ("memory of an export", large.export_bytes / small.export_bytes, 1.3),
         ]
     }
 }
@@ -90,9 +96,12 @@ impl fmt::Display for Measured {
         write!(
             f,
             "{entries} entries: ready after {ready_seconds:.2} s, {:.1} MB of memory, one holder's day in \
-             {search_millis:.1} ms, {indexed_per_second:.0} entries indexed per second, local store {:.1} MB",
+             {search_millis:.1} ms, {indexed_per_second:.0} entries indexed per second, local store {:.1} MB; \
+             that day in a copy in {:.2} s, an export in {:.1} MB",
             peak_bytes / 1e6,
-            bytes.local_store as f64 / 1e6
+            bytes.local_store as f64 / 1e6,
+            self.copy_seconds,
+            self.export_bytes / 1e6
         )
     }
 }

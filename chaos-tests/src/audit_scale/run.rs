@@ -1,7 +1,10 @@
 //! Fills a node's log to each size, and measures the node.
 
+use std::fs::File;
+use std::io::{BufRead as _, BufReader};
 use std::ops::Range;
 use std::path::Path;
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -74,8 +77,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     cluster.wait_ready(DEADLINE).await?;
     let start = now().minus((many + 1) * DAY);
     let history = History { cluster: cluster.genesis().cluster(), holders: options.holders, start };
-    let small = measure(&mut cluster, &history, 0..few, options.starts).await?;
-    let large = measure(&mut cluster, &history, few..many, options.starts).await?;
+    let small = measure(&mut cluster, &program, &history, 0..few, options.starts).await?;
+    let large = measure(&mut cluster, &program, &history, few..many, options.starts).await?;
     let restored_seconds = lose_and_restore(&mut cluster, &program, &history, many - 1).await?;
     Ok(Report { small, large, restored_seconds })
 }
@@ -83,6 +86,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 /// Adds days to the node's log, and measures the node.
 async fn measure(
     cluster: &mut LocalCluster,
+    program: &Path,
     history: &History,
     days: Range<u64>,
     starts: u32,
@@ -122,8 +126,21 @@ async fn measure(
         index: bytes_in(&data.join("index"), "sqlite")?,
         local_store: data.join("local.redb").metadata()?.len(),
     };
+    let (commands, Range { start, end }) = (Commands::of(cluster, program), history.day(0));
+    let day = format!(
+        "--archive node-{NODE}/data/archive --index index --holder {} --from {start} --to {end}",
+        History::holder(1)
+    );
+    let mut copies = Vec::new();
+    // The first run builds the index.
+    for _ in 0..=starts.max(2) {
+        copies.push(export(cluster, &commands, &day, SIGNATURES_PER_HOLDER.into()).await?.0);
+    }
+    let all = entries / ENTRIES_PER_HOLDER * u64::from(SIGNATURES_PER_HOLDER);
     Ok(Measured {
         entries,
+        copy_seconds: median(&copies[1..]),
+        export_bytes: export(cluster, &commands, &format!("--limit {entries}"), all).await?.1,
         ready_seconds: median(&ready),
         peak_bytes: median(&peaks),
         search_millis: median(&searches),
@@ -131,6 +148,26 @@ async fn measure(
         bytes,
         logins: entries / ENTRIES_PER_HOLDER,
     })
+}
+
+/// Exports signatures with the command, and returns its seconds and its peak memory.
+async fn export(cluster: &LocalCluster, commands: &Commands, options: &str, rows: u64) -> anyhow::Result<(f64, f64)> {
+    let (line, file) = (format!("search --kind signature --csv {options}"), cluster.directory().join("export.csv"));
+    // Opening an officer's key would take more time than a search in a copy.
+    let mut command = if options.contains("--archive") {
+        commands.in_directory(cluster, &format!("audit {line}"))
+    } else {
+        commands.audit(cluster, &line)
+    };
+    let (since, mut peak) = (Instant::now(), 0);
+    let mut child = command.stdout(File::create(&file)?).stderr(Stdio::null()).spawn()?;
+    while child.try_wait()?.is_none() {
+        peak = child.id().into_iter().flat_map(Memory::of).fold(peak, |peak, memory| memory.peak_bytes.max(peak));
+        sleep(READY_POLL).await;
+    }
+    let (seconds, lines) = (since.elapsed().as_secs_f64(), BufReader::new(File::open(file)?).lines().count() as u64);
+    ensure!(lines == rows + 1, "`{line}` wrote {lines} lines for {rows} signatures");
+    Ok((seconds, peak as f64))
 }
 
 /// Replaces the node's disk, and returns the seconds from the return of its old archive until a search is complete.

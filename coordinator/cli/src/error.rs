@@ -152,6 +152,10 @@ pub(crate) enum CommandError {
     CrlsStale { count: usize, named: String },
     #[error("nothing was declined: the orders are done already")]
     DoneAlready,
+    #[error(
+        "terminal {terminal} is or was enrolled (object-version-moved), so it needs a new key to be enrolled again"
+    )]
+    TerminalUsed { terminal: warifu_protocol::TerminalId },
     /// Keys or their certificates are not in the cluster after their import.
     #[error("{count} key(s) are not in use: keep the files that the report marks KEEP")]
     NotInUse { count: usize },
@@ -191,6 +195,8 @@ pub(crate) enum Exit {
     Usage = 2,
     /// The cluster is unreachable or unavailable, so the outcome is unknown.
     Unknown = 3,
+    /// A valid proof that the cluster did not make a signature.
+    Absent = 4,
 }
 
 impl From<Exit> for ExitCode {

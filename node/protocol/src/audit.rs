@@ -18,7 +18,7 @@ pub const AUDIT_ENTRY_VERSION: u16 = 1;
 pub struct AuditEntry {
     /// [`AUDIT_ENTRY_VERSION`].
     pub version: u16,
-    /// The node's clock.
+    /// The node's clock. Since version 0.4.0, an applied command has the Raft log's time, if that is earlier.
     pub at: UnixMillis,
     /// What happened.
     pub event: AuditEvent,

@@ -62,6 +62,8 @@ pub const TAG_AUDIT_GRANT: &str = "warifu-audit-grant-v1";
 pub const TAG_AUDIT_CALL: &str = "warifu-audit-call-v1";
 /// A node's answer to an audit query.
 pub const TAG_AUDIT_ANSWER: &str = "warifu-audit-answer-v1";
+/// A site's statement of whether its logs have certain signatures.
+pub const TAG_TESTIMONY: &str = "warifu-testimony-v1";
 /// A node's word that nothing of a destroyed credential's shares can be read again.
 pub const TAG_GONE: &str = "warifu-gone-v1";
 /// A node's receipt for a stop that it obeys.

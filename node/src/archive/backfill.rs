@@ -111,10 +111,15 @@ impl Backfill {
             let Some((through, records)) = agreed(&range, pages, liars, others.len()) else { return Ok(None) };
             let (rule, now, mut writes) = (registry::retention(&state.view()?)?.rule, clock::now(), Vec::new());
             for (SharedRecord { index, bytes, login }, from) in records {
-                let command = LogEntry::decode(bytes.as_slice())?.command;
+                let LogEntry { command, at, .. } = LogEntry::decode(bytes.as_slice())?;
+                let at = login.as_ref().map_or(at, |login| login.at);
                 let (entry, kind) = (Sha256::new(sha256(bytes.as_slice())), command.kind().to_owned());
                 let evidence = EntryEvidence { record: is_to_be_kept(&command, rule).then_some(bytes), login };
-                writes.extend(evidence.into_writes(now, AuditEvent::RecordRecovered { index, entry, kind, from }));
+                writes.extend(evidence.into_writes(
+                    Some(at),
+                    now,
+                    AuditEvent::RecordRecovered { index, entry, kind, from },
+                ));
             }
             anyhow::Ok(Some((through, writes)))
         };

@@ -75,6 +75,7 @@ impl SearchedLogs {
         for (log, _) in &logs {
             if is_due || log.log().positions()?.end >= log.indexed()? + BATCH {
                 is_more |= !log.extend_index(state, BATCH)?;
+                is_more |= log.read_ahead();
             }
         }
         if is_due && !is_more {

@@ -6,15 +6,19 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rand_core::{OsRng, RngCore as _};
 use tokio::sync::Semaphore;
-use warifu_archive::query::{self, IndexedLog, LogView};
-use warifu_core::registry;
+use warifu_archive::AuditLog as _;
+use warifu_archive::query::{self, Examination, IndexedLog, LogView};
+use warifu_core::audit::open_cosigned;
+use warifu_core::directory::{key_histories, known_key};
+use warifu_core::registry::{self, Registry as _};
 use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
-    AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, LogId, SignedCall, SiteFacts,
+    AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, ExaminedLog, LogId, Presence, SignedCall, SiteFacts,
+    Sought, Testimony,
 };
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::OrderReply;
-use warifu_protocol::{AuditEntry, AuditEvent, Challenge, Name, NodeSigned, PeerId, Refusal};
+use warifu_protocol::{AuditEntry, AuditEvent, Challenge, Name, NodeSigned, PeerId, Refusal, chain_hash};
 
 use super::context::NodeContext;
 use super::order::OrderService;
@@ -119,6 +123,18 @@ impl AuditService {
                 _ => Err(AuditRefusal::Failed { reason: "the registry cannot be read".to_owned() }),
             },
             AuditCall::Facts => self.work(Self::facts).await,
+            AuditCall::Examine { sought, margin_millis } => self.examine(sought, margin_millis).await,
+            AuditCall::LastSignatures(credentials) => {
+                self.with_logs(move |logs| query::last_signatures(logs, &credentials)).await
+            }
+            AuditCall::Histories { after } => {
+                self.work(move |service| {
+                    key_histories(&service.context.state.view().map_err(failed)?, after)
+                        .map(AuditReply::Histories)
+                        .map_err(failed)
+                })
+                .await
+            }
         }
     }
 
@@ -137,6 +153,48 @@ impl AuditService {
                 None => stored()?,
             };
             query::prove(&log, cosigned, &positions)
+        })
+        .await
+    }
+
+    async fn examine(self: &Arc<Self>, sought: Vec<Sought>, margin_millis: u64) -> Result<AuditReply, AuditRefusal> {
+        let (local, now) = (Arc::clone(&self.context.local), clock::now());
+        let size = blocking::run(move || local.positions()).await.map_err(failed)?.map_err(failed)?.end;
+        let fresh = self.witness.cosigned(size).await.ok().map(|cosigned| cosigned.note);
+        self.work(move |service| {
+            let NodeContext { identity, state, gate, .. } = &service.context;
+            let (state, start) = (state.view().map_err(failed)?, Instant::now());
+            let cluster = state.cluster().map_err(failed)?;
+            let erased_through = registry::retention(&state).map_err(failed)?.log_erased_through;
+            let mut logs = Vec::new();
+            for (log, archive) in service.logs.all() {
+                let is_own = log.id() == cluster.log_of(identity.node());
+                let checkpoint = if is_own {
+                    fresh.clone()
+                } else {
+                    archive.latest_checkpoint().ok().flatten().map(|(_, note)| note)
+                };
+                let cosigned = checkpoint
+                    .as_ref()
+                    .and_then(|note| open_cosigned(note, &cluster).ok())
+                    .filter(|opened| opened.log == log.id());
+                let erased_through = erased_through.max(archive.retention().map_err(failed)?.log_erased_through);
+                let asked =
+                    Examination { sought: &sought, margin_millis, now, cosigned: cosigned.as_ref(), erased_through };
+                log.catch_up(&state, || start.elapsed() < CATCH_UP_DEADLINE / 2);
+                let mut findings = log.examine(&asked, || start.elapsed() < CATCH_UP_DEADLINE);
+                findings
+                    .iter_mut()
+                    .filter(|found| **found == Presence::Absent && !gate.is_open())
+                    .for_each(|found| *found = Presence::Unconfirmed);
+                let erased = log.log().positions().map_or(0, |positions| positions.start);
+                logs.push(ExaminedLog { log: log.id(), checkpoint: cosigned.and(checkpoint), erased, findings });
+            }
+            let keys = sought.iter().map(|one| known_key(&state, one.key)).collect::<Result<_, _>>().map_err(failed)?;
+            let chain = chain_hash(cluster.cluster, &state.roster_orders(0, usize::MAX).map_err(failed)?);
+            Ok(AuditReply::Testimony(
+                identity.sign(Testimony { chain, at: now, margin_millis, sought, keys, logs }).into(),
+            ))
         })
         .await
     }

@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use warifu_core::registry::{CrlRecord, CrlTally, StateStoreError, crl_tally, crls_after};
+use warifu_core::registry::{CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use};
 use warifu_protocol::{Policy, UnixMillis};
 
 use crate::state::StateView;
 
 /// The active CRLs of each CA, as they were looked at last.
 #[derive(Default)]
-pub struct KnownCrls(Mutex<Option<(CrlTally, Arc<Vec<CrlsOfCa>>)>>);
+pub struct KnownCrls(Mutex<Option<(Version, Arc<Vec<CrlsOfCa>>)>>);
+
+/// It changes with the CRLs, and with the pinned CAs.
+type Version = (CrlTally, u64);
 
 /// The freshness of a CA's CRLs, excluding those that it has discontinued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,13 +43,13 @@ impl KnownCrls {
     /// # Errors
     /// When the store fails.
     pub fn look(&self, state: &StateView) -> Result<Arc<Vec<CrlsOfCa>>, StateStoreError> {
-        let tally = crl_tally(state)?;
+        let tally = crl_tally(state)?.zip(Some(state.cluster()?.revision()));
         if let (Some(tally), Some((seen, known))) = (tally, &*self.0.lock())
             && tally == *seen
         {
             return Ok(Arc::clone(known));
         }
-        let all = crls_after(state, None, usize::MAX)?;
+        let all = crls_in_use(state, None, usize::MAX)?;
         let known = Arc::new(CrlsOfCa::group(all.into_iter().map(|(_, crl)| crl)));
         // Without a tally nobody could tell when that is outdated.
         *self.0.lock() = tally.map(|tally| (tally, Arc::clone(&known)));

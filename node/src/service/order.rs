@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use warifu_core::registry::{self, CrlRecord, Overlay, Registry as _, StateStoreError, crl_number, crls_after};
+use warifu_core::registry::{self, CrlRecord, Overlay, Registry as _, StateStoreError, crl_number, crls_in_use};
 use warifu_protocol::limits::{
     CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
 };
@@ -340,12 +340,12 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             Some(View::RosterOrders(state.roster_orders(*after, ROSTER_ORDERS_PER_REPLY_MAX)?))
         }
         Read::Crls => {
-            let all = crls_after(state, None, CRLS_MAX as usize)?;
+            let all = crls_in_use(state, None, CRLS_MAX as usize)?;
             Some(View::Crls(all.into_iter().map(|(place, crl)| crl_view(state, place, crl)).collect::<Result<_, _>>()?))
         }
         Read::CrlsAfter(after) => {
             let mut page = Vec::new();
-            for (place, crl) in crls_after(state, *after, CRLS_PER_REPLY_MAX)? {
+            for (place, crl) in crls_in_use(state, *after, CRLS_PER_REPLY_MAX)? {
                 let (hash, points) = (crl.hash, crl.scope.points());
                 page.push(CrlDetails { place, view: crl_view(state, place, crl)?, hash, points });
             }

@@ -50,9 +50,17 @@ impl EntryEvidence {
         Ok(Some(Self { record, login }))
     }
 
-    /// Returns the audit entries for the event that names the entry.
-    pub(crate) fn into_writes(self, now: UnixMillis, event: AuditEvent) -> impl Iterator<Item = AppliedWrite> {
-        let write = move |event, record| AppliedWrite { entry: AuditEntry::new(now, event), record };
+    /// Returns the audit entries for the event that names the entry. They have the log's time, however late this node is.
+    /// Without `logged_at`, that is taken from the record.
+    pub(crate) fn into_writes(
+        self,
+        logged_at: Option<UnixMillis>,
+        now: UnixMillis,
+        event: AuditEvent,
+    ) -> impl Iterator<Item = AppliedWrite> {
+        let recorded = || Some(LogEntry::decode(self.record.as_ref()?.as_slice()).ok()?.at);
+        let at = logged_at.or_else(|| Some(self.login.as_ref()?.at)).or_else(recorded).map_or(now, |at| at.min(now));
+        let write = move |event, record| AppliedWrite { entry: AuditEntry::new(at, event), record };
         let login = self.login.map(|login| write(AuditEvent::Login(login), None));
         [write(event, self.record.map(|record| Arc::from(record.0)))].into_iter().chain(login)
     }

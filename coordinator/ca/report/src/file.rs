@@ -3,7 +3,7 @@
 use serde_json::Value;
 use warifu_protocol::text;
 
-use crate::page::v1::{self, FORMAT};
+use crate::page::{v1, v2};
 use crate::report::SignedReport;
 
 /// The largest file that is read. It has room for a year with 200,000 bindings and 20,000 revoked and destroyed keys.
@@ -49,7 +49,7 @@ impl SignedReport {
     /// Renders one self-contained page, in both languages.
     #[must_use]
     pub fn to_html(&self) -> String {
-        v1::render(self)
+        self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more))
     }
 
     /// Returns the JSON form.
@@ -90,12 +90,12 @@ impl SignedReport {
     fn from_json(json: &str) -> Result<Self, ReadError> {
         let found: Value = serde_json::from_str(json).map_err(malformed)?;
         let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
-        if format != FORMAT {
+        if ![v1::FORMAT, v2::FORMAT].contains(&format) {
             return Err(ReadError::UnknownFormat { format: format.chars().take(64).collect() });
         }
         // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.
         let signed: Self = serde_json::from_str(json).map_err(malformed)?;
-        if serde_json::to_value(&signed).map_err(malformed)? != found {
+        if format != signed.report.format() || serde_json::to_value(&signed).map_err(malformed)? != found {
             return Err(ReadError::ForeignFields);
         }
         Ok(signed)

@@ -8,11 +8,12 @@
 //! # Compatibility
 //! Signatures cover the JSON of a report, and [`verify`] renders that again to compare it with the page. So a release
 //! freezes the serialized types (also those of other crates among them), the rules for attestations, and the page
-//! in `page/v1`; changing any of them takes a new format beside this one. The reports in `fixtures/v1` enforce this.
+//! in `page/v1` or `page/v2`; changing any of them takes a new format beside this one. The reports in `fixtures` enforce this.
 //!
 //! The criteria, the wording of findings and the program's version are data in the file, and may change freely. So may
 //! [`plot`] and [`japan_time`], which the page does not use.
 
+mod annex;
 mod answers;
 mod attestation;
 mod criteria;
@@ -25,8 +26,10 @@ mod report;
 #[cfg(test)]
 mod tests;
 mod time;
+mod verdict_page;
 mod verification;
 
+pub use annex::ANNEX_HEADER;
 pub use answers::{ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Opinion, answers_template};
 pub use attestation::{Attestation, AttestationBody, ChainError};
 pub use criteria::{Criterion, Finding, Outcome, Part, Status};

@@ -9,8 +9,8 @@ use warifu_protocol::{Blob, Genesis, OfficerEntry, OfficerRole, Order, Sha256, U
 use crate::answers::Answers;
 use crate::attestation::{Attestation, AttestationBody, ChainError};
 use crate::criteria::{Criterion, Status, judge};
-use crate::facts::Facts;
-use crate::page::v1::FORMAT;
+use crate::facts::{Facts, LogGap};
+use crate::page::{v1, v2};
 use crate::party::Party;
 
 /// The judged criteria and their facts.
@@ -39,10 +39,14 @@ impl fmt::Display for Tally {
 }
 
 impl Report {
+    pub(crate) const fn format(&self) -> &'static str {
+        if self.facts.supplement.is_some() { v2::FORMAT } else { v1::FORMAT }
+    }
+
     /// Returns the hash that the first attestation names.
     #[must_use]
     pub fn digest(&self) -> Sha256 {
-        Sha256::new(sha256(&json_message(FORMAT, self)))
+        Sha256::new(sha256(&json_message(self.format(), self)))
     }
 
     #[must_use]
@@ -81,7 +85,19 @@ impl SignedReport {
         // The result equals what is read back from its file.
         let facts = Facts { replacements_need_consent: None, backups: None, ..facts };
         let report = Report { program, criteria, facts, roster_orders };
-        Self { format: FORMAT.to_owned(), report, attestations: Vec::new() }
+        Self { format: report.format().to_owned(), report, attestations: Vec::new() }
+    }
+
+    /// Returns the report with the same judgement in the format of release 0.3.0, unsigned.
+    #[must_use]
+    pub fn in_first_format(mut self) -> Self {
+        if self.report.facts.keys.is_some() && self.report.facts.listings().is_none() {
+            let reason = "the keys' histories were not read, so the number of refreshed keys is unknown".to_owned();
+            self.report.facts.gaps.push(LogGap { node: None, reason });
+        }
+        let retired = self.report.facts.supplement.take().into_iter().flat_map(|more| more.retired_logs);
+        self.report.facts.gaps.extend(retired.map(|gap| LogGap { node: gap.node, reason: gap.reason.en }));
+        Self { format: v1::FORMAT.to_owned(), report: self.report, attestations: Vec::new() }
     }
 
     /// Returns the attestation of a party, if it has signed.

@@ -16,6 +16,8 @@ use crate::time::japan_time;
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     Proved,
+    /// The sites have shown that they did not make the signature.
+    Absent,
     /// Something is missing, and nothing is wrong.
     Incomplete,
     /// Something is wrong.
@@ -27,6 +29,9 @@ pub struct Check {
     pub name: String,
     pub verdict: Verdict,
     pub reason: String,
+    /// The reason in Japanese, if it has a translation.
+    #[serde(skip)]
+    pub japanese: Option<String>,
 }
 
 /// The checks of a file.
@@ -60,9 +65,9 @@ impl Verification {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for Check { name, verdict, reason } in &self.checks {
+        for Check { name, verdict, reason, .. } in &self.checks {
             let mark = match verdict {
-                Verdict::Proved => "ok",
+                Verdict::Proved | Verdict::Absent => "ok",
                 Verdict::Incomplete => "MISSING",
                 Verdict::Refuted => "FAILED",
             };
@@ -70,6 +75,7 @@ impl Verification {
         }
         lines.push(String::from(match self.verdict {
             Verdict::Proved => "Verdict: PROVED",
+            Verdict::Absent => "Verdict: ABSENT (this cluster did not make the signature)",
             Verdict::Incomplete => "Verdict: INCOMPLETE",
             Verdict::Refuted => "Verdict: REFUTED",
         }));
@@ -113,7 +119,7 @@ impl Verification {
     /// Appends a check, which may worsen the verdict.
     pub fn add(&mut self, name: &str, verdict: Verdict, reason: String) {
         self.verdict = self.verdict.max(verdict);
-        self.checks.push(Check { name: name.to_owned(), verdict, reason });
+        self.checks.push(Check { name: name.to_owned(), verdict, reason, japanese: None });
     }
 }
 

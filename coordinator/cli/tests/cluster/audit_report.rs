@@ -14,7 +14,7 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
 
 use crate::cluster::Running;
 use crate::cluster::audit_search::{NAME, rsa_doctor};
-use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::commands::{Desk, Ended, words};
 
 const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
@@ -29,10 +29,7 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     check_facts(&signed.report.facts)?;
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
-    ensure!(
-        with_status(&signed, Status::NotMet).starts_with("K4 K5 K7"),
-        "stores need no consent, and one administrator made a backup"
-    );
+    ensure!(with_status(&signed, Status::NotMet) == "K4 K5 A1 A3", "stores need no consent, but a backup is no defect");
     ensure!(signed.to_html().contains("Replacing a store needs no consent of sites"));
     ensure!(!signed.to_html().contains(NAME) && signed.to_html().contains("=SUM(1) &lt;b&gt;"));
     for (code, officer, words, expected) in [
@@ -166,4 +163,38 @@ fn admin(run: &Running, words: &[&str]) -> anyhow::Result<()> {
 fn with_status(signed: &SignedReport, status: Status) -> String {
     let chosen = signed.report.criteria.iter().filter(|criterion| criterion.status == status);
     chosen.map(|criterion| criterion.id.as_str()).collect::<Vec<_>>().join(" ")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unpinned_cas_crls_no_longer_count_and_a_retired_terminal_needs_a_new_key() -> anyhow::Result<()> {
+    let run = crate::cluster::running().await?;
+    let desk = Desk { run: &run };
+    let active = |name| {
+        anyhow::Ok(
+            audit(&run, 0, 2, &format!("report --from today --to now --json --out {name}"))?.json()?["report"]["facts"]
+                ["crls"]["active"]
+                .take(),
+        )
+    };
+    ensure!(active("before")? == 2);
+    let new = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
+    fs::write(desk.path("new.der"), new.certificate_der())?;
+    let old = warifu_pki::Certificate::parse(run.cluster.hpki.certificate_der())?.hash();
+    desk.change(
+        "anchors",
+        &words(&format!("anchors update --add hpki-signing:{}:new.der --remove {old}", new.anchor().policies[0])),
+    )?;
+    ensure!(active("after")? == 1);
+
+    let key = warifu_client::keys::TerminalKey::load(&run.clinic)?;
+    run.cluster.order(OrderCommand::RetireTerminal { terminal: key.terminal }, None).await?;
+    let again = format!(
+        "terminal enrol --terminal {} --public-key {} --facility {} --yes --approve-with",
+        key.terminal,
+        key.public(),
+        LocalCluster::PHARMACY
+    );
+    let refused = desk.by("operator-1", 1, &again)?.err;
+    ensure!(refused.contains("needs a new key"), "{refused}");
+    Ok(())
 }

@@ -144,3 +144,38 @@ async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotatio
     ensure!(unsigned.err.contains("not signed") && !desk.path("none.evidence").exists(), "{}", unsigned.err);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_signature_is_proved_on_its_own_and_what_it_does_not_cover_is_named() -> anyhow::Result<()> {
+    let run = crate::cluster::running().await?;
+    let desk = Desk { run: &run };
+    let (doctor, pharmacist) =
+        (crate::cluster::audit_search::rsa_doctor(&run).await?, run.holder("ph", "Pharmacist").await?);
+    let mut session = doctor.log_in(&run.cluster, &desk.path("dr.session"), KeyKind::Ed25519, 5).await?;
+    let good = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?.xml;
+    let bad = good.replacen("SigningTime>2", "SigningTime>3", 1);
+    pharmacist.log_in(&run.cluster, &desk.path("ph.session"), KeyKind::Ed25519, 5).await?;
+    let platform = &run.cluster.identity(pharmacist.client).files;
+    for (name, inner, code) in [("good", &good, 0), ("bad", &bad, 1)] {
+        fs::write(desk.path("record"), sample::dispensing(inner, name)?)?;
+        let (certificate, key) = (platform.certificate.display(), platform.key.display());
+        desk.ends(0, &words(&format!("terminal sign record {name} --session ph.session --kind dispensing --accept-unverified-prescription --cert {certificate} --key {key}")))?;
+        ensure!(
+            desk.by("security-1", 0, &format!("audit prove {name} --out {name}.outer --officer"))?
+                .out
+                .contains("Pharmacist")
+        );
+        desk.by("security-1", code, &format!("audit prove {name} --prescription --out {name}.inner --officer"))?;
+    }
+    let inner = desk.ends(0, &words("audit verify good.inner --document good --page page.html --roster missing"))?.out;
+    ensure!(inner.contains("Medical Doctor") && inner.contains("does not cover"), "{inner}");
+    let page = fs::read_to_string(desk.path("page.html"))?;
+    ensure!(page.contains("対象外") && page.contains("=SUM(1) &lt;b&gt;"), "{page}");
+
+    let by_number = desk.by("security-1", 0, "audit search --holder 1 --kind signature --officer")?.json()?;
+    ensure!(by_number["rows"][0]["holder"] == "sato", "{by_number}");
+    for kind in ["signatures", "certificate-listed"] {
+        desk.by("security-1", 2, &format!("audit search --kind {kind} --officer"))?;
+    }
+    Ok(())
+}

@@ -6,7 +6,7 @@ use warifu_protocol::canonical::{Hasher, sha256};
 use warifu_protocol::{Command, CrlSet, OrderId};
 
 use super::database::{Index, IndexError, unsigned};
-use super::subjects::kept_command;
+use super::subjects::kept_record;
 use super::term::{Field, signed};
 use crate::AuditLog;
 
@@ -38,7 +38,7 @@ impl Index {
         let sql = "SELECT position FROM crl_pieces WHERE upload = ? ORDER BY piece";
         let (mut hasher, mut places) = (Hasher::default(), Vec::new());
         for position in self.all(sql, [upload], |row| unsigned(row, 0))? {
-            if let Some(Command::CrlChunk { bytes, .. }) = kept_command(log, position)
+            if let Some(Command::CrlChunk { bytes, .. }) = kept_record(log, position).map(|record| record.command)
                 && let Ok(entry) = log.entry(position).and_then(|entry| entry.decode())
             {
                 hasher.update(bytes);

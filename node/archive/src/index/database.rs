@@ -8,7 +8,7 @@ use warifu_core::registry::StateStoreError;
 use crate::ArchiveError;
 
 /// The version of the tables and terms. An index of another version is rebuilt.
-const VERSION: i64 = 1;
+const VERSION: i64 = 2;
 
 /// Terms are sorted by hour first. New entries then touch only the last pages of the file, and a search for a day costs
 /// the same however long the log is.
@@ -25,7 +25,9 @@ const SCHEMA: &str = "
     CREATE TABLE names (name TEXT PRIMARY KEY) WITHOUT ROWID;
     CREATE TABLE sessions (session BLOB PRIMARY KEY, credential BLOB NOT NULL, facility TEXT NOT NULL,
         terminal BLOB NOT NULL, hour INTEGER NOT NULL) WITHOUT ROWID;
-    CREATE TABLE credentials (credential BLOB PRIMARY KEY, holder TEXT, name TEXT) WITHOUT ROWID;
+    CREATE TABLE credentials (credential BLOB PRIMARY KEY, holder TEXT, name TEXT, last_position INTEGER,
+        last_signature INTEGER) WITHOUT ROWID;
+    CREATE TABLE spans (block INTEGER PRIMARY KEY, earliest INTEGER, latest INTEGER, checksum BLOB);
     CREATE INDEX credentials_by_holder ON credentials (holder);
     CREATE TABLE crl_pieces (upload BLOB, piece INTEGER, position INTEGER NOT NULL, missing INTEGER NOT NULL,
         PRIMARY KEY (upload, piece)) WITHOUT ROWID;
@@ -35,6 +37,7 @@ const SCHEMA: &str = "
 const SETTINGS: &str = "
     PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
     PRAGMA journal_size_limit = 4194304; PRAGMA cache_size = -8192;
+    PRAGMA secure_delete = ON;
 ";
 
 /// Room for every statement of this module.

@@ -4,6 +4,7 @@
 mod crls;
 mod database;
 mod reading;
+mod spans;
 mod subjects;
 mod term;
 mod writing;

@@ -233,6 +233,12 @@ impl Index {
         })
     }
 
+    /// Returns the time of a credential's latest partial signature.
+    pub(crate) fn last_signature(&self, credential: CredentialId) -> Result<Option<UnixMillis>, IndexError> {
+        let sql = "SELECT last_signature FROM credentials WHERE credential = ? AND last_signature IS NOT NULL";
+        self.first(sql, [credential.as_bytes()], |row| unsigned(row, 0).map(UnixMillis))
+    }
+
     pub(super) fn session(&self, session: SessionId) -> Result<Option<SessionPlace>, IndexError> {
         let sql = "SELECT credential, facility, terminal FROM sessions WHERE session = ?";
         let found = self.first(sql, [session.as_bytes()], |row| {

@@ -2,7 +2,7 @@
 
 use warifu_protocol::{
     AuditEvent, AuditSubject, Command, CredentialId, Enrolment, LogEntry, Name, OrderCommand, OrderId, SessionId,
-    SignedRequest, StopObject, TerminalId,
+    SignedRequest, StopObject, TerminalId, UnixMillis,
 };
 
 use crate::{AuditLog, Kept};
@@ -18,6 +18,8 @@ pub(crate) struct Subjects {
     pub(super) order: Option<OrderId>,
     /// The applied command, if its record is available.
     pub(super) command: Option<Command>,
+    /// The time in that record.
+    pub(super) recorded_at: Option<UnixMillis>,
     /// True if the entry concerns a credential or session that only its missing record names.
     pub(super) lacks_record: bool,
 }
@@ -30,7 +32,8 @@ impl Subjects {
         else {
             return subjects;
         };
-        if let Some(command) = kept_command(log, position) {
+        if let Some(LogEntry { command, at, .. }) = kept_record(log, position) {
+            subjects.recorded_at = Some(at);
             subjects.add_command(command);
         } else if kind == "session-opened"
             && let Ok(next) = log.entry(position + 1).and_then(|next| next.decode())
@@ -133,10 +136,10 @@ impl Subjects {
     }
 }
 
-/// Returns the command that an entry names, if its record is available.
-pub(super) fn kept_command(log: &dyn AuditLog, position: u64) -> Option<Command> {
+/// Returns the record that an entry names, if it is available.
+pub(super) fn kept_record(log: &dyn AuditLog, position: u64) -> Option<LogEntry> {
     match log.kept(position) {
-        Ok(Kept::Record(bytes)) => LogEntry::decode(&bytes).ok().map(|entry| entry.command),
+        Ok(Kept::Record(bytes)) => LogEntry::decode(&bytes).ok(),
         Ok(_) | Err(_) => None,
     }
 }

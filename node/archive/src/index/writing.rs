@@ -70,6 +70,10 @@ impl Index {
         }
         writer.finish()?;
         transaction.commit()?;
+        if positions.start > reach.start {
+            // The erased rows stay in the file and its write-ahead log until then.
+            self.connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)")?;
+        }
         Ok(is_done && positions.start >= reach.start)
     }
 
@@ -85,7 +89,8 @@ impl Writer<'_> {
     fn add_range(&mut self, range: Range<u64>, limit: u64) -> Result<u64, IndexError> {
         let (mut next, end) = (range.start, range.end.min(range.start.saturating_add(limit)));
         while next < end {
-            match self.log.read(next, (end - next).min(READ_MAX) as usize) {
+            // One damaged entry fails a whole batch, and a hole must begin at that entry.
+            match self.log.read(next, (end - next).min(READ_MAX) as usize).or_else(|_| self.log.read(next, 1)) {
                 Ok(entries) if entries.is_empty() => break,
                 Ok(entries) => {
                     for logged in entries {
@@ -157,6 +162,12 @@ impl Writer<'_> {
         let is_signature = matches!(entry.event, AuditEvent::DocumentShare { .. });
         for credential in &subjects.credentials {
             self.find_holder(*credential, is_signature)?;
+            let sql = "UPDATE credentials SET last_position = max(ifnull(last_position, 0), ?1),
+                last_signature = ifnull(max(ifnull(last_signature, 0), ?2), last_signature) WHERE credential = ?3";
+            self.index.execute(
+                sql,
+                params![signed(position), is_signature.then(|| signed(entry.at.0)), credential.as_bytes()],
+            )?;
         }
         if subjects.lacks_record || (is_signature && subjects.facility.is_none()) {
             let (hour, millis) = split(entry.at);
@@ -180,8 +191,9 @@ impl Writer<'_> {
         }
         self.names.insert(format!("kind {kind}"));
         self.names.extend(subjects.facility.map(|facility| format!("facility {facility}")));
-        // A recovered record has the time of its recovery, which would distort the counts.
-        if !matches!(entry.event, AuditEvent::RecordRecovered { .. }) {
+        // Earlier releases gave a recovered record the time of its recovery, which would distort the counts.
+        let is_on_time = subjects.recorded_at.is_some_and(|at| at.distance(entry.at) < BUCKET_MILLIS_MIN);
+        if is_on_time || !matches!(entry.event, AuditEvent::RecordRecovered { .. }) {
             let refusal = refusal_of(&entry.event).map(Refusal::code).unwrap_or_default();
             *self.counts.entry((entry.at.0 / BUCKET_MILLIS_MIN, kind.to_owned(), refusal)).or_default() += 1;
         }
@@ -263,7 +275,7 @@ impl Writer<'_> {
     }
 
     fn add_holder(&self, credential: CredentialId, holder: &Name, name: &str) -> Result<(), IndexError> {
-        let sql = "INSERT INTO credentials VALUES (?1, ?2, ?3)
+        let sql = "INSERT INTO credentials (credential, holder, name) VALUES (?1, ?2, ?3)
             ON CONFLICT DO UPDATE SET holder = ?2, name = ?3 WHERE holder IS NULL";
         self.index.execute(sql, params![credential.as_bytes(), holder.as_str(), name]).map(drop)
     }
@@ -271,8 +283,9 @@ impl Writer<'_> {
     fn remove_before(&self, first: u64) -> Result<(), IndexError> {
         // If the first entry cannot be read, the rows stay; searches skip them by their position.
         let Ok(entry) = self.log.entry(first).and_then(|entry| entry.decode()) else { return Ok(()) };
-        let (hour, first) = (split(entry.at).0, signed(first));
-        self.index.execute("DELETE FROM terms WHERE hour <= ? AND position < ?", [hour, first])?;
+        let first = signed(first);
+        self.index.execute("DELETE FROM terms WHERE position < ?", [first])?;
+        self.index.execute("DELETE FROM credentials WHERE last_position < ?", [first])?;
         self.index.execute("DELETE FROM unattributed WHERE position < ?", [first])?;
         self.index.execute("DELETE FROM crl_pieces WHERE position < ?", [first])?;
         self.index.execute("DELETE FROM holes WHERE next <= ?", [first])?;

@@ -5,7 +5,7 @@ use warifu_protocol::audit_query::{
     Proofs, Records,
 };
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{Refusal, UnixMillis};
+use warifu_protocol::{CredentialId, Refusal, UnixMillis};
 
 use super::indexed_log::{IndexedLog, LogView};
 
@@ -71,6 +71,26 @@ pub fn prove(log: &IndexedLog, cosigned: Option<(u64, String)>, positions: &[u64
     let proofs: Result<_, _> = positions.iter().map(|position| log.log().inclusion_proof(size, *position)).collect();
     let proofs = proofs.map_err(|error| AuditRefusal::Failed { reason: error_chain(&error) })?;
     Ok(AuditReply::Proofs(Proofs { log: log.id(), note, proofs }))
+}
+
+/// Returns the time of each credential's latest partial signature in any of the logs.
+///
+/// # Errors
+/// When an index fails, or is behind.
+pub fn last_signatures(logs: &[LogView<'_>], credentials: &[CredentialId]) -> Result<AuditReply, AuditRefusal> {
+    let mut latest = vec![None; credentials.len()];
+    for LogView { log, size } in logs {
+        let is_whole = log.with_index(|index| {
+            for (credential, at) in credentials.iter().zip(&mut latest) {
+                *at = index.last_signature(*credential)?.max(*at);
+            }
+            Ok(index.reach()?.end >= *size)
+        });
+        if !is_whole.map_err(|error| AuditRefusal::Failed { reason: error_chain(&error) })? {
+            return Err(AuditRefusal::Busy);
+        }
+    }
+    Ok(AuditReply::LastSignatures(latest))
 }
 
 fn too_large(what: &str, limit: u64) -> AuditRefusal {

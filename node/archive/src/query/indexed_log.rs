@@ -7,12 +7,14 @@ use parking_lot::Mutex;
 use warifu_core::registry::StateStore;
 use warifu_protocol::audit_query::{Cursor, Filter, Gap, LogCounts, LogId, LogState, Page, Record, Records, Row};
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{Blob, Checkpoint, Sha256, UnixMillis};
+use warifu_protocol::{AuditEvent, Blob, Checkpoint, Sha256, UnixMillis};
 
 use super::hash_cache::HashCache;
 use crate::index::{Index, IndexError, Subjects};
 use crate::{AuditLog, Kept};
 
+/// Entries at the start of a log among which one with the site's own time is looked for.
+const REPLAYED_MAX: usize = 1_000;
 /// The size of a row apart from its entry, proof and record, rounded up.
 const ROW_BYTES: usize = 400;
 /// Unreadable ranges that one answer lists; further ones are merged into the last.
@@ -32,7 +34,7 @@ pub struct IndexedLog {
     id: LogId,
     log: Arc<dyn AuditLog>,
     /// False for a copy, which ends where it was taken.
-    is_live: bool,
+    pub(super) is_live: bool,
     /// The index's file, with the extension `sqlite`; `None` for a temporary one.
     path: Option<PathBuf>,
     /// Opened at its first use, so that a node's start does not wait for it.
@@ -168,7 +170,7 @@ impl IndexedLog {
         if !self.is_live && positions.is_empty() {
             add_hole(&mut gaps, 0, 1, "the copy has no segment".to_owned());
         }
-        if positions.start > 0 && span.is_none_or(|(first, _)| from.is_none_or(|from| from < first)) {
+        if positions.start > 0 && from.is_none_or(|from| self.begins_after(from)) {
             gaps.push(Gap::Ended { before: positions.start });
         }
         if let Some((_, last)) = span.filter(|(_, last)| !self.is_live && to.is_none_or(|to| to > *last)) {
@@ -178,7 +180,20 @@ impl IndexedLog {
             add_hole(&mut gaps, hole.start, hole.end, reason);
         }
         let checkpoint = Checkpoint { size, root: self.log.root(size)? };
-        Ok(LogState { log: self.id, checkpoint, first_at: span.map(|(first, _)| first), gaps })
+        // A new store replays commands that are older than itself.
+        let begun_at = self.log.entry(positions.start).and_then(|entry| entry.decode()).ok().map(|entry| entry.at);
+        Ok(LogState { log: self.id, checkpoint, first_at: begun_at, gaps })
+    }
+
+    /// Returns false only if the kept entries reach back to this time. A replayed command is older than its entry,
+    /// so it does not count.
+    pub(super) fn begins_after(&self, time: UnixMillis) -> bool {
+        let entries = self.log.positions().unwrap_or_default().take(REPLAYED_MAX);
+        let mut entries = entries.map_while(|position| self.log.entry(position).ok()?.decode().ok());
+        let is_replayed = |event: &AuditEvent| {
+            matches!(event, AuditEvent::EntryApplied { .. } | AuditEvent::RecordRecovered { .. } | AuditEvent::Login(_))
+        };
+        entries.find(|entry| !is_replayed(&entry.event)).is_none_or(|first| first.at > time)
     }
 
     fn failed(&self, error: &IndexError) -> LogState {
@@ -219,7 +234,7 @@ impl IndexedLog {
     }
 
     /// Runs `work` on the open index. A damaged index is deleted, so that the next use starts to rebuild it.
-    fn with_index<T>(&self, work: impl FnOnce(&Index) -> Result<T, IndexError>) -> Result<T, IndexError> {
+    pub(super) fn with_index<T>(&self, work: impl FnOnce(&Index) -> Result<T, IndexError>) -> Result<T, IndexError> {
         let mut open = self.index.lock();
         let result = match open.take().map_or_else(|| Index::open(self.path.as_deref()), Ok) {
             Ok(index) => work(open.insert(index)),

@@ -5,19 +5,21 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use proptest::prelude::*;
-use warifu_core::audit::verify_inclusion;
+use warifu_core::audit::{OpenedCheckpoint, verify_inclusion};
 use warifu_core::registry::MemoryStore;
-use warifu_protocol::audit_query::{AuditReply, Cursor, Filter, Gap, LogId, Page, Record, Records, Row};
+use warifu_protocol::audit_query::{
+    AuditReply, Cursor, Filter, Gap, LogId, Page, Presence, Record, Records, Row, Sought,
+};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_SET_PIECE_BYTES;
 use warifu_protocol::{
-    AuditEvent, Blob, CertificateHash, ClusterId, Command, CredentialId, CrlSet, DocumentDigest, DocumentKind,
-    Enrolment, Epoch, LogEntry, Login, NonceId, OrderCommand, OrderId, Refusal, Request, SessionId, Sha256,
-    SignedRequest, SubjectFields, TerminalId, UnixMillis,
+    AuditEvent, Blob, CertificateHash, Checkpoint, ClusterId, Command, CredentialId, CrlSet, DocumentDigest,
+    DocumentKind, Enrolment, Epoch, LogEntry, Login, NonceId, OrderCommand, OrderId, Period, Refusal, Request,
+    SessionId, Sha256, SignedRequest, SubjectFields, TerminalId, UnixMillis,
 };
 use warifu_testkit::{HOUR, NOW, World, name, node, order_body, unapproved};
 
-use super::{IndexedLog, count, prove, search};
+use super::{Examination, IndexedLog, count, prove, search};
 use crate::tests::fixture::MemoryLog;
 use crate::{ArchiveError, AuditLog, Kept, LoggedEntry};
 
@@ -40,11 +42,10 @@ impl AuditLog for ChangingLog {
 
     fn read(&self, from: u64, limit: usize) -> Result<Vec<LoggedEntry>, ArchiveError> {
         let contents = self.0.lock();
-        if contents.lost.contains(&from) || from < contents.first {
+        if (from..).take(limit).any(|position| contents.lost.contains(&position)) || from < contents.first {
             return Err(ArchiveError::Missing { path: "archive".into(), position: from });
         }
-        let entries = contents.log.read(from, limit)?;
-        Ok(entries.into_iter().take_while(|entry| !contents.lost.contains(&entry.position)).collect())
+        contents.log.read(from, limit)
     }
 
     fn hashes(&self, indexes: &[u64]) -> Result<Vec<Sha256>, ArchiveError> {
@@ -353,4 +354,103 @@ proptest! {
         }
         prop_assert_eq!(found, expected.iter().map(|(_, position)| *position).collect::<Vec<_>>());
     }
+}
+
+#[test]
+fn a_signature_is_absent_only_from_a_log_that_is_whole_for_its_time() {
+    use Presence::{Absent, CopyEnds, Damaged, Erased, Logged, TooEarly, Unread, Unwitnessed};
+
+    let (mut site, later) = (Site::new(), NOW.plus(1000 * HOUR));
+    // The clock has jumped, so the index does not find the signature near its signing time.
+    for place in 0..14 {
+        if place == 5 {
+            site.sign(later, 1, 1)
+        } else {
+            site.log_in(later, 1, "clinic")
+        };
+    }
+    let sought = [0, 1].map(|byte| Sought {
+        rendered: [byte; 32].into(),
+        signed_at: NOW,
+        digest: [1; 32].into(),
+        key: [0; 32].into(),
+    });
+    let (id, checkpoint) = (site.indexed.id(), Checkpoint { size: 14, root: site.log.root(14).unwrap() });
+    let cosigned = OpenedCheckpoint { log: id, checkpoint: checkpoint.clone(), witnesses: vec![(id, later)] };
+    let asked = Examination {
+        sought: &sought,
+        margin_millis: 1000,
+        now: later,
+        cosigned: Some(&cosigned),
+        erased_through: None,
+    };
+    let examine = |log: &IndexedLog, asked: &Examination<'_>| log.examine(asked, || true);
+    assert_eq!(site.indexed.examine(&asked, || false), [Unread; 2]);
+    assert_eq!(examine(&site.indexed, &asked), [Logged, Absent]);
+    assert_eq!(examine(&site.indexed, &Examination { now: NOW.plus(1000), ..asked }), [TooEarly; 2]);
+    assert_eq!(examine(&site.indexed, &Examination { cosigned: None, ..asked }), [Unwitnessed; 2]);
+    let other = OpenedCheckpoint { checkpoint: Checkpoint { root: [9; 32].into(), ..checkpoint }, ..cosigned.clone() };
+    assert_eq!(examine(&site.indexed, &Examination { cosigned: Some(&other), ..asked }), [Damaged; 2]);
+
+    let (copy, early) = (
+        IndexedLog::copy(id, Arc::clone(&site.log) as _, None),
+        OpenedCheckpoint { witnesses: vec![(id, NOW)], ..cosigned.clone() },
+    );
+    assert_eq!(std::iter::repeat_with(|| copy.read_ahead()).take_while(|has_read| *has_read).count(), 3);
+    assert_eq!(copy.examine(&asked, || false), [Logged, Absent]);
+    assert_eq!(examine(&copy, &Examination { cosigned: Some(&early), ..asked }), [CopyEnds; 2]);
+
+    site.indexed = Site::open(&site.log, &site.directory);
+    rusqlite::Connection::open(site.directory.path().join("log.sqlite"))
+        .unwrap()
+        .execute("UPDATE spans SET latest = 0", [])
+        .unwrap();
+    assert_eq!(examine(&site.indexed, &asked), [Logged, Absent], "a damaged index hides nothing");
+    for (lost, found) in [(5..6, [Damaged; 2]), (9..10, [Logged, Absent])] {
+        site.log.0.lock().lost = lost;
+        assert_eq!(examine(&site.indexed, &asked), found);
+    }
+    site.log.0.lock().first = 8;
+    assert_eq!(examine(&site.indexed, &Examination { erased_through: Some(Period::of(NOW)), ..asked }), [Erased; 2]);
+    site.log.0.lock().lost = 0..0;
+    let long_ago = Examination { erased_through: Some(Period::of(NOW.minus(2000 * HOUR))), ..asked };
+    assert_eq!(examine(&copy, &long_ago), [Damaged; 2], "the copy lacks its first segments");
+}
+
+#[test]
+fn an_erasure_leaves_no_name_in_the_files_of_the_index() {
+    let site = Site::new();
+    site.enrol(&[(1, "forgotten")]);
+    site.sign(NOW, 1, 1);
+    let first = site.add(NOW.plus(1000 * HOUR), AuditEvent::Stopped);
+    let has_name = || {
+        site.indexed.catch_up(&site.state, || true);
+        let mut files =
+            site.directory.path().read_dir().unwrap().map(|file| std::fs::read(file.unwrap().path()).unwrap());
+        files.any(|bytes| bytes.windows(9).any(|window| window == b"forgotten"))
+    };
+    assert!(has_name());
+    site.log.0.lock().first = first;
+    assert!(!has_name());
+}
+
+#[test]
+fn one_damaged_entry_is_one_hole_and_the_indexing_ends() {
+    let site = Site::new();
+    for _ in 0..5 {
+        site.add(NOW, AuditEvent::Stopped);
+    }
+    site.log.0.lock().lost = 3..4;
+    assert!(site.indexed.extend_index(&site.state, 100).unwrap());
+    assert_eq!(site.found(&Filter::default()).0, [0, 1, 2, 4]);
+}
+
+#[test]
+fn a_replayed_login_does_not_hide_an_erasure() {
+    let site = Site::new();
+    let before = site.add(NOW.plus(HOUR), AuditEvent::Stopped) + 1;
+    site.log_in(NOW, 1, "clinic");
+    site.add(NOW.plus(1000 * HOUR), AuditEvent::Stopped);
+    site.log.0.lock().first = before;
+    assert!(site.found(&Filter { from: Some(NOW.plus(1)), ..Filter::default() }).1.contains(&Gap::Ended { before }));
 }

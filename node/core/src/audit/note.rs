@@ -33,7 +33,7 @@ pub enum CheckpointError {
     /// The text is not a signed checkpoint.
     #[error("the checkpoint is malformed")]
     Malformed,
-    /// The log or a witness is not a store of this cluster.
+    /// The log is not a store of this cluster.
     #[error("the checkpoint names {name:?}, which is not a store of this cluster")]
     Unknown { name: String },
     /// A signature or cosignature does not verify.
@@ -77,7 +77,8 @@ pub fn cosignature(identity: &NodeIdentity, store: u32, note: &str, now: UnixMil
     signature_line(identity, name, TYPE_WITNESS, [now.as_secs().to_be_bytes().as_slice(), &signature].concat())
 }
 
-/// Verifies a note: the first signature must be the log's, and every other one a cosignature of another node.
+/// Verifies a note: the first signature must be the log's, and every other one a cosignature of another node. Those of
+/// unknown keys are ignored, as `signed-note` demands.
 ///
 /// # Errors
 /// Any [`CheckpointError`] but `Unwitnessed`.
@@ -96,7 +97,10 @@ pub fn open_checkpoint(note: &str, cluster: &ClusterRecord) -> Result<OpenedChec
     key.verify(text.as_bytes(), own.signature()).map_err(|_| CheckpointError::Signature { signer: log })?;
     let mut witnesses: Vec<(LogId, UnixMillis)> = Vec::new();
     for line in lines {
-        let (signer, at) = open_cosignature(text, line, cluster)?;
+        let (signer, at) = match open_cosignature(text, line, cluster) {
+            Err(CheckpointError::Unknown { .. }) => continue,
+            opened => opened?,
+        };
         if signer.node == log.node || witnesses.iter().any(|(earlier, _)| earlier.node == signer.node) {
             return Err(CheckpointError::Repeated { node: signer.node });
         }

@@ -29,6 +29,8 @@ pub struct EntryOutcome {
     pub replaced: Vec<SessionId>,
     /// It is refused and ends something all the same, so that it belongs in the log.
     pub ends_something: bool,
+    /// The log's time after the entry.
+    pub at: UnixMillis,
 }
 
 /// The state before the first entry.
@@ -115,7 +117,7 @@ pub fn apply_verified<S: StateStore>(
     }
     let all = merged.into_changes();
     state.absorb(all);
-    Ok(EntryOutcome { verdict: Verdict { index, outcome }, kind, root, replaced, ends_something })
+    Ok(EntryOutcome { at: state.time()?, verdict: Verdict { index, outcome }, kind, root, replaced, ends_something })
 }
 
 fn malformed(error: &LogEntryError) -> Refusal {

@@ -106,7 +106,8 @@ fn only_distinct_other_nodes_of_the_cluster_count_as_witnesses() {
     assert_eq!(open(&[line(2, &note), line(2, &note)], &two_liars), repeated(2));
     assert_eq!(open(&[line(1, &note)], &no_liars), repeated(1));
     assert_eq!(open(&[line(2, &self::note("abd"))], &no_liars), Err(CheckpointError::Signature { signer: log(2) }));
-    assert!(matches!(open(&[line(9, &note)], &no_liars), Err(CheckpointError::Unknown { .. })));
+    assert_eq!(open(&[line(9, &note)], &no_liars), too_few(0, 1), "an outside witness does not count");
+    assert_eq!(open(&[line(9, &note), line(2, &note)], &no_liars), Ok(()));
     let foreign = ClusterRecord { cluster: ClusterId::new([1; 32]), ..cluster() };
     assert!(matches!(open(&[line(2, &note)], &foreign), Err(CheckpointError::Unknown { .. })));
     assert!(matches!(open(&["x".repeat(NOTE_BYTES_MAX)], &no_liars), Err(CheckpointError::TooLarge { .. })));

@@ -4,12 +4,13 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::testimony::{Sought, Testimony};
 use crate::retention::{ArchiveStatus, Retention};
 use crate::wire::{Read, View};
 use crate::witness::{CosignedCheckpoint, LogId, WitnessedLog};
 use crate::{
-    Blob, Checkpoint, CredentialId, DocumentDigest, DocumentId, Name, OrderId, SessionId, Sha256, TerminalId,
-    UnixMillis,
+    Blob, CertificateHash, Checkpoint, CredentialId, DocumentDigest, DocumentId, Name, NodeSigned, OrderId, SessionId,
+    Sha256, TerminalId, UnixMillis,
 };
 
 /// Rows in one page of a search. The asker fetches further pages.
@@ -20,6 +21,8 @@ pub const FILTER_KINDS_MAX: usize = 64;
 pub const POSITIONS_MAX: usize = 1_000;
 /// The index counts entries by the minute, so the times of a count are multiples of this.
 pub const BUCKET_MILLIS_MIN: u64 = 60 * 1000;
+/// Credentials in one call, or in one answer about histories.
+pub const CREDENTIALS_ASKED_MAX: usize = 900;
 /// Buckets of one count; more are refused.
 pub const BUCKETS_MAX: u64 = 1_000;
 
@@ -43,6 +46,12 @@ pub enum AuditCall {
     State(Read),
     /// Describes the site.
     Facts,
+    /// Reads the logs themselves for these signatures. This call and the next two exist since version 4.
+    Examine { sought: Vec<Sought>, margin_millis: u64 },
+    /// Returns the time of each credential's latest partial signature at this site.
+    LastSignatures(Vec<CredentialId>),
+    /// Summarizes the histories of the credentials that follow this one.
+    Histories { after: Option<CredentialId> },
 }
 
 /// The reply to the [`AuditCall`] in the same position.
@@ -53,12 +62,27 @@ pub enum AuditReply {
     Proofs(Proofs),
     View(Option<View>),
     Facts(Box<SiteFacts>),
+    Testimony(Box<NodeSigned<Testimony>>),
+    LastSignatures(Vec<Option<UnixMillis>>),
+    Histories(Vec<KeyHistory>),
+}
+
+/// The part of a credential's history that a report needs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct KeyHistory {
+    pub credential: CredentialId,
+    pub holder: Name,
+    /// The holder's name in Japanese, or else her common name.
+    pub name: String,
+    pub is_refreshed: bool,
+    /// Each of its certificates that a CRL has listed, with the time at which the cluster got that CRL.
+    pub listed: Vec<(CertificateHash, UnixMillis)>,
 }
 
 /// The conditions that an entry must all meet.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Filter {
-    /// The earliest time of an entry, by its node's clock.
+    /// The earliest time of an entry.
     pub from: Option<UnixMillis>,
     /// The first time that is excluded.
     pub to: Option<UnixMillis>,
@@ -99,7 +123,7 @@ pub struct LogState {
     pub log: LogId,
     /// The tree that the rows' proofs refer to.
     pub checkpoint: Checkpoint,
-    /// The time of the earliest entry that can be searched.
+    /// The time of the first entry that is kept.
     pub first_at: Option<UnixMillis>,
     /// The reasons why the answer may lack entries.
     pub gaps: Vec<Gap>,
@@ -299,6 +323,9 @@ impl fmt::Display for AuditCall {
             Self::Prove { log, positions } => write!(f, "prove {} entries of {log}", positions.len()),
             Self::State(_) => f.write_str("read the registry"),
             Self::Facts => f.write_str("describe the site"),
+            Self::Examine { sought, .. } => write!(f, "examine the logs for {} signature(s)", sought.len()),
+            Self::LastSignatures(credentials) => write!(f, "find the last signatures of {} key(s)", credentials.len()),
+            Self::Histories { .. } => f.write_str("read the histories of keys"),
         }
     }
 }

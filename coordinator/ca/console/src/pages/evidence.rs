@@ -16,7 +16,7 @@ use crate::failure::{Failure, Reply};
 use crate::jobs::Done;
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Tone, badge, lines, plain, table};
+use crate::widgets::{Tone, badge, plain, table};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/audit/evidence", get(ask_for_document).post(prove)).route("/audit/verify", post(verify))
@@ -53,8 +53,9 @@ async fn ask_for_document(State(app): State<Arc<App>>, page: Page) -> Reply {
 async fn prove(State(app): State<Arc<App>>, form: Submission) -> Reply {
     let (auditor, document) = (app.auditor().ok_or_else(Failure::gone)?, form.file("document")?.bytes.clone());
     app.start(Tab::Audit, Text::new("署名の証拠", "Evidence for a signature"), move |job| async move {
-        let bytes = evidence::prove(&auditor, &document, &job).await?.to_bytes();
-        Ok(verdict(evidence::verify(&bytes, &document, auditor.genesis())).download("signature.evidence", bytes))
+        let bytes = evidence::prove_either(&auditor, &document, None, &job).await?;
+        Ok(verdict(evidence::verify_either(&bytes, &document, auditor.genesis(), Some(auditor.cluster())))
+            .download("signature.evidence", bytes))
     })
 }
 
@@ -63,7 +64,7 @@ async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
     let document = if is_report(&file) { None } else { Some(form.file("document")?.bytes.clone()) };
     app.start(Tab::Audit, Text::new("検証", "Verification"), move |_| async move {
         let mut verification = match document {
-            Some(document) => evidence::verify(&file, &document, &desk.trust.genesis),
+            Some(document) => evidence::verify_either(&file, &document, &desk.trust.genesis, Some(&desk.cluster)),
             None => warifu_report::verify_with_roster(&file, &desk.trust.genesis, Some(&desk.cluster)),
         };
         let mut trust = desk.trust.clone();
@@ -80,6 +81,7 @@ async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
 fn verdict(verification: Verification) -> Done {
     let words = |verdict| match verdict {
         Verdict::Proved => (Tone::Good, Text::new("確認済み", "Proved")),
+        Verdict::Absent => (Tone::Bad, Text::new("このクラスターの署名ではありません", "Not made by this cluster")),
         Verdict::Incomplete => (Tone::Warning, Text::new("不完全", "Incomplete")),
         Verdict::Refuted => (Tone::Bad, Text::new("不一致", "Refuted")),
     };
@@ -88,9 +90,9 @@ fn verdict(verification: Verification) -> Done {
         let rows = verification.checks.iter().map(|check| {
             let (tone, text) = words(check.verdict);
             vec![
-                html! { span.whole { (plain(&check.name)) } },
+                html! { span.whole { (plain(check.title(page.language))) } },
                 badge(tone, text.get(page.language)),
-                lines([&check.reason]),
+                plain(check.text(page.language)),
             ]
         });
         table(&page.t(["項目", "結果", "根拠"], ["Check", "Result", "Reason"]), rows)

@@ -1,8 +1,9 @@
 //! One interface to the audit logs of a running cluster and of copies of its archives.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use warifu_api::ApiClient;
 use warifu_client::card::{Card, Pin};
@@ -12,36 +13,37 @@ use warifu_client::keys::{KeyKind, LocalKey, OfficerKey};
 use warifu_core::origin::verify_origin;
 use warifu_core::recovery::begins_recovery;
 use warifu_protocol::audit_query::{
-    Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Gap, Grant, KIND_SIGNATURE,
-    LogState, OFFICER_GRANT_MILLIS_MAX, Proofs, SignedGrant, SiteFacts,
+    Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Filter, Gap, Grant, KIND_SIGNATURE,
+    LogState, OFFICER_GRANT_MILLIS_MAX, Proofs, Records, SignedGrant, SiteFacts,
 };
 use warifu_protocol::generation::OriginProof;
+use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, Name, NodeId, Order, Sha256, Threshold, UnixMillis,
+    Blob, Checkpoint, ClusterRecord, Consent, CredentialId, Genesis, LogId, Name, NodeId, NodeSigned, OfficerRole,
+    Order, Sha256, Threshold, UnixMillis,
 };
 
 use super::copies::{ArchiveCopy, Copies};
 use super::coverage::{Answers, Coverage, Tally};
 use super::error::AuditError;
-use super::remote::{Remote, gather};
+use super::remote::{Remote, Unanswered, gather};
 use super::revisions::Revisions;
 use crate::facts::served_roster;
-use crate::progress::Progress;
+use crate::progress::{Progress, Silent};
 
 /// A reader of audit logs. It holds a temporary key, and neither the officer's key nor the card.
 pub struct Auditor {
     genesis: Genesis,
     cluster: ClusterRecord,
     pub(super) revisions: Revisions,
-    /// For each retired store, the expiry of the order that retired it.
+    /// The sites' consents to the replacements among those orders.
+    pub(super) consents: Vec<NodeSigned<Consent>>,
+    /// For each retired store, a time by which the order that retired it was applied.
     retired_by: Vec<UnixMillis>,
-    backend: Backend,
-}
-
-enum Backend {
-    Cluster(Remote),
-    Copies(Arc<Copies>),
+    remote: Option<Remote>,
+    /// Beside a cluster, they are those of its retired stores.
+    copies: Option<Arc<Copies>>,
 }
 
 /// The numbers of entries in each log.
@@ -68,11 +70,71 @@ impl Counted {
 impl Auditor {
     /// Has an officer sign a grant for an hour. The local roster is used if the coordinator's is older.
     pub async fn of_officer(trust: &Trust, client: ApiClient, officer: &OfficerKey) -> Result<Self, AuditError> {
-        let genesis = &trust.genesis;
-        let revisions = Revisions::follow(genesis, served_roster(&client, trust).await?.orders().to_vec())?;
-        let (grant, key) = draft(genesis, Asker::Officer(officer.officer().id.clone()), OFFICER_GRANT_MILLIS_MAX)?;
-        let grant = SignedGrant { signature: officer.sign_grant(&grant)?, grant, certificates: Vec::new() };
-        Ok(Self::new(genesis, revisions, Backend::Cluster(Remote::new(client, grant, key))))
+        let (genesis, roster) = (&trust.genesis, served_roster(&client, trust).await?);
+        let (grant, key) = officers_grant(genesis, officer)?;
+        let remote = Some(Remote::new(client, grant, key));
+        let mut auditor = Self {
+            remote,
+            consents: roster.consents().to_vec(),
+            ..Self::new(genesis, Revisions::follow(genesis, roster.orders().to_vec())?)
+        };
+        if matches!(officer.officer().role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
+            auditor.date_removals().await;
+        }
+        Ok(auditor)
+    }
+
+    /// Runs `work`, and has the officer sign a new grant whenever it outlasts half of one.
+    pub async fn renewing<T, E: From<AuditError>>(
+        &self,
+        officer: Option<&OfficerKey>,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let mut work = std::pin::pin!(work);
+        loop {
+            if let Ok(outcome) =
+                tokio::time::timeout(Duration::from_millis(OFFICER_GRANT_MILLIS_MAX / 2), &mut work).await
+            {
+                return outcome;
+            }
+            if let Some((remote, officer)) = self.remote().zip(officer) {
+                *remote.grant.lock() = officers_grant(&self.genesis, officer)?;
+            }
+        }
+    }
+
+    /// Looks up when sites were removed, because no successor's log shows that. Otherwise the order's expiry counts.
+    async fn date_removals(&mut self) {
+        for (order, pair) in self.revisions.orders.iter().zip(self.revisions.records.windows(2)) {
+            let (places, to) = (pair[0].retired.len()..pair[1].retired.len(), order.body.not_after);
+            if places.is_empty() || order.body.command.replaces_store() {
+                continue;
+            }
+            let kinds = vec![order.body.command.kind().to_owned()];
+            let filter = Filter {
+                order: Some(order.body.id),
+                from: Some(to.minus(ORDER_MILLIS_MAX)),
+                to: Some(to),
+                kinds,
+                ..Filter::default()
+            };
+            let found =
+                self.entries(&filter, Records::Omit, 1, &Silent).await.map(|found| found.entries).unwrap_or_default();
+            let sites = BTreeSet::from_iter(found.iter().map(|found| found.log.node));
+            if let Some(last) = found.last().filter(|_| sites.len() > self.cluster.liars.into()) {
+                self.retired_by[places].fill(last.entry.at);
+            }
+        }
+    }
+
+    /// Adds the logs of retired stores from copies of archives.
+    pub async fn with_archives(self, copies: &[ArchiveCopy], progress: &dyn Progress) -> Result<Self, AuditError> {
+        let (mut copies, revisions) = Copies::open(&self.genesis, copies, progress).await?;
+        if !self.revisions.records.starts_with(&revisions.records) {
+            return Err(warifu_client::cluster::RosterError::Fork.into());
+        }
+        copies.keep_retired(&self.cluster);
+        Ok(Self { copies: Some(Arc::new(copies)), ..self })
     }
 
     /// Has a holder's card sign a grant for ten minutes, which shows only the entries in her name. `cluster` is the
@@ -89,15 +151,11 @@ impl Auditor {
         let (grant, key) = draft(genesis, Asker::Holder(credential), CARD_GRANT_MILLIS_MAX)?;
         let certificates = [vec![Blob(card.certificate()?)], intermediates].concat();
         let grant = SignedGrant { signature: Blob(card.sign(pin, &grant.message())?), grant, certificates };
-        let auditor = Self::new(
-            genesis,
-            Revisions::follow(genesis, Vec::new())?,
-            Backend::Cluster(Remote::new(client, grant, key)),
-        );
-        Ok(Self { cluster: cluster.clone(), ..auditor })
+        let remote = Some(Remote::new(client, grant, key));
+        Ok(Self { cluster: cluster.clone(), remote, ..Self::new(genesis, Revisions::follow(genesis, Vec::new())?) })
     }
 
-    /// Opens copies of archives, verifies them against their cosigned checkpoints, and indexes them in temporary files.
+    /// Opens copies of archives, verifies them against their cosigned checkpoints, and indexes them.
     /// The copies are not changed.
     pub async fn of_archives(
         genesis: &Genesis,
@@ -105,7 +163,7 @@ impl Auditor {
         progress: &dyn Progress,
     ) -> Result<Self, AuditError> {
         let (copies, revisions) = Copies::open(genesis, copies, progress).await?;
-        Ok(Self::new(genesis, revisions, Backend::Copies(Arc::new(copies))))
+        Ok(Self { copies: Some(Arc::new(copies)), ..Self::new(genesis, revisions) })
     }
 
     /// Refuses a roster that the pin does not allow. Copies of archives bring their own.
@@ -113,12 +171,20 @@ impl Auditor {
         Ok(trust.check_recorded(&self.revisions.orders)?)
     }
 
-    fn new(genesis: &Genesis, revisions: Revisions, backend: Backend) -> Self {
+    fn new(genesis: &Genesis, revisions: Revisions) -> Self {
         let mut retired_by = Vec::new();
         for (order, record) in revisions.orders.iter().zip(&revisions.records[1..]) {
             retired_by.resize(record.retired.len(), order.body.not_after);
         }
-        Self { genesis: genesis.clone(), cluster: revisions.latest().clone(), revisions, retired_by, backend }
+        Self {
+            genesis: genesis.clone(),
+            cluster: revisions.latest().clone(),
+            revisions,
+            retired_by,
+            consents: Vec::new(),
+            remote: None,
+            copies: None,
+        }
     }
 
     #[must_use]
@@ -141,13 +207,17 @@ impl Auditor {
     /// Returns the end of the grant; `None` for copies.
     #[must_use]
     pub fn expires(&self) -> Option<UnixMillis> {
-        self.remote().map(|remote| remote.grant.grant.not_after)
+        self.remote().map(|remote| remote.grant.lock().0.grant.not_after)
     }
 
     /// Returns the coordinator's client; `None` for copies.
     #[must_use]
     pub fn api(&self) -> Option<&ApiClient> {
         self.remote().map(|remote| &remote.client)
+    }
+
+    pub(super) fn is_officers(&self) -> bool {
+        self.remote().is_some_and(|remote| matches!(remote.grant.lock().0.grant.asker, Asker::Officer(_)))
     }
 
     /// Returns whether a running cluster answers.
@@ -161,13 +231,24 @@ impl Auditor {
     /// # Errors
     /// [`AuditError::Refused`] or [`AuditError::NobodyHeard`] if no node replies.
     pub async fn call(&self, call: &AuditCall, nodes: &[NodeId]) -> Result<Answers<AuditReply>, AuditError> {
-        gather(match &self.backend {
-            Backend::Cluster(remote) if nodes.is_empty() => {
-                remote.call(&self.cluster, call, &self.cluster.node_ids()).await?
+        let mut results = BTreeMap::new();
+        if let Some(remote) = &self.remote {
+            let mut asked = self.cluster.node_ids();
+            asked.retain(|node| nodes.is_empty() || nodes.contains(node));
+            results = remote.call(&self.cluster, call, &asked).await?;
+        }
+        if let Some(copies) = &self.copies {
+            match copies.call(call, nodes).await {
+                Err(AuditError::NeedsCluster) if self.is_live() => {}
+                copied => {
+                    for (node, copy) in copied? {
+                        let both = joined(copy, results.remove(&node));
+                        results.insert(node, both);
+                    }
+                }
             }
-            Backend::Cluster(remote) => remote.call(&self.cluster, call, nodes).await?,
-            Backend::Copies(copies) => copies.call(call, nodes).await?,
-        })
+        }
+        gather(results)
     }
 
     /// Returns a cosigned checkpoint of a log with the inclusion proofs of entries. The caller verifies both.
@@ -208,6 +289,26 @@ impl Auditor {
         Ok(answers.filter_map(|reply| if let AuditReply::View(view) = reply { Some(view) } else { None }))
     }
 
+    /// Returns the reply that f + 1 nodes sign. It asks only that many at first, because a national registry has gigabytes.
+    pub(super) async fn agreed(&self, call: &AuditCall) -> Result<Option<AuditReply>, AuditError> {
+        /// Nodes differ while an entry is being applied.
+        const ATTEMPTS: usize = 4;
+        let needed = usize::from(self.cluster.liars) + 1;
+        let few: Vec<NodeId> = self.cluster.node_ids().into_iter().take(needed).collect();
+        for attempt in (0..ATTEMPTS).filter(|_| self.is_live()) {
+            let heard = match self.call(call, if attempt == 0 { &few[..] } else { &[] }).await {
+                Ok(answers) => answers.heard,
+                Err(AuditError::NobodyHeard(_)) => continue,
+                Err(error) => return Err(error),
+            };
+            let replies = || heard.iter().map(|(_, reply)| reply).filter(|reply| **reply != AuditReply::View(None));
+            if let Some(reply) = replies().find(|reply| replies().filter(|other| other == reply).count() >= needed) {
+                return Ok(Some(reply.clone()));
+            }
+        }
+        Ok(None)
+    }
+
     /// Asks each site to describe itself.
     pub async fn facts(&self) -> Result<Answers<SiteFacts>, AuditError> {
         let answers = self.call(&AuditCall::Facts, &[]).await?;
@@ -223,12 +324,10 @@ impl Auditor {
         let (mut valid, nodes) = (Vec::new(), self.cluster.node_ids());
         // Usually the first node has them all.
         for asked in [&nodes[..1], &nodes[1..]] {
-            let proofs = match &self.backend {
+            let proofs = match self.copies.as_ref().filter(|_| !self.is_live()) {
                 _ if keys.is_empty() => break,
-                Backend::Copies(copies) => {
-                    keys.keys().flat_map(|credential| copies.origin_proofs(*credential)).collect()
-                }
-                Backend::Cluster(_) => {
+                Some(copies) => keys.keys().flat_map(|credential| copies.origin_proofs(*credential)).collect(),
+                None => {
                     let call = AuditCall::State(Read::OriginProofs(keys.keys().copied().collect()));
                     let heard = self.call(&call, asked).await.map(|answers| answers.heard).unwrap_or_default();
                     let proofs = |(_, reply)| {
@@ -255,9 +354,9 @@ impl Auditor {
     }
 
     pub(super) fn coverage(&self, mut tally: Tally, from: Option<UnixMillis>) -> Coverage {
-        if let Backend::Copies(copies) = &self.backend {
+        if let Some(copies) = &self.copies {
             // A copy that fails is damaged, which is worse than a site that was left out.
-            for (log, reason) in std::mem::take(&mut tally.failed) {
+            for (log, reason) in Vec::from_iter(tally.failed.extract_if(.., |_, _| !self.is_live())) {
                 let checkpoint = Checkpoint { size: 0, root: Sha256::new([0; 32]) };
                 let gaps = vec![Gap::Unreadable { from: 0, to: copies.size(log), reason }];
                 tally.add(LogState { log, checkpoint, first_at: None, gaps });
@@ -274,10 +373,7 @@ impl Auditor {
     }
 
     const fn remote(&self) -> Option<&Remote> {
-        match &self.backend {
-            Backend::Cluster(remote) => Some(remote),
-            Backend::Copies(_) => None,
-        }
+        self.remote.as_ref()
     }
 }
 
@@ -285,6 +381,32 @@ impl fmt::Debug for Auditor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Auditor").field("expires", &self.expires()).finish_non_exhaustive()
     }
+}
+
+/// Joins the reply of a site's copies with the site's own. Of a log that both have, the copy counts.
+fn joined(
+    copy: Result<AuditReply, Unanswered>,
+    live: Option<Result<AuditReply, Unanswered>>,
+) -> Result<AuditReply, Unanswered> {
+    use AuditReply::{Counts, LastSignatures, Pages};
+
+    match (copy, live) {
+        (Ok(Pages(copied)), Some(Ok(Pages(own)))) => Ok(Pages([copied, own].concat())),
+        (Ok(Counts(copied)), Some(Ok(Counts(mut own)))) => {
+            own.retain(|own| copied.iter().all(|copy| copy.state.log != own.state.log));
+            Ok(Counts([copied, own].concat()))
+        }
+        (Ok(LastSignatures(copied)), Some(Ok(LastSignatures(own)))) => {
+            Ok(LastSignatures(copied.into_iter().zip(own).map(|(one, other)| one.max(other)).collect()))
+        }
+        (Err(_) | Ok(LastSignatures(_)), Some(own)) => own,
+        (copy, _) => copy,
+    }
+}
+
+fn officers_grant(genesis: &Genesis, officer: &OfficerKey) -> Result<(SignedGrant, LocalKey), AuditError> {
+    let (grant, key) = draft(genesis, Asker::Officer(officer.officer().id.clone()), OFFICER_GRANT_MILLIS_MAX)?;
+    Ok((SignedGrant { signature: officer.sign_grant(&grant)?, grant, certificates: Vec::new() }, key))
 }
 
 fn draft(genesis: &Genesis, asker: Asker, life_millis: u64) -> Result<(Grant, LocalKey), AuditError> {

@@ -27,9 +27,11 @@ pub struct ArchiveCopy {
     pub directory: PathBuf,
     /// A copy of the node's archive keys, which open the records that hold cards' certificates.
     pub keys: Option<PathBuf>,
+    /// A directory that keeps the copy's index between runs. Without it, each run builds a temporary one.
+    pub index: Option<PathBuf>,
 }
 
-/// The logs of all copies, each with a temporary index.
+/// The logs of all copies, each with an index.
 pub(super) struct Copies {
     logs: Vec<CopiedLog>,
 }
@@ -69,10 +71,10 @@ impl Copies {
     }
 
     fn read(genesis: &Genesis, copies: &[ArchiveCopy]) -> Result<(Self, Revisions), AuditError> {
-        let (mut stores, mut orders) = (BTreeMap::<LogId, (u64, StoreArchive, &PathBuf)>::new(), Vec::new());
+        let (mut stores, mut orders) = (BTreeMap::<LogId, (u64, StoreArchive, &ArchiveCopy)>::new(), Vec::new());
         let refused =
             |directory: &PathBuf, log, reason| AuditError::CopyRefused { directory: directory.clone(), log, reason };
-        for ArchiveCopy { directory, keys } in copies {
+        for copy @ ArchiveCopy { directory, keys, .. } in copies {
             let unreadable = |source| AuditError::Archive { directory: directory.clone(), source };
             for store in Archive::new(directory, keys.as_deref()).stores().map_err(unreadable)? {
                 let (log, cluster) =
@@ -87,19 +89,28 @@ impl Copies {
                 // Of two backups of one log, the later one is searched.
                 let size = store.positions().map_err(unreadable)?.end;
                 if stores.get(&log).is_none_or(|(known, ..)| size > *known) {
-                    stores.insert(log, (size, store, directory));
+                    stores.insert(log, (size, store, copy));
                 }
             }
         }
         let (revisions, mut logs) = (Revisions::follow(genesis, orders)?, Vec::new());
-        for (log, (size, store, directory)) in stores {
+        for (log, (size, store, ArchiveCopy { directory, keys, index })) in stores {
             let witnessed = witnessed_size(revisions.latest(), log, &store, size)
                 .map_err(|reason| refused(directory, log, reason))?;
+            // An index that was built without the keys lacks the subjects of sealed records.
+            let name = format!("{}{}.sqlite", store.info().store, if keys.is_some() { "-unsealed" } else { "" });
             let store = Arc::new(store);
-            let indexed = Arc::new(IndexedLog::copy(log, Arc::clone(&store) as _, None));
+            let indexed =
+                Arc::new(IndexedLog::copy(log, Arc::clone(&store) as _, index.as_ref().map(|index| index.join(name))));
             logs.push(CopiedLog { indexed, store, unwitnessed: (witnessed < size).then_some(witnessed) });
         }
         Ok((Self { logs }, revisions))
+    }
+
+    /// Drops the copies of the stores that still answer for themselves.
+    pub(super) fn keep_retired(&mut self, cluster: &ClusterRecord) {
+        let current = Vec::from_iter(cluster.node_ids().into_iter().map(|node| cluster.log_of(node)));
+        self.logs.retain(|copied| !current.contains(&copied.indexed.id()));
     }
 
     /// Returns the number of entries in the copy of a log.
@@ -125,14 +136,15 @@ impl Copies {
         call: &AuditCall,
         nodes: &[NodeId],
     ) -> Result<BTreeMap<NodeId, Result<AuditReply, Unanswered>>, AuditError> {
-        if matches!(call, AuditCall::State(_) | AuditCall::Facts) {
+        if matches!(
+            call,
+            AuditCall::State(_) | AuditCall::Facts | AuditCall::Examine { .. } | AuditCall::Histories { .. }
+        ) {
             return Err(AuditError::NeedsCluster);
         }
-        let mut nodes = nodes.to_vec();
-        if nodes.is_empty() {
-            nodes.extend(self.logs.iter().map(|copied| copied.indexed.id().node));
-            nodes.dedup();
-        }
+        let copied = self.logs.iter().map(|copied| copied.indexed.id().node);
+        let mut nodes = Vec::from_iter(copied.filter(|node| nodes.is_empty() || nodes.contains(node)));
+        nodes.dedup();
         let (copies, call) = (Arc::clone(self), call.clone());
         let answer = move |node| (node, copies.answer(node, &call).map_err(Unanswered::Refused));
         Ok(blocking(move || nodes.into_iter().map(answer).collect()).await)
@@ -154,7 +166,10 @@ impl Copies {
                 let cosigned = copied.store.latest_checkpoint().map_err(|error| failed(chain(&error)))?;
                 query::prove(&copied.indexed, cosigned, positions)
             }
-            AuditCall::State(_) | AuditCall::Facts => Err(failed(AuditError::NeedsCluster.to_string())),
+            AuditCall::LastSignatures(credentials) => query::last_signatures(&views(), credentials),
+            AuditCall::State(_) | AuditCall::Facts | AuditCall::Examine { .. } | AuditCall::Histories { .. } => {
+                Err(failed(AuditError::NeedsCluster.to_string()))
+            }
         }
     }
 }

@@ -109,13 +109,16 @@ impl Tally {
             let successor =
                 self.heard.get(&LogId { node: retired.id, store: store + 1 }).and_then(|next| next.first_at);
             let ended = successor.into_iter().chain(retired_by.get(place).copied()).min();
-            if from.zip(ended).is_none_or(|(from, ended)| from < ended) {
-                expected.push((LogId { node: retired.id, store }, RETIRED));
-            }
+            let (log, is_expected) =
+                (LogId { node: retired.id, store }, from.zip(ended).is_none_or(|(from, ended)| from < ended));
+            expected.extend(is_expected.then_some((log, RETIRED)));
+            // A store that left before the period is no gap in it, nor is the end of a copy that reaches the store's end.
+            let is_beyond = |gap: &Gap| matches!(gap, Gap::CopyEnds { at } if ended.is_some_and(|ended| *at >= ended));
+            self.heard.entry(log).and_modify(|state| state.gaps.retain(|gap| is_expected && !is_beyond(gap)));
         }
         expected.sort_unstable();
-        let is_whole =
-            |log: &LogId| self.heard.get(log).is_some_and(|state| !state.gaps.iter().any(Gap::hides_signatures));
+        let hides = |gap: &Gap| gap.hides_signatures() || matches!(gap, Gap::CopyEnds { .. });
+        let is_whole = |log: &LogId| self.heard.get(log).is_some_and(|state| !state.gaps.iter().any(hides));
         let lacking = expected.iter().filter(|(log, _)| !is_whole(log)).count();
         let unheard = expected.into_iter().filter(|(log, _)| !self.heard.contains_key(log)).map(|(log, otherwise)| {
             UnheardLog { log, reason: self.failed.remove(&log).unwrap_or_else(|| otherwise.to_owned()) }
@@ -129,9 +132,25 @@ impl Tally {
 }
 
 const NOT_HEARD: &str = "no answer or copy has its log";
-const RETIRED: &str = "the store has left the cluster; search a copy of its archive";
+pub(super) const RETIRED: &str = "the store has left the cluster; search a copy of its archive";
 
 impl Coverage {
+    /// Adds what an earlier part of the same result lacked.
+    pub(super) fn and(mut self, earlier: Self) -> Self {
+        for HeardLog { log, gaps, .. } in earlier.heard {
+            if let Some(heard) = self.heard.iter_mut().find(|heard| heard.log == log) {
+                heard.gaps.retain(|gap| !gaps.contains(gap));
+                heard.gaps.extend(gaps);
+            }
+        }
+        self.unheard.retain(|one| earlier.unheard.iter().all(|known| known.log != one.log));
+        self.unheard.extend(earlier.unheard);
+        self.heard.retain(|one| self.unheard.iter().all(|failed| failed.log != one.log));
+        self.roster_outdated |= earlier.roster_outdated;
+        self.sees_every_signature &= earlier.sees_every_signature;
+        self
+    }
+
     /// Describes everything that the result may lack, in one line each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {

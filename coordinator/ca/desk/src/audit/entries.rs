@@ -20,8 +20,8 @@ use crate::progress::{Activity, Progress, Silent};
 const EMPTY_PAGES_MAX: usize = 1_000;
 /// Pages that are requested again because the index is behind. Each request gives the node two seconds to catch up.
 const CATCH_UPS_MAX: usize = 5;
-/// The longest search of a running cluster: half of an officer's grant.
-const SEARCH_DEADLINE: Duration = Duration::from_secs(30 * 60);
+/// The longest search of a running cluster. A year of a nation's orders takes minutes.
+const SEARCH_DEADLINE: Duration = Duration::from_secs(12 * 60 * 60);
 /// The last f nodes of a search get twice the time that the others took, and this much more.
 const STRAGGLER_GRACE: Duration = Duration::from_secs(45);
 /// Pieces of the largest CRL.

@@ -22,8 +22,7 @@ const UNREACHABLE_PAUSE: Duration = Duration::from_secs(30);
 /// A grant with its key, and the coordinator to use it through.
 pub(super) struct Remote {
     pub(super) client: ApiClient,
-    pub(super) grant: SignedGrant,
-    key: LocalKey,
+    pub(super) grant: parking_lot::Mutex<(SignedGrant, LocalKey)>,
     nodes: Mutex<NodeNotes>,
 }
 
@@ -37,7 +36,7 @@ struct NodeNotes {
 
 impl Remote {
     pub(super) fn new(client: ApiClient, grant: SignedGrant, key: LocalKey) -> Self {
-        Self { client, grant, key, nodes: Mutex::default() }
+        Self { client, grant: (grant, key).into(), nodes: Mutex::default() }
     }
 
     /// Returns whether an honest node has reported a later roster.
@@ -98,8 +97,9 @@ impl Remote {
     fn sign(&self, call: &AuditCall) -> Result<SignedCall, AuditError> {
         let (nonce, challenges) = (Challenge::new(rand::random()), self.notes().challenges.clone());
         let body = CallBody { at: now(), nonce, challenges, call: call.clone() }.encode();
-        let signature = self.key.sign(&SignedCall::message(&self.grant.grant, &body))?;
-        Ok(SignedCall { grant: self.grant.clone(), body, signature })
+        let (grant, key) = &*self.grant.lock();
+        let signature = key.sign(&SignedCall::message(&grant.grant, &body))?;
+        Ok(SignedCall { grant: grant.clone(), body, signature })
     }
 
     async fn relay(&self, body: &AuditBody) -> Result<AuditAnswers, AuditError> {

@@ -15,6 +15,10 @@ impl Revisions {
         Ok(Self { records: revisions(genesis, &orders)?, orders })
     }
 
+    pub(super) fn largest_skew_millis(&self) -> u64 {
+        self.records.iter().map(|record| record.policy.clock_skew_millis_max).max().unwrap_or_default()
+    }
+
     pub(super) fn latest(&self) -> &ClusterRecord {
         &self.records[self.orders.len()]
     }

@@ -3,9 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use warifu_protocol::audit_query::{Filter, Labels, Records, kind_of, refusal_of};
+use warifu_protocol::audit_query::{
+    AuditCall, AuditReply, Filter, KIND_CERTIFICATE_LISTED, Labels, PAGE_ROWS_MAX, Records, kind_of, refusal_of,
+};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
+use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    AuditEvent, CallRefusal, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash, Sha256, UnixMillis,
+    AuditEvent, CallRefusal, CredentialChange, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash,
+    Sha256, UnixMillis,
 };
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
@@ -73,9 +78,99 @@ impl Auditor {
         limit: usize,
         progress: &dyn Progress,
     ) -> Result<SearchResult, AuditError> {
-        Ok(SearchResult::merge(self.entries(filter, Records::Omit, limit, progress).await?, limit))
+        let mut result = SearchResult::merge(self.entries(filter, Records::Omit, limit, progress).await?, limit);
+        let listings = self.listings(filter).await.into_iter();
+        result.rows.extend(listings.filter(|row| result.cut_at.is_none_or(|cut| row.at < cut)));
+        result.rows.sort_by_key(|row| row.at);
+        Ok(result)
+    }
+
+    /// As [`Self::search`], but hands the rows to `write` a part at a time, and returns the result without them.
+    pub async fn export(
+        &self,
+        filter: &Filter,
+        mut limit: usize,
+        mut write: impl FnMut(&SearchResult),
+        progress: &dyn Progress,
+    ) -> Result<SearchResult, AuditError> {
+        // The sites' entries of one event lie this close together.
+        let spread = 2 * self.revisions.largest_skew_millis().max(self.cluster().policy.clock_skew_millis_max);
+        let (mut part, mut page, mut open) = (filter.clone(), PAGE_ROWS_MAX as usize, Vec::new());
+        let (mut listings, mut worst) = (self.listings(filter).await, None::<Coverage>);
+        loop {
+            let Found { entries, coverage, cut_at: next, unknown } =
+                self.entries(&part, Records::Omit, page, progress).await?;
+            let coverage = worst.into_iter().fold(coverage, Coverage::and);
+            worst = Some(coverage.clone());
+            open.extend(entries.into_iter().filter(|found| next.is_none_or(|next| found.entry.at < next)));
+            let is_settled = |at: UnixMillis| next.is_none_or(|next| at.plus(spread) < next);
+            let begun = BTreeSet::from_iter(open.iter().filter(|found| is_settled(found.entry.at)).map(key));
+            let entries = open.extract_if(.., |found| begun.contains(&key(found))).collect();
+            let mut result = SearchResult::merge(Found { entries, coverage, cut_at: None, unknown }, limit);
+            limit -= result.rows.len();
+            result.rows.extend(listings.extract_if(.., |row| is_settled(row.at)));
+            result.rows.sort_by_key(|row| row.at);
+            write(&result);
+            if next.is_none() || result.cut_at.is_some() {
+                return Ok(SearchResult { rows: Vec::new(), ..result });
+            }
+            // One millisecond may have more entries than a page.
+            page = if next == part.from { 2 * page } else { PAGE_ROWS_MAX as usize };
+            part.from = next;
+            if page > ENTRIES_AT_ONCE_MAX || open.len() > ENTRIES_AT_ONCE_MAX {
+                return Ok(SearchResult {
+                    rows: Vec::new(),
+                    cut_at: open.first().map(|found| found.entry.at).or(next),
+                    ..result
+                });
+            }
+        }
+    }
+
+    /// Returns a row for each time that a CRL listed a certificate of the filter's holder. Only the registry knows that.
+    async fn listings(&self, filter: &Filter) -> Vec<EventRow> {
+        let Filter { from, to, kinds, holder, credential, .. } = filter.clone();
+        let is_wanted = kinds.is_empty() || kinds.iter().any(|kind| kind == KIND_CERTIFICATE_LISTED);
+        let key = credential.map(Lookup::Credential).or_else(|| holder.clone().map(Lookup::Holder));
+        let is_by_person = *filter == Filter { from, to, kinds, holder, credential, ..Filter::default() };
+        let Some(key) = key.filter(|_| is_wanted && is_by_person) else { return Vec::new() };
+        let mut rows = Vec::new();
+        for row in self.holders(key).await {
+            let history = self.agreed(&AuditCall::State(Read::History(row.credential))).await;
+            let Ok(Some(AuditReply::View(Some(View::History(events))))) = history else { continue };
+            for event in events.iter().filter(|event| from <= Some(event.at) && to.is_none_or(|to| event.at < to)) {
+                let CredentialChange::CertificateListed { certificate } = event.change else { continue };
+                let (credential, holder, name) =
+                    (Some(row.credential), Some(row.holder.clone()), Some(row.subject.common_name().to_owned()));
+                rows.push(EventRow {
+                    at: event.at,
+                    kind: KIND_CERTIFICATE_LISTED.to_owned(),
+                    labels: Labels { credential, holder, name, credentials: 1, ..Labels::default() },
+                    document_id: None,
+                    digest: None,
+                    refusal: None,
+                    detail: format!("a CRL revoked certificate {certificate}, which suspended the key"),
+                    sources: Vec::new(),
+                });
+            }
+        }
+        rows
+    }
+
+    /// Looks holders up in the registry. It finds none in copies, or for a holder's own card.
+    pub async fn holders(&self, key: Lookup) -> Vec<HolderRow> {
+        if !self.is_officers() {
+            return Vec::new();
+        }
+        match self.agreed(&AuditCall::State(Read::Directory(DirectoryQuery::LookUp(vec![key])))).await {
+            Ok(Some(AuditReply::View(Some(View::Directory(DirectoryAnswer::Found(rows)))))) => rows.concat(),
+            _ => Vec::new(),
+        }
     }
 }
+
+/// Entries that an export holds while it waits for the other sites' entries of their events: many minutes of a nation.
+const ENTRIES_AT_ONCE_MAX: usize = 500_000;
 
 impl SearchResult {
     pub(super) fn merge(Found { entries, coverage, cut_at, unknown }: Found, limit: usize) -> Self {

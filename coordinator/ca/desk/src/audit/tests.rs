@@ -153,6 +153,10 @@ fn four_of_five_sites_see_every_signature_and_a_lost_store_counts_as_missing() {
     assert!(!sees(&cluster, replaced(), None));
     assert!(sees(&cluster, replaced(), Some(NOW)), "the new store has the whole period");
     assert!(sees(&cluster, [replaced(), whole(&[4])].concat(), None), "the old store's copy is back");
+    let cut = || [replaced(), vec![state(log(4, 0), vec![Gap::CopyEnds { at: NOW.minus(1) }])]].concat();
+    let (during, after) = (coverage(&cluster, cut(), None), coverage(&cluster, cut(), Some(NOW)));
+    assert!(!during.sees_every_signature && after.heard.iter().all(|one| one.gaps.is_empty()));
+    assert_eq!(after.and(during.clone()), during, "an export keeps the gaps of each part");
 }
 
 #[test]

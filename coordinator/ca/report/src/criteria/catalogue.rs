@@ -57,9 +57,7 @@ struct Entry {
     check_with: &'static [&'static str],
 }
 
-const MINISTRY: &str = "MHLW HPKI";
-const SERVER_SIGNING: &str = "EN 419 241-1";
-const POLICY: &str = "ETSI TS 119 431-1";
+const MINISTRY: &str = "MHLW, 21st HPKI expert meeting (2023)";
 
 const CUSTODY: [Entry; 9] = [
     Entry {
@@ -86,14 +84,14 @@ const CUSTODY: [Entry; 9] = [
     Entry {
         id: "K4",
         requirement: ["保管中の鍵を読み出せない", "Stored keys cannot be read"],
-        modelled_on: SERVER_SIGNING,
+        modelled_on: "EN 419 241-1 SRG_KM",
         judge: custody::storage,
         check_with: &["warifu status", "node.toml [kek]"],
     },
     Entry {
         id: "K5",
         requirement: ["認証を受けた暗号モジュールで鍵を扱う", "Keys are in a certified module"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1 GEN-6.2.1-02A",
         judge: custody::module,
         check_with: &["SECURITY.md"],
     },
@@ -107,21 +105,21 @@ const CUSTODY: [Entry; 9] = [
     Entry {
         id: "K7",
         requirement: ["複製は最小限とし、バックアップは二人で行う", "Copies are few, and two persons make a backup"],
-        modelled_on: SERVER_SIGNING,
+        modelled_on: "EN 419 241-1 SRG_KM",
         judge: custody::copies,
         check_with: &["warifu audit search --kind backed-up --kind restored"],
     },
     Entry {
         id: "K8",
         requirement: ["失効した鍵は使用できない", "Revocation ends the use of a key"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1 SIG-6.3.1-08",
         judge: custody::revocation,
         check_with: &["warifu audit search --kind receipt", "warifu receipts verify", "warifu crl list"],
     },
     Entry {
         id: "K9",
         requirement: ["使用を終えた鍵はバックアップも含めて廃棄する", "Ended keys are destroyed, with their backups"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1 DEL-6.3.2-01",
         judge: custody::destruction,
         check_with: &["warifu audit search --kind destruction-receipt", "warifu receipts verify"],
     },
@@ -131,7 +129,7 @@ const REMOTE_SIGNING: [Entry; 5] = [
     Entry {
         id: "R1",
         requirement: ["登録されたカードは本人のものである", "The card is the holder's"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1 LNK-6.2.2-03A",
         judge: signing::cards,
         check_with: &["warifu audit search --kind authenticator-bound", "warifu credential show"],
     },
@@ -145,14 +143,14 @@ const REMOTE_SIGNING: [Entry; 5] = [
     Entry {
         id: "R3",
         requirement: ["署名の同意が本人・鍵・文書を結び付ける", "Consent binds the holder, the key and the document"],
-        modelled_on: SERVER_SIGNING,
+        modelled_on: "EN 419 241-1 SRA_SAP",
         judge: signing::consent,
         check_with: &["warifu audit prove", "warifu audit verify"],
     },
     Entry {
         id: "R4",
         requirement: ["担当者は署名できず、要求は再利用できない", "No officer can sign, and no request is replayed"],
-        modelled_on: SERVER_SIGNING,
+        modelled_on: "EN 419 241-1 SRA_SKM",
         judge: signing::sole_control,
         check_with: &["warifu audit search --kind signature-refused", "SECURITY.md"],
     },
@@ -169,35 +167,35 @@ const BOTH: [Entry; 5] = [
     Entry {
         id: "A1",
         requirement: ["職務を分離し、重要な操作は複数人で行う", "Roles are separate, with dual control"],
-        modelled_on: SERVER_SIGNING,
+        modelled_on: "EN 419 241-1 SRG_M",
         judge: common::roles,
         check_with: &["warifu roster show", "warifu genesis show"],
     },
     Entry {
         id: "A2",
         requirement: ["監査ログは欠落がなく、証明でき、検索できる", "The audit log is whole, provable and searchable"],
-        modelled_on: SERVER_SIGNING,
+        modelled_on: "EN 419 241-1 SRG_AA",
         judge: common::audit,
         check_with: &["warifu audit check", "warifu-node admin archive check", "warifu audit search"],
     },
     Entry {
         id: "A3",
         requirement: ["記録を証明書の有効期間の終了後 7 年間保存する", "Records outlive the certificate by 7 years"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1 OVR-6.4.6-01",
         judge: common::retention,
         check_with: &["warifu-node admin archive status", "warifu audit check"],
     },
     Entry {
         id: "A4",
         requirement: ["アルゴリズムを公開し、時刻を正確に保つ", "Algorithms are published, and clocks are right"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1 OVR-5.1-02",
         judge: common::algorithms,
         check_with: &["warifu status", "ARCHITECTURE.md"],
     },
     Entry {
         id: "A5",
         requirement: ["施設、要員、インシデント対応を管理する", "Premises, staff and incidents are managed"],
-        modelled_on: POLICY,
+        modelled_on: "ETSI TS 119 431-1",
         judge: common::operations,
         check_with: &["warifu audit search --kind alarm", "deploy/runbooks"],
     },

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use warifu_pages::{Text, text};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CommandClass, OfficerRole, UnixMillis};
+use warifu_protocol::{CommandClass, OfficerRole, Period, UnixMillis};
 
 use super::finding::{Findings, Number, Outcome, listed};
 use crate::facts::{Facts, IncidentKind};
@@ -51,19 +51,32 @@ pub(super) fn roles(facts: &Facts, found: &mut Findings) {
 pub(super) fn audit(facts: &Facts, found: &mut Findings) {
     found.need_sites(facts);
     found.need_logs(facts);
+    let retired = listed(BTreeSet::from_iter(
+        facts.supplement.iter().flat_map(|more| &more.retired_logs).filter_map(|gap| gap.node),
+    ));
+    if !retired.is_empty() {
+        found.add(
+            Outcome::Unknown,
+            text!(
+                "交換または除外されたストアのログが欠けているのは、拠点 {retired}。",
+                "Sites whose retired store's log is not whole for the period: {retired}."
+            ),
+        );
+    }
+    erasures(facts, found, Period::of(facts.period.from));
     let heard = Number::of(facts.statuses());
     let entries = Number(facts.statuses().fold(0, |sum, (_, status)| status.entries.saturating_add(sum)));
     if heard.0 > 0 {
         let cosigned = Number::of(facts.statuses().filter(|(_, status)| status.cosigned.is_some()));
         found.check(cosigned.0 == heard.0, text!(
-            "応答した {heard} 拠点（記録 {entries} 件）のうち、他の拠点が副署したチェックポイントを検証できた拠点: {cosigned}。",
+            "応答した {heard} 拠点（記録 {entries} 件）のうち、他の拠点が連署したチェックポイントを検証できた拠点: {cosigned} か所。",
             "Sites heard: {heard}, with {entries} entries. Those with a verified checkpoint that other sites cosigned: {cosigned}."
         ));
         let damaged = Number::of(facts.statuses().filter(|(_, status)| !status.archive_problems.is_empty()));
         found.check(
             damaged.0 == 0,
             text!(
-                "アーカイブの破損、欠落または書込み障害を報告した拠点: {damaged}。",
+                "アーカイブの破損、欠落または書込み障害を報告した拠点: {damaged} か所。",
                 "Sites that report a damaged, incomplete or failing archive: {damaged}."
             ),
         );
@@ -72,7 +85,7 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
     let unchecked = listed(unchecked.map(|(node, _)| node));
     if !unchecked.is_empty() {
         let text = text!(
-            "起動後にアーカイブの検査を終えていない拠点: {unchecked}。",
+            "起動後にアーカイブの検査を終えていないのは、拠点 {unchecked}。",
             "Sites that have not finished checking their archive since they started: {unchecked}."
         );
         found.add(Outcome::Unknown, text);
@@ -91,8 +104,31 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
         found.add(
             Outcome::Failed,
             text!(
-                "副署済みの内容とログが続いていない拠点: {accused}。",
+                "連署済みの内容とログが続いていないのは、拠点 {accused}。",
                 "Sites whose log does not continue what was cosigned: {accused}."
+            ),
+        );
+    }
+}
+
+/// Fails if records of the period were not kept, or if those of the month `needed_from` or a later one are erased.
+fn erasures(facts: &Facts, found: &mut Findings, needed_from: Period) {
+    let Some(retained) = facts.supplement.as_ref().map(|more| more.retained) else { return };
+    if let Some(through) = retained.erased_through.filter(|through| *through >= needed_from) {
+        found.add(
+            Outcome::Failed,
+            text!(
+                "{through} までの記録が消去されており、当時の署名は証明できない。",
+                "Records through {through} are erased, so signatures of that time cannot be proved."
+            ),
+        );
+    }
+    if retained.has_dropped_cards {
+        found.add(
+            Outcome::Failed,
+            text!(
+                "期間の一部で、カードの証明書を保存しない設定になっていた。",
+                "During a part of the period, the rule kept no cards' certificates."
             ),
         );
     }
@@ -106,6 +142,7 @@ pub(super) fn retention(facts: &Facts, found: &mut Findings) {
         // A record from a certificate's first day must last through its validity, and then seven years.
         let validity = keys.longest_certificate_millis.div_ceil(366 * DAY);
         let needed = validity + YEARS_AFTER_CERTIFICATE;
+        erasures(facts, found, Period::of(facts.prepared_at.minus(needed * (365 * DAY + DAY / 4))));
         found.check(u64::from(logs) >= needed, text!(
             "ログの保存期間: {logs} 年。必要な期間: {needed} 年（証明書の最長の有効期間 {validity} 年に 7 年を加えたもの）。",
             "Years for which logs are kept: {logs}. Years needed: {needed} (the longest certificate's {validity}, plus 7)."
@@ -131,7 +168,7 @@ pub(super) fn retention(facts: &Facts, found: &mut Findings) {
         listed(facts.statuses().filter(|(_, status)| status.entries_before_records > 0).map(|(node, _)| node));
     if !upgraded.is_empty() {
         found.note(text!(
-            "旧版が記録したログを持つ拠点: {upgraded}。旧版は原本を保存しなかったため、当時の署名の証拠は不完全である。",
+            "旧版が記録したログを持つのは、拠点 {upgraded}。旧版は原本を保存しなかったため、当時の署名の証拠は不完全である。",
             "Sites with entries of an earlier release: {upgraded}. It kept no records, so evidence for its signatures is incomplete."
         ));
     }
@@ -186,7 +223,8 @@ pub(super) fn operations(facts: &Facts, found: &mut Findings) {
     ));
     let alarmed = listed(facts.statuses().filter(|(_, status)| status.alarm.is_some()).map(|(node, _)| node));
     if !alarmed.is_empty() {
-        let text = text!("アラームが解除されていない拠点: {alarmed}。", "Sites with an unresolved alarm: {alarmed}.");
+        let text =
+            text!("アラームが解除されていないのは、拠点 {alarmed}。", "Sites with an unresolved alarm: {alarmed}.");
         found.add(Outcome::Failed, text);
     }
     found.attest(text!(

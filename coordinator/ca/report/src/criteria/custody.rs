@@ -159,15 +159,12 @@ pub(super) fn copies(facts: &Facts, found: &mut Findings) {
     found.need_logs(facts);
     let [backups, restores] =
         [IncidentKind::BackedUp, IncidentKind::Restored].map(|kind| Number(facts.incidents_of(&[kind])));
-    found.check(
-        backups.0 + restores.0 == 0,
-        text!(
-            "期間内のシェアのバックアップ: {backups} 回、復元: {restores} 回。",
-            "Backups of shares in the period: {backups}; restores: {restores}."
-        ),
-    );
+    found.note(text!(
+        "期間内に書き出したシェアのバックアップファイル: {backups} 件（1 回の実行で最大 2 件）、復元: {restores} 回。",
+        "Backup files of shares written in the period, up to two in a run: {backups}; restores: {restores}."
+    ));
     if let Some(backups) = &facts.backups {
-        found.note(match backups.recoverable(&facts.cluster).map(|point| point.at) {
+        found.note(match backups.recoverable(&facts.cluster).map(|point| japan_time(point.at)) {
             Some(at) => text!(
                 "各拠点の報告では、{at} のバックアップからクラスターを復旧できる。",
                 "The sites report that the cluster can be recovered from the backups of {at}."
@@ -178,7 +175,7 @@ pub(super) fn copies(facts: &Facts, found: &mut Findings) {
             ),
         });
         let (drilled, all) = (backups.drills.len(), facts.cluster.nodes.len());
-        found.note(match backups.drills.values().min() {
+        found.note(match backups.drills.values().min().copied().map(japan_time) {
             Some(at) => text!(
                 "{all} 拠点のうち {drilled} 拠点が、{at} 以降に復旧訓練の成功を記録した。",
                 "{drilled} of {all} sites have recorded a successful recovery drill since {at}."
@@ -201,13 +198,16 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     let revocations = endings(facts, EndingKind::Revocation);
     let (all, open) = (Number::of(&revocations), unfinished(&revocations));
     if all.0 == 0 {
-        found.note(text!("期間内に失効した鍵はない。", "No key was revoked in the period."));
+        found.note(text!(
+            "読み取った記録に、担当者の指示による鍵の失効はない。",
+            "The records that were read have no revocation by an officer's order."
+        ));
     } else {
         found.add(
             outcome_of(facts, open),
             text!(
-                "期間内の失効: {all} 件。必要な数の受領証がそろっていないもの: {open} 件。",
-                "Revocations in the period: {all}. Those without enough receipts: {open}."
+                "担当者の指示による鍵の失効: {all} 件。必要な数の受領証がそろっていないもの: {open} 件。",
+                "Revocations by order in the period: {all}. Those without enough receipts: {open}."
             ),
         );
         if let Some(Text { ja, en }) = slowest(&revocations) {
@@ -228,7 +228,38 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
             ),
         );
     }
+    listings(facts, found);
     crls(facts, found);
+}
+
+fn unread_listings() -> Text {
+    text!("CRL による証明書の失効を読み取れなかった。", "Revocations by CRL could not be read.")
+}
+
+fn listings(facts: &Facts, found: &mut Findings) {
+    let Some(listings) = facts.listings() else {
+        return found.add(Outcome::Unknown, unread_listings());
+    };
+    let (all, later) = (Number::of(listings), Number(listings.iter().map(|one| one.later_documents).sum()));
+    found.check(later.0 == 0, text!("認証局の CRL による証明書の失効: {all} 件。失効日以降に署名された文書: {later} 件。", "Certificates revoked by a CRL in the period: {all}. Documents signed after their date of revocation: {later}."));
+    if let Some(Text { ja, en }) =
+        listings.iter().filter_map(|one| Some(one.at?.0.saturating_sub(one.revoked_at?.0))).max().map(duration)
+    {
+        found.note(text!(
+            "失効日から、CRL が届いて鍵が止まるまでの最長時間: {ja}。",
+            "Longest time from that date until the CRL stopped the key: {en}."
+        ));
+    }
+    let undated = Number::of(listings.iter().filter(|one| one.revoked_at.is_none()));
+    if undated.0 > 0 {
+        found.add(
+            Outcome::Unknown,
+            text!(
+                "現在の CRL に載っておらず、失効日が分からないもの: {undated} 件。",
+                "Those whose date no active CRL has any longer: {undated}."
+            ),
+        );
+    }
 }
 
 /// Checks that the active CRLs are fresh.
@@ -283,6 +314,12 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
             ));
         }
     }
+    if facts.listings().is_none() {
+        found.add(Outcome::Unknown, unread_listings());
+    }
+    if let Some(listed) = facts.supplement.as_ref().map(|more| Number(more.listed_keys)).filter(|count| count.0 > 0) {
+        found.add(Outcome::Failed, text!("証明書が CRL で失効した後、新しい証明書も廃棄の予定もない鍵: {listed} 件。", "Keys whose certificate a CRL has revoked, and that are neither certified again nor revoked by order: {listed}."));
+    }
     let erasures = destructions.iter().flat_map(|ending| &ending.erasures);
     let unproved =
         listed(erasures.filter(|erasure| !erasure.proved).map(|erasure| erasure.node).collect::<BTreeSet<_>>());
@@ -311,10 +348,10 @@ fn slowest(endings: &[&Ending]) -> Option<Text> {
 }
 
 /// A missing receipt may be in a log that was not read.
-const fn outcome_of(facts: &Facts, unfinished: Number) -> Outcome {
+fn outcome_of(facts: &Facts, unfinished: Number) -> Outcome {
     match unfinished.0 {
         0 => Outcome::Passed,
-        _ if facts.gaps.is_empty() => Outcome::Failed,
+        _ if facts.has_every_log() => Outcome::Failed,
         _ => Outcome::Unknown,
     }
 }

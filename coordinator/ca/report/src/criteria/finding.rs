@@ -85,7 +85,10 @@ impl Findings {
     pub(super) fn need_sites(&mut self, facts: &Facts) {
         let unheard = listed(facts.unheard());
         if !unheard.is_empty() {
-            self.add(Outcome::Unknown, text!("状態を確認できなかった拠点: {unheard}。", "Sites not heard: {unheard}."));
+            self.add(
+                Outcome::Unknown,
+                text!("状態を確認できなかったのは、拠点 {unheard}。", "Sites not heard: {unheard}."),
+            );
         }
     }
 
@@ -94,7 +97,7 @@ impl Findings {
         let nodes = listed(facts.gaps.iter().filter_map(|gap| gap.node).collect::<BTreeSet<NodeId>>());
         if !nodes.is_empty() {
             let text = text!(
-                "監査ログを全部は読み取れなかった拠点: {nodes}。",
+                "監査ログを全部は読み取れなかったのは、拠点 {nodes}。",
                 "Sites whose audit log was not read in full: {nodes}."
             );
             self.add(Outcome::Unknown, text);

@@ -53,11 +53,10 @@ pub(super) fn logins(facts: &Facts, found: &mut Findings) {
     }
     custody::crls(facts, found);
     let logins = Number(total(&facts.activity.logins));
-    let codes = ["card-refused", "card-revoked", "card-signature-invalid", "card-unbound", "card-suspended"];
-    let refused = Number(facts.activity.refused(&codes));
+    let refused = Number(facts.activity.refused(&["card-"]));
     found.note(text!(
-        "期間内のログイン: {logins} 回。カードを理由とする拒否: {refused} 回。",
-        "Logins in the period: {logins}. Refusals because of a card: {refused}."
+        "期間内のログイン: {logins} 回。カードを理由とする拒否: {refused} 回以上（どの鍵にもひも付いていないカードは、拠点に届かず記録されない）。",
+        "Logins in the period: {logins}. Refusals because of a card: at least {refused}; a card that is bound to no key reaches no site."
     ));
     let authorities = Number::of(facts.anchors.iter().filter(|anchor| anchor.kind != AnchorKind::HpkiSigning));
     found.attest(text!(
@@ -88,10 +87,13 @@ pub(super) fn sole_control(facts: &Facts, found: &mut Findings) {
             "The sample was searched for requests by an officer's key and for request numbers used twice. Sampled sessions: {sessions}; documents: {documents}; found: {failed}."
         ));
     }
-    let (sites, threshold) = (facts.cluster.nodes.len(), usize::from(facts.cluster.threshold.0));
+    let (sites, threshold) = (
+        facts.supplement.as_ref().map_or(facts.cluster.nodes.len(), |more| more.sites_max),
+        usize::from(facts.cluster.threshold.0),
+    );
     found.check(2 * threshold > sites, text!(
-        "署名には {sites} 拠点のうち {threshold} 拠点が必要である。過半数であれば、同じ要求番号の再利用に必ずいずれかの拠点が気付く。",
-        "A signature needs {threshold} of {sites} sites. With a majority, some site sees every second use of a request number."
+        "署名には、期間内に最大 {sites} あった拠点のうち {threshold} 拠点が必要である。過半数であれば、同じ要求番号の再利用に必ずいずれかの拠点が気付く。",
+        "A signature needs {threshold} sites, of at most {sites} in the period. With a majority, some site sees every second use of a request number."
     ));
     let replays = Number(facts.activity.refused(&["seq-used", "statement-used", "order-replayed"]));
     found.note(text!("再利用として拒否した要求: {replays} 件。", "Requests that were refused as replays: {replays}."));
@@ -135,6 +137,8 @@ fn sample(facts: &Facts, found: &mut Findings, kinds: &[DefectKind]) -> Option<(
         let text =
             text!("期間内に署名があるが、抽出できなかった。", "The period has signatures, but none could be sampled.");
         found.add(Outcome::Unknown, text);
+    } else if sample.sessions.is_empty() && !facts.gaps.is_empty() {
+        found.note(text!("読み取れたログには署名がない。", "The logs that were read have no signature."));
     } else if sample.sessions.is_empty() {
         found.note(text!("期間内に署名はない。", "Nothing was signed in the period."));
     }

@@ -68,9 +68,9 @@ pub enum RefusalOf {
 
 impl Activity {
     /// Combines the counts of the logs. Every log has the replicated commands, so those are taken from the log that
-    /// has most of them; all other events are summed.
+    /// has most of them; all other events are summed. A recovery begins a new era, whose logs have none of the earlier commands.
     #[must_use]
-    pub fn of(buckets: Buckets, threshold: Threshold, logs: &[Vec<EventCount>]) -> Self {
+    pub fn of(buckets: Buckets, threshold: Threshold, eras: &[Vec<Vec<EventCount>>]) -> Self {
         let series = |log: &[EventCount], kinds: &[&str], is_refused: bool| {
             let mut values = vec![0_u64; buckets.count];
             let wanted = |count: &&EventCount| kinds.contains(&&*count.kind) && count.refusal.is_some() == is_refused;
@@ -81,10 +81,14 @@ impl Activity {
             }
             values
         };
-        let all = logs.concat();
+        let all = eras.concat().concat();
         let replicated = |kinds: &[&str]| {
-            let fullest = logs.iter().map(|log| series(log, kinds, false)).max_by_key(|values| total(values));
-            fullest.unwrap_or_else(|| vec![0; buckets.count])
+            let fullest = eras
+                .iter()
+                .filter_map(|logs| logs.iter().map(|log| series(log, kinds, false)).max_by_key(|values| total(values)));
+            fullest.fold(vec![0; buckets.count], |sums, values| {
+                sums.iter().zip(&values).map(|(sum, value)| total([sum, value])).collect()
+            })
         };
         let shares = series(&all, &["signature"], false);
         Self {
@@ -92,7 +96,7 @@ impl Activity {
             signatures: shares.into_iter().map(|shares| shares.div_ceil(threshold.0.max(1).into())).collect(),
             signatures_refused: series(&all, &["signature-refused"], true),
             logins: replicated(&["session-opened"]),
-            refusals: refusals(logs),
+            refusals: refusals(eras),
             refreshes: Refreshes {
                 ordered: total(&replicated(&["refresh-ordered", "refresh-of-all-ordered"])),
                 rounds: replicated(&["refresh-started", "rsa-refresh-started"]),
@@ -108,15 +112,20 @@ impl Activity {
         }
     }
 
-    /// Returns the number of refusals with any of these codes.
+    /// Returns the number of refusals whose code begins with any of these.
     pub(crate) fn refused(&self, codes: &[&str]) -> u64 {
-        total(self.refusals.iter().filter(|refusal| codes.contains(&&*refusal.code)).map(|refusal| &refusal.count))
+        total(
+            self.refusals
+                .iter()
+                .filter(|refusal| codes.iter().any(|code| refusal.code.starts_with(code)))
+                .map(|refusal| &refusal.count),
+        )
     }
 }
 
-fn refusals(logs: &[Vec<EventCount>]) -> Vec<RefusalCount> {
+fn refusals(eras: &[Vec<Vec<EventCount>>]) -> Vec<RefusalCount> {
     let (mut summed, mut replicated) = (BTreeMap::<_, u64>::new(), BTreeMap::<_, u64>::new());
-    for log in logs {
+    for (era, log) in eras.iter().enumerate().flat_map(|(era, logs)| logs.iter().map(move |log| (era, log))) {
         let mut applied = BTreeMap::<_, u64>::new();
         for count in log {
             let Some(code) = count.refusal.as_deref() else { continue };
@@ -130,11 +139,11 @@ fn refusals(logs: &[Vec<EventCount>]) -> Vec<RefusalCount> {
             *sum = sum.saturating_add(count.count);
         }
         for (reason, count) in applied {
-            let most = replicated.entry(reason).or_default();
+            let most = replicated.entry((era, reason)).or_default();
             *most = count.max(*most);
         }
     }
-    for (reason, count) in replicated {
+    for ((_, reason), count) in replicated {
         let sum = summed.entry(reason).or_default();
         *sum = sum.saturating_add(count);
     }

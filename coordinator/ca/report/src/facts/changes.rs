@@ -1,13 +1,11 @@
 //! Changes of sites, officers, policy and pinned CAs, in words.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Text, text};
-use warifu_protocol::{ClusterRecord, Name, NodeId, OfficerRole, Order, OrderId, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, Name, NodeId, OfficerRole, Order, OrderId, Policy, UnixMillis};
 
 use super::whole::Anchor;
-use crate::time::Period;
+use crate::time::{DAY, Period, duration};
 
 /// An order that changed the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -90,19 +88,69 @@ fn differences(old: &ClusterRecord, new: &ClusterRecord) -> Vec<Text> {
             found.push(text!("{subject} を{ja}", "{subject} {en}"));
         }
     }
-    let settings = |record: &ClusterRecord| {
-        let mut all = serde_json::to_value(&record.policy).expect("a policy serializes to JSON");
-        all["minority_threshold"] = record.minority_threshold.into();
-        all
-    };
-    let (before, after) = (settings(old), settings(new));
-    let names: BTreeSet<&String> = after.as_object().into_iter().flat_map(|all| all.keys()).collect();
-    for (name, from, to) in names.into_iter().map(|name| (name, &before[name], &after[name])) {
-        if from != to {
-            found.push(text!("設定 {name}: {from} → {to}", "Setting {name}: {from} → {to}"));
-        }
+    for ((Text { ja, en }, from), (_, to)) in
+        settings(old).into_iter().zip(settings(new)).filter(|(from, to)| from != to)
+    {
+        found.push(Text::new(format!("{ja}: {} → {}", from.ja, to.ja), format!("{en}: {} → {}", from.en, to.en)));
     }
     found
+}
+
+/// Returns the name and the value of each setting.
+fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) -> Vec<(Text, Text)> {
+    let Policy {
+        session_millis_max,
+        session_signatures_max,
+        crl_age_millis_max,
+        clock_skew_millis_max,
+        ceremony_millis_max,
+        order_millis_max,
+        binding_delay_millis,
+        refresh_after_millis,
+        destroy_after_revocation_millis,
+        approvals: _,
+    } = *policy;
+    // A rounded time could hide a change.
+    let time = |millis: u64| match [DAY, DAY / 24, 60_000, 1000].into_iter().find(|unit| millis >= *unit) {
+        Some(unit) if !millis.is_multiple_of(unit) => {
+            let seconds = millis as f64 / 1000.0;
+            text!("{seconds} 秒", "{seconds} s")
+        }
+        _ => duration(millis),
+    };
+    let optional = |millis: Option<u64>| millis.map_or_else(|| text!("行わない", "never"), time);
+    let mut all = vec![
+        (text!("セッションの最長時間", "Longest session"), time(session_millis_max)),
+        (
+            text!("セッションの最大署名数", "Most signatures of a session"),
+            Text::untranslated(session_signatures_max.to_string()),
+        ),
+        (text!("CRL を使用できる期間", "Greatest age of a CRL"), time(crl_age_millis_max)),
+        (text!("時計のずれの許容値", "Clock skew"), time(clock_skew_millis_max)),
+        (text!("鍵の生成や更新の制限時間", "Longest ceremony"), time(ceremony_millis_max)),
+        (text!("指示の最長有効期間", "Longest life of an order"), time(order_millis_max)),
+        (text!("カード追加の予告期間", "Notice period of a card"), time(binding_delay_millis)),
+        (
+            text!("シェアの定期更新", "Refresh by age"),
+            optional(Some(refresh_after_millis).filter(|millis| *millis > 0)),
+        ),
+        (text!("失効後の自動廃棄", "Destruction after revocation"), optional(destroy_after_revocation_millis)),
+        (
+            text!("過半数未満のしきい値", "Threshold below a majority"),
+            if *minority_threshold { text!("許可", "allowed") } else { text!("禁止", "forbidden") },
+        ),
+    ];
+    for class in CommandClass::ALL {
+        let rule = policy.approvals_for(class);
+        let name = serde_json::json!(class);
+        let class = name.as_str().unwrap_or_default();
+        let (count, Text { ja, en }) = (rule.count, role_text(rule.role));
+        all.push((
+            text!("指示「{class}」の承認者", "Approvals for {class}"),
+            text!("{ja} {count} 名", "{count} × {en}"),
+        ));
+    }
+    all
 }
 
 /// Returns the entries that only one list has, each with its verb. A changed entry is removed and added.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, Name, NodeId, StopId, StopKind, UnixMillis};
 
 use super::whole::Holder;
@@ -95,6 +96,8 @@ impl Ending {
                     if approved.is_empty() {
                         approved = officers.to_vec();
                     }
+                    times.push(entry.at.plus(ENTRY_LAG_MILLIS));
+                    continue;
                 }
                 AuditEvent::ReceiptGiven { receipt } if receipt.kind == kind.stop_kind() => {
                     stop.get_or_insert(receipt.stop);

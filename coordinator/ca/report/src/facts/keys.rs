@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::{CredentialState, CredentialView};
-use warifu_protocol::{Epoch, Name, Origin, SpkiHash, UnixMillis};
+use warifu_protocol::{Name, Origin, SpkiHash, UnixMillis};
 use warifu_threshold::Suite;
 
 use crate::plot::total;
@@ -16,7 +16,7 @@ pub struct Keys {
     pub groups: Vec<KeyGroup>,
     /// Dealt or imported keys whose order has fewer than two officers.
     pub without_dual_control: u64,
-    /// Live keys beyond the first of a holder.
+    /// Live keys beyond the first of a holder, or of a role and registration number.
     pub repeated_holders: u64,
     /// Live keys whose certificate is for the public key of another credential.
     pub repeated_keys: u64,
@@ -81,6 +81,8 @@ pub struct KeyCensus {
     keys: Keys,
     groups: BTreeMap<(KeyOrigin, Option<String>, CredentialState), u64>,
     holders: BTreeSet<Name>,
+    /// Each role with a registration number.
+    licences: BTreeSet<(String, String)>,
     public_keys: BTreeSet<SpkiHash>,
 }
 
@@ -108,8 +110,14 @@ impl KeyCensus {
         if view.state == CredentialState::Destroyed {
             return;
         }
-        keys.repeated_holders += u64::from(!self.holders.insert(view.holder.clone()));
-        keys.refreshed += u64::from(view.epoch > Epoch(1));
+        let (number, mut is_repeated) =
+            (view.subject.serial_number().trim_start_matches('0'), !self.holders.insert(view.holder.clone()));
+        for role in certificate.iter().flatten().flat_map(|one| BTreeSet::from_iter(one.hc_roles().unwrap_or_default()))
+        {
+            is_repeated |= !self.licences.insert((role, number.to_owned()));
+        }
+        keys.repeated_holders += u64::from(is_repeated);
+
         keys.cards += view.authenticators.len() as u64;
         let is_revoked = view.state == CredentialState::Revoked;
         match &certificate {

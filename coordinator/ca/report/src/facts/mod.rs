@@ -5,6 +5,7 @@ mod changes;
 mod endings;
 mod keys;
 mod sample;
+mod supplement;
 mod whole;
 
 pub use activity::{Activity, EventCount, Refreshes, RefusalCount, RefusalOf};
@@ -12,6 +13,7 @@ pub use changes::{ClusterChange, cluster_changes};
 pub use endings::{Ending, EndingKind, Erasure, SiteReceipt};
 pub use keys::{KeyCensus, KeyGroup, KeyOrigin, Keys};
 pub use sample::{Defect, DefectKind, Sample, SampledSignature};
+pub use supplement::{Listing, Retained, RetentionChange, Supplement, Unread};
 pub use whole::{
     Anchor, Binding, Crls, Facts, Holder, Incident, IncidentKind, LogGap, RetentionYears, Site, SiteStatus, Source,
 };

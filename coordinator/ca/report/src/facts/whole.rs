@@ -13,6 +13,7 @@ use super::changes::ClusterChange;
 use super::endings::Ending;
 use super::keys::Keys;
 use super::sample::Sample;
+use super::supplement::{Listing, Supplement};
 use crate::time::Period;
 
 /// Everything that was read for one report. Logs describe the period; the registry and the sites describe the time of
@@ -45,13 +46,27 @@ pub struct Facts {
     pub incidents: Vec<Incident>,
     pub activity: Activity,
     pub sample: Sample,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub supplement: Option<Supplement>,
 }
 
 impl Facts {
     /// Returns true if every site, every log and the registry were read in full.
     #[must_use]
     pub fn is_whole(&self) -> bool {
-        self.gaps.is_empty() && self.unheard().is_empty() && self.keys.is_some() && self.crls.is_some()
+        self.has_every_log()
+            && self.unheard().is_empty()
+            && self.keys.is_some()
+            && self.crls.is_some()
+            && self.supplement.iter().all(|more| more.listings.is_some())
+    }
+
+    pub(crate) fn listings(&self) -> Option<&[Listing]> {
+        self.supplement.as_ref()?.listings.as_deref()
+    }
+
+    pub(crate) fn has_every_log(&self) -> bool {
+        self.gaps.is_empty() && self.supplement.iter().all(|more| more.retired_logs.is_empty())
     }
 
     /// Returns the nodes that described themselves.

@@ -1,3 +1,4 @@
 //! The report as one HTML page, in a module for each format.
 
 pub(crate) mod v1;
+pub(crate) mod v2;

@@ -136,7 +136,7 @@ fn a_file_that_shows_anything_but_its_signed_data_is_refuted() {
     }
     let added = json.replacen("\"program\"", "\"certified\": true, \"program\"", 1);
     assert_eq!(SignedReport::read(added.as_bytes()), Err(ReadError::ForeignFields));
-    let later = json.replacen("warifu-report-v1", "warifu-report-v2", 1);
+    let later = json.replacen("warifu-report-v2", "warifu-report-v3", 1);
     assert!(matches!(SignedReport::read(later.as_bytes()), Err(ReadError::UnknownFormat { .. })));
     let twice = json.replacen("\"status\"", "\"status\": \"met\", \"status\"", 1);
     for file in [twice.as_bytes(), &page.as_bytes()[..page.len() - 500], &json.as_bytes()[..500], b"", b"%PDF-1.7"] {

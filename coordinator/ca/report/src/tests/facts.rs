@@ -42,6 +42,8 @@ fn the_census_counts_keys_and_finds_second_keys_and_undestroyed_ones() {
     let mut twin = first.clone();
     let keys = census(&[&first, &twin], NOW);
     assert_eq!((keys.repeated_holders, keys.repeated_keys), (1, 1));
+    twin.holder = second.holder;
+    assert_eq!(census(&[&first, &twin], NOW).repeated_holders, 1, "one licence has two holder ids");
     twin.state = CredentialState::Destroyed;
     assert_eq!(census(&[&first, &twin], NOW).repeated_holders, 0);
     twin.state = CredentialState::Revoked;
@@ -148,7 +150,7 @@ fn replicated_events_count_once_and_each_sites_own_are_summed() {
             count(NOW, "session-opened", Some("card-revoked"), 2),
         ]
     };
-    let activity = Activity::of(Buckets::covering(NOW, NOW.plus(1)), Threshold(3), &[log(7), log(9), log(9)]);
+    let activity = Activity::of(Buckets::covering(NOW, NOW.plus(1)), Threshold(3), &[vec![log(7), log(9), log(9)]]);
     assert_eq!([activity.signatures, activity.signatures_refused, activity.logins], [[4], [3], [9]]);
     let refusals: Vec<_> =
         activity.refusals.iter().map(|refusal| (refusal.of, &*refusal.code, refusal.count)).collect();
@@ -169,7 +171,7 @@ fn a_change_is_told_as_its_differences_in_the_period_of_its_order() {
         &format!("Site 6 ({}) added", node_entry(6).address),
         "Officer operator-1 (operator) removed",
         "Officer auditor-1 (auditor) added",
-        "Setting refresh_after_millis: 0 → 1000",
+        "Refresh by age: never → 1 s",
     ];
     assert_eq!(told, expected);
     let later = Period { from: PERIOD.to, to: UnixMillis(u64::MAX) };
@@ -185,4 +187,18 @@ fn a_note_names_an_application_by_its_hash() {
     let named = |text: String| Binding::application_in(&Note::try_from(text).expect("a note"));
     assert_eq!(named(format!("application {hash} (jpki signature; licence: register)")), Some(hash));
     assert_eq!(named("application pending".to_owned()), None);
+}
+
+#[test]
+fn a_rule_without_cards_counts_although_it_was_lifted_in_the_period() {
+    let (period, mut rule) = (PERIOD, warifu_protocol::Retention::default().rule);
+    let mut set = |at, card_years| {
+        rule.card_years = card_years;
+        let order = warifu_protocol::RetentionOrder::Set { rule };
+        crate::facts::RetentionChange { at, id: [1; 16].into(), officers: Vec::new(), consents: Vec::new(), order }
+    };
+    for (lifted, expected) in [(period.from.minus(1), false), (period.from.plus(1), true)] {
+        let orders = [set(period.from.minus(DAY), 0), set(lifted, 12)];
+        assert_eq!(crate::facts::Retained::of(&[], &orders, period).has_dropped_cards, expected);
+    }
 }

@@ -12,7 +12,7 @@ use warifu_testkit::{NOW, Officers, Signer, name, node, order_body};
 
 use crate::facts::{
     Activity, Anchor, Binding, Crls, Ending, EndingKind, Erasure, EventCount, Facts, Holder, KeyGroup, KeyOrigin, Keys,
-    RetentionYears, Sample, Site, SiteReceipt, SiteStatus, Source, cluster_changes,
+    RetentionYears, Sample, Site, SiteReceipt, SiteStatus, Source, Supplement, cluster_changes,
 };
 use crate::plot::Buckets;
 use crate::time::{DAY, HOUR};
@@ -105,6 +105,12 @@ pub(super) fn facts() -> Facts {
         changes: cluster_changes(&[founded, cluster.clone()], &[order], &[Some(NOW)], PERIOD),
         incidents: Vec::new(),
         activity: activity(&cluster),
+        supplement: Some(Supplement {
+            service: "TRIAL".to_owned(),
+            listings: Some(Vec::new()),
+            sites_max: 5,
+            ..Supplement::default()
+        }),
         sample: Sample {
             sessions: vec![SessionId::new([0x5e; 32])],
             documents: 41,
@@ -156,7 +162,7 @@ fn activity(cluster: &ClusterRecord) -> Activity {
             count(at, "signature-refused", Some("session-closed"), load * day as u64 % 5),
         ]
     });
-    Activity::of(buckets, cluster.threshold, &[days.collect()])
+    Activity::of(buckets, cluster.threshold, &[vec![days.collect()]])
 }
 
 pub(super) fn unsigned(facts: Facts) -> SignedReport {

@@ -1,7 +1,7 @@
-//! Reports in the format `warifu-report-v1`, each of which release 0.3.0 verifies with the verdict given here.
+//! Signed reports. Release 0.3.0 verifies those of the first format with the verdicts given here.
 //!
 //! A failure means that reports which are already signed no longer verify. Undo the change that caused it: nothing
-//! rewrites these files, and their hashes are fixed. Together they show every status, word and table of the page.
+//! rewrites these files, and their hashes are fixed. Together they show every status, word and table of the first page.
 
 use std::path::Path;
 
@@ -41,7 +41,7 @@ fn the_report_of_a_real_cluster_that_the_release_signed_is_proved() {
 #[test]
 fn the_sample_is_proved() {
     let hash = "85173e33d8d08423516e384bbac08db80fca0aa7fd2b29746df966e35b841d5c";
-    must_verify("sample.html", hash, GENESIS, Verdict::Proved);
+    must_verify("fixtures/v1/sample.html", hash, GENESIS, Verdict::Proved);
 }
 
 /// It was read from archives, and lacks every fact that can be missing.
@@ -64,4 +64,13 @@ fn a_report_that_only_the_preparer_signed_is_incomplete() {
 fn a_report_that_only_the_custodian_signed_is_incomplete() {
     let hash = "41d78501ebb00946c499570899006cb42b58e80c8c341cf2ddef103aa00f7fea";
     must_verify("fixtures/v1/attested.html", hash, GENESIS, Verdict::Incomplete);
+}
+
+/// The second is of a real cluster with a hundred revocations, a late CRL and a site that was away.
+#[test]
+fn reports_of_the_second_format_verify() {
+    let hash = "f8a58f831c18c5795eec754b962fdaebd771d351e5c32621fbf7666716a3ce2a";
+    must_verify("sample.html", hash, GENESIS, Verdict::Proved);
+    let hash = "c3a004486e70ba5962563978678e7e9b6cb57e7e0bfe94ee0a8cbcaf491e86e3";
+    must_verify("fixtures/v2/prepared.html", hash, "fixtures/v2/genesis.toml", Verdict::Incomplete);
 }

@@ -4,7 +4,10 @@ use warifu_protocol::{Threshold, UnixMillis};
 use warifu_testkit::{NOW, node};
 
 use super::fixture::{facts, unsigned};
-use crate::facts::{Defect, DefectKind, Facts, Incident, IncidentKind, KeyOrigin, Keys, LogGap, Sample, SiteStatus};
+use crate::facts::{
+    Defect, DefectKind, Facts, Holder, Incident, IncidentKind, KeyOrigin, Keys, Listing, LogGap, Sample, SiteStatus,
+    Supplement, Unread,
+};
 use crate::{Outcome, Status};
 
 fn with_status(facts: Facts, status: Status) -> String {
@@ -25,6 +28,20 @@ fn site(facts: &mut Facts) -> &mut SiteStatus {
     facts.sites[2].status.as_mut().expect("heard")
 }
 
+fn more(facts: &mut Facts) -> &mut Supplement {
+    facts.supplement.as_mut().expect("the second format")
+}
+
+fn listing(facts: &mut Facts, revoked_at: Option<UnixMillis>, later_documents: u64) {
+    more(facts).listings = Some(vec![Listing {
+        holder: Holder::default(),
+        certificate: [1; 32].into(),
+        at: Some(NOW),
+        revoked_at,
+        later_documents,
+    }]);
+}
+
 fn incident(facts: &mut Facts, kind: IncidentKind) {
     facts.incidents.push(Incident { at: NOW, node: node(1), position: 7, kind, detail: String::new() });
 }
@@ -43,14 +60,26 @@ fn a_sound_cluster_fails_only_the_certified_module() {
 #[test]
 fn each_defect_fails_its_criteria_and_no_other() {
     type Case = (&'static str, fn(&mut Facts));
-    let cases: [Case; 35] = [
+    let cases: [Case; 45] = [
         ("K1 K5", |facts| keys(facts).without_dual_control = 1),
         ("K3 K5", |facts| facts.cluster.nodes[1].sealing_key = facts.cluster.nodes[0].sealing_key.clone()),
         ("K4 K5", |facts| facts.refresh.as_mut().expect("known").waits_for.push(node(2))),
         ("K4 K5", |facts| facts.replacements_need_consent = Some(false)),
         ("K5 K6", |facts| keys(facts).repeated_holders = 1),
         ("K5 K6", |facts| keys(facts).repeated_keys = 1),
-        ("K5 K7", |facts| incident(facts, IncidentKind::BackedUp)),
+        ("K5", |facts| incident(facts, IncidentKind::BackedUp)),
+        ("K5", |facts| listing(facts, Some(NOW), 0)),
+        ("K5 K8", |facts| listing(facts, Some(NOW), 1)),
+        ("K5 K8", |facts| listing(facts, None, 0)),
+        ("K5 K8 K9", |facts| more(facts).listings = None),
+        ("K5 K9", |facts| more(facts).listed_keys = 1),
+        ("K5 R4", |facts| more(facts).sites_max = 6),
+        ("K5 A2", |facts| {
+            more(facts).retired_logs.push(Unread { node: Some(node(1)), reason: warifu_pages::Text::default() })
+        }),
+        ("K5 A2 A3", |facts| more(facts).retained.has_dropped_cards = true),
+        ("K5 A2 A3", |facts| more(facts).retained.erased_through = "2099-01".parse().ok()),
+        ("K5 A3", |facts| more(facts).retained.erased_through = "2020-01".parse().ok()),
         ("K5 K8", |facts| facts.endings[0].receipts.truncate(3)),
         ("K5 K8", |facts| facts.endings[0].late_signatures = 1),
         ("K5 K8 R2", |facts| facts.crls.as_mut().expect("CRLs").stale = 1),
@@ -114,6 +143,7 @@ fn a_site_that_was_not_heard_never_counts_as_met() {
     let mut facts = facts();
     facts.sites[4].status = None;
     facts.gaps.push(LogGap { node: Some(node(5)), reason: "it did not respond".to_owned() });
+    more(&mut facts).gaps.push(Unread { node: Some(node(5)), reason: warifu_pages::Text::default() });
     facts.endings[1].erasures.truncate(4);
     assert_eq!(with_status(facts.clone(), Status::Met), "K2 K3 K6", "these rest on the replicated state alone");
     assert_eq!(with_status(facts.clone(), Status::ToAttest), "K1 A1");
@@ -124,4 +154,24 @@ fn a_site_that_was_not_heard_never_counts_as_met() {
 
     (facts.keys, facts.crls) = (None, None);
     assert_eq!(with_status(facts, Status::Met), "");
+}
+
+#[test]
+fn ten_times_the_ended_keys_lengthen_the_annex_but_not_the_page() {
+    let [few, many] =
+        [10, 100].map(|count| unsigned(Facts { endings: vec![facts().endings; count].concat(), ..facts() }));
+    assert_eq!(few.to_html().matches("<tr>").count(), many.to_html().matches("<tr>").count());
+    assert_eq!(many.annex().len() - few.annex().len(), 90 * facts().endings.len());
+}
+
+#[test]
+fn a_report_is_not_whole_without_a_retired_log_or_the_keys_histories() {
+    let [mut retired, mut unread] = [facts(), facts()];
+    more(&mut retired).retired_logs.push(Unread { node: Some(node(1)), reason: warifu_pages::Text::default() });
+    more(&mut unread).listings = None;
+    assert!(facts().is_whole());
+    for facts in [retired, unread] {
+        assert!(!facts.is_whole());
+        assert_eq!(unsigned(facts).in_first_format().report.facts.gaps.len(), 1);
+    }
 }

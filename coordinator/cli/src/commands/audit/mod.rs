@@ -3,6 +3,7 @@
 mod attest;
 mod check;
 mod prove;
+mod reconcile;
 mod report;
 mod retention;
 mod search;
@@ -17,9 +18,12 @@ pub(crate) enum AuditCommand {
     /// Search the sites' audit logs by holder, time, facility, document and kind of event
     #[command(after_help = search::AFTER_HELP)]
     Search(Box<search::SearchArgs>),
-    /// Collect the evidence that a holder's card authorized a signed document
+    /// Collect the evidence that a holder's card authorized a signed document, or that the cluster did not sign it
     #[command(after_help = prove::AFTER_HELP)]
     Prove(Box<prove::ProveArgs>),
+    /// Find the signed documents in a directory that no log has
+    #[command(after_help = reconcile::AFTER_HELP)]
+    Reconcile(Box<reconcile::ReconcileArgs>),
     /// Verify evidence or a report, offline
     #[command(after_help = verify::AFTER_HELP)]
     Verify(verify::VerifyArgs),
@@ -44,6 +48,7 @@ pub(crate) async fn run(command: AuditCommand, console: Console) -> Result<Exit,
     match command {
         AuditCommand::Search(args) => search::run(&args, console).await,
         AuditCommand::Prove(args) => prove::run(&args, console).await,
+        AuditCommand::Reconcile(args) => reconcile::run(&args, console).await,
         AuditCommand::Verify(args) => verify::run(&args, console),
         AuditCommand::Report(args) => report::run(&args, console).await,
         AuditCommand::Attest(args) => attest::run(&args, console),

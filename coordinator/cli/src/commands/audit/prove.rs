@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_desk::audit::evidence::{prove, verify};
+use warifu_desk::audit::evidence::{prove_either, verify_either};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
+use warifu_protocol::DocumentKind;
 
 use super::source::AuditSource;
-use super::verify::show;
+use super::verify::{PageArgs, show};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -16,7 +17,7 @@ pub(super) const AFTER_HELP: &str = "The command writes the evidence and then ve
     give it only to people who may see that.\n\n\
     Exit codes:\n  \
     0  The evidence proves the signature\n  \
-    1  The document is invalid, or this cluster did not sign it\n  \
+    1  The document is invalid, or this cluster did not sign it; the file then proves that\n  \
     2  Usage error\n  \
     3  The evidence is incomplete, or too few nodes can be reached\n\n\
     Examples:\n  \
@@ -31,6 +32,11 @@ pub(crate) struct ProveArgs {
     /// Evidence file to create
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
+    /// In a dispensing record, prove the signature of the prescription inside it
+    #[arg(long)]
+    prescription: bool,
+    #[command(flatten)]
+    page: PageArgs,
     #[command(flatten)]
     source: AuditSource,
 }
@@ -41,10 +47,15 @@ pub(super) async fn run(args: &ProveArgs, console: Console) -> Result<Exit, Comm
         return Err(files::exists(&args.out).into());
     }
     files::check_place(&args.out)?;
+    args.page.check()?;
     let auditor = args.source.open(console).await?;
-    let evidence = prove(&auditor, &document, &console).await?.to_bytes();
+    let evidence =
+        prove_either(&auditor, &document, args.prescription.then_some(DocumentKind::Prescription), &console).await?;
     files::write_new(&args.out, &evidence, MODE_SECRET)?;
-    let exit = show(&verify(&evidence, &document, auditor.genesis()), console);
+    let verification = verify_either(&evidence, &document, auditor.genesis(), Some(auditor.cluster()));
+    args.page.write(&verification, &[(&args.out, &evidence), (&args.document, &document)])?;
+    let exit = show(&verification, console);
     console.print(format!("The evidence is in {}", args.out.display()));
-    Ok(exit)
+    // Scripts for release 0.3.0 expect this code.
+    Ok(if exit == Exit::Absent { Exit::Refused } else { exit })
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_desk::audit::report::{prepare, sign_as_preparer};
+use warifu_desk::audit::report::{annex_csv, prepare, sign_as_preparer};
 use warifu_protocol::UnixMillis;
 use warifu_report::{Criterion, Outcome, Period, SignedReport, Status, japan_time};
 
@@ -32,6 +32,12 @@ pub(crate) struct ReportArgs {
     /// New file for the report; a name that ends in .json gets the JSON form
     #[arg(long, value_name = "FILE", default_value = "report.html")]
     out: PathBuf,
+    /// Also write the long tables to this new CSV file: endings of keys, bindings, backups and alarms
+    #[arg(long, value_name = "FILE")]
+    annex: Option<PathBuf>,
+    /// Write the first format, which release 0.3.0 can attest and verify
+    #[arg(long)]
+    first_format: bool,
     #[command(flatten)]
     source: AuditSource,
 }
@@ -39,8 +45,15 @@ pub(crate) struct ReportArgs {
 pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, CommandError> {
     let period = Period::new(args.from, args.to).map_err(|error| CommandError::Usage(error.to_string()))?;
     check_new(&args.out)?;
+    args.annex.as_deref().map(check_new).transpose()?;
     let (auditor, key) = args.source.open_with_key(console).await?;
-    let mut signed = prepare(&auditor, period, &console).await?;
+    let mut signed = auditor.renewing(key.as_ref(), prepare(&auditor, period, &console)).await?;
+    // Whoever reads copies has chosen the sites.
+    let is_whole = !auditor.is_live() || signed.report.facts.is_whole();
+    let annex = args.annex.as_deref().map(|path| (path, annex_csv(&signed)));
+    if args.first_format {
+        signed = signed.in_first_format();
+    }
     match &key {
         Some(key) => sign_as_preparer(&mut signed, key)?,
         None => console.warn("the report has no preparer's signature; pass --officer to add one"),
@@ -48,9 +61,14 @@ pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, Com
     files::write_new(&args.out, content(&signed, &args.out).as_bytes(), MODE_PUBLIC)?;
     console.data(&signed, || summary(&signed));
     console.print(format!("Wrote {}. The custodian signs next, with `warifu audit attest`.", args.out.display()));
-    // Whoever reads copies has chosen the sites.
-    let is_whole = !auditor.is_live() || signed.report.facts.is_whole();
+    if let Some((path, csv)) = annex {
+        files::write_new(path, &csv, MODE_PUBLIC)?;
+    }
     Ok(if is_whole { Exit::Done } else { Exit::Unknown })
+}
+
+pub(super) fn write_annex(signed: &SignedReport, path: &Path) -> Result<(), CommandError> {
+    Ok(files::write_new(path, &annex_csv(signed), MODE_PUBLIC)?)
 }
 
 /// Checks that a report can be written to a new file, before any work is done for it.

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
-use warifu_desk::audit::{EventRow, SearchResult};
-use warifu_desk::directory::CredentialRef;
+use warifu_desk::audit::{Auditor, EventRow, SearchResult};
+use warifu_desk::directory::{CredentialRef, Lookup};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, XmlDocument, canonical_digest, to_utf8};
-use warifu_protocol::audit_query::{Filter, Gap};
+use warifu_protocol::audit_query::{Filter, Gap, KIND_CERTIFICATE_LISTED, is_kind};
 use warifu_protocol::{CredentialId, DocumentDigest, DocumentId, Name, OrderId, SessionId, UnixMillis};
 use warifu_report::japan_time;
 
@@ -28,14 +28,15 @@ pub(super) const AFTER_HELP: &str = "Times are in Japan time unless they have an
 
 /// A day's signatures of a large hospital.
 const ROWS_DEFAULT: u32 = 10_000;
-/// The rows are merged in memory, where this many take about a gigabyte.
-const ROWS_MAX: i64 = 200_000;
+/// Without --csv, the rows are merged in memory, where this many take about a gigabyte.
+const ROWS_MAX: u32 = 200_000;
 
 #[derive(clap::Args, Debug)]
 #[command(mut_arg("card", |card| card.required_unless_present(clap::builder::Resettable::<clap::Id>::Reset)))]
-#[command(group(clap::ArgGroup::new("reader").required(true).args(["officer", "archive", "card", "pkcs11_module"])))]
+#[command(group(clap::ArgGroup::new("reader").required(true).multiple(true).args(["officer", "archive", "card", "pkcs11_module"])))]
+#[command(group(clap::ArgGroup::new("own").args(["card", "pkcs11_module"]).conflicts_with_all(["officer", "archive"])))]
 pub(crate) struct SearchArgs {
-    /// Only events of this holder ID, with any credential that the holder has or had
+    /// Only events of this holder ID or registration number, with any credential that the holder has or had
     #[arg(long, value_name = "HOLDER")]
     holder: Option<Name>,
     /// Only events of this credential, or of this holder ID's current credential
@@ -69,8 +70,8 @@ pub(crate) struct SearchArgs {
     /// credential-revoked, alarm or queried
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     kind: Vec<Name>,
-    /// Show at most this many events, the earliest first
-    #[arg(long, value_name = "NUMBER", default_value_t = ROWS_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=ROWS_MAX))]
+    /// Show at most this many events, the earliest first; more than 200000 need --csv
+    #[arg(long, value_name = "NUMBER", default_value_t = ROWS_DEFAULT, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
     /// Print the events as CSV for a spreadsheet
     #[arg(long)]
@@ -93,17 +94,50 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
     if args.csv && console.is_json() {
         return Err(CommandError::Usage("pass either --csv or --json".to_owned()));
     }
+    if args.source.officer.is_some() && !args.source.archive.is_empty() && !args.source.with_cluster {
+        return Err(CommandError::Usage("pass either --officer or --archive, or both with --with-cluster".to_owned()));
+    }
+    if !args.csv && args.limit > ROWS_MAX {
+        return Err(CommandError::Usage(format!("more than {ROWS_MAX} events need --csv")));
+    }
     if let Some(from) = args.from.filter(|from| *from > warifu_client::clock::now()) {
         console.warn(format!("--from is in the future ({from}), so no event matches; `30d` means 30 days from now"));
     }
     let credential = args.credential_id().await?;
-    let filter = args.filter(credential)?;
-    let auditor = if args.source.officer.is_none() && args.source.archive.is_empty() {
-        args.source.open_with_card(&args.card, credential).await?
+    let mut filter = args.filter(credential)?;
+    let (auditor, key) = if args.source.officer.is_none() && args.source.archive.is_empty() {
+        (args.source.open_with_card(&args.card, credential).await?, None)
     } else {
-        args.source.open(console).await?
+        args.source.open_with_key(console).await?
     };
-    let result = auditor.search(&filter, args.limit as usize, &console).await?;
+    let has_registry = key.is_some() && auditor.is_live() && (filter.holder.is_some() || credential.is_some());
+    if !has_registry && filter.kinds.iter().any(|kind| kind == KIND_CERTIFICATE_LISTED) {
+        return Err(CommandError::Usage(format!(
+            "`{KIND_CERTIFICATE_LISTED}` needs the cluster, --officer and --holder; a report lists all of them"
+        )));
+    }
+    if let Some(holder) = &mut filter.holder {
+        *holder = by_number(&auditor, holder).await?;
+    }
+    let mut header_lines = 0;
+    let write = |part: &SearchResult| {
+        put(&part
+            .to_csv()
+            .split_inclusive(|byte| *byte == b'\n')
+            .skip(std::mem::replace(&mut header_lines, 1))
+            .collect::<Vec<_>>()
+            .concat());
+    };
+    let result = match args.csv {
+        true => auditor.renewing(key.as_ref(), auditor.export(&filter, args.limit as usize, write, &console)).await?,
+        false => auditor.search(&filter, args.limit as usize, &console).await?,
+    };
+    if let Some(kind) = result.unknown.iter().filter_map(|name| name.strip_prefix("kind ")).find(|kind| !is_kind(kind))
+    {
+        return Err(CommandError::Usage(format!(
+            "no event can have the kind `{kind}`; a search without --kind shows the names"
+        )));
+    }
     // Whoever searches copies has chosen the sites, so only a fault in those copies makes the result incomplete.
     let are_copies_whole = || {
         !result.coverage.heard.is_empty()
@@ -111,9 +145,7 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
     };
     let complete =
         result.cut_at.is_none() && (result.coverage.sees_every_signature || (!auditor.is_live() && are_copies_whole()));
-    if args.csv {
-        put(&result.to_csv());
-    } else {
+    if !args.csv {
         console.data(&Output { complete, result: &result }, || text(&result));
     }
     result.warnings().iter().for_each(|warning| console.warn(warning));
@@ -127,7 +159,7 @@ impl SearchArgs {
     /// Resolves `--credential`. Only an officer's connection may look a holder up.
     async fn credential_id(&self) -> Result<Option<CredentialId>, CommandError> {
         let Some(named) = &self.credential else { return Ok(None) };
-        let is_officer_online = self.source.officer.is_some() && self.source.archive.is_empty();
+        let is_officer_online = self.source.officer.is_some();
         if matches!(named, CredentialRef::Holder(_)) && !is_officer_online {
             return Err(CommandError::Usage("with an archive or a card, pass a holder ID as --holder".to_owned()));
         }
@@ -149,6 +181,23 @@ impl SearchArgs {
             ..Filter::default()
         })
     }
+}
+
+/// Returns the holder with this registration number, unless it is a holder's identifier.
+async fn by_number(auditor: &Auditor, name: &Name) -> Result<Name, CommandError> {
+    if !name.as_str().bytes().all(|byte| byte.is_ascii_digit())
+        || !auditor.holders(Lookup::Holder(name.clone())).await.is_empty()
+    {
+        return Ok(name.clone());
+    }
+    let mut holders = std::collections::BTreeSet::from_iter(
+        auditor.holders(Lookup::SerialNumber(name.to_string())).await.into_iter().map(|row| row.holder),
+    );
+    if holders.len() > 1 {
+        let all = Vec::from_iter(holders.iter().map(Name::as_str)).join(", ");
+        return Err(CommandError::Usage(format!("several holders have the number {name}; pass one of {all}")));
+    }
+    Ok(holders.pop_first().unwrap_or_else(|| name.clone()))
 }
 
 fn text(result: &SearchResult) -> String {

@@ -41,6 +41,12 @@ pub(crate) struct AuditSource {
     /// Copy of the archive keys for each --archive, in the same order; they open logins and card bindings
     #[arg(long, value_name = "DIR", requires = "archive")]
     pub(crate) keys: Vec<PathBuf>,
+    /// Keep the indexes of the copies in this directory, so that later runs start at once; they name holders
+    #[arg(long, value_name = "DIR", requires = "archive")]
+    index: Option<PathBuf>,
+    /// Query the cluster too, and take only the logs of its retired stores from --archive
+    #[arg(long, requires_all = ["archive", "officer"])]
+    pub(super) with_cluster: bool,
 
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
@@ -55,7 +61,7 @@ impl AuditSource {
     /// Opens the logs, and also returns the officer's key if one is given.
     pub(crate) async fn open_with_key(&self, console: Console) -> Result<(Auditor, Option<OfficerKey>), CommandError> {
         let trust = Trust::load(&self.genesis, self.roster.as_deref(), self.pin.roster_pin)?;
-        if !self.archive.is_empty() {
+        if !self.archive.is_empty() && !self.with_cluster {
             let copies = self.copies()?;
             let key = self.officer.as_deref().map(|path| self.passphrase.open_key(path)).transpose()?;
             let auditor = Auditor::of_archives(&trust.genesis, &copies, &console).await?;
@@ -69,7 +75,11 @@ impl AuditSource {
         };
         let client = self.connection.client()?;
         let key = self.passphrase.open_key(path)?;
-        Ok((Auditor::of_officer(&trust, client, &key).await?, Some(key)))
+        let auditor = Auditor::of_officer(&trust, client, &key).await?;
+        Ok((
+            if self.with_cluster { auditor.with_archives(&self.copies()?, &console).await? } else { auditor },
+            Some(key),
+        ))
     }
 
     /// Opens the entries in a holder's name with her card. Without `credential`, the coordinator looks it up.
@@ -95,9 +105,11 @@ impl AuditSource {
         if !self.keys.is_empty() && self.keys.len() != self.archive.len() {
             return Err(CommandError::Usage("pass one --keys for each --archive, or none".to_owned()));
         }
+        self.index.as_deref().map(warifu_client::files::make_directory).transpose()?;
         let copy = |(place, directory): (usize, &PathBuf)| ArchiveCopy {
             directory: directory.clone(),
             keys: self.keys.get(place).cloned(),
+            index: self.index.clone(),
         };
         Ok(self.archive.iter().enumerate().map(copy).collect())
     }

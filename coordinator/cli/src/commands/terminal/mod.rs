@@ -162,7 +162,17 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             batch,
             order,
             ..
-        } if !batch.is_given() => order.order(OrderCommand::EnrolTerminal { terminal, facility, key }, console).await,
+        } if !batch.is_given() => order
+            .order(OrderCommand::EnrolTerminal { terminal, facility, key }, console)
+            .await
+            .map_err(|error| match error {
+                CommandError::Order(warifu_desk::orders::OrderError::Api(refused))
+                    if refused.is(warifu_api::ProblemCode::ObjectVersionMoved) =>
+                {
+                    CommandError::TerminalUsed { terminal }
+                }
+                error => error,
+            }),
         TerminalCommand::Enrol { terminal, public_key, facility, name, list, batch, order } => {
             let row = [
                 ("terminal", terminal.map(|id| id.to_string())),

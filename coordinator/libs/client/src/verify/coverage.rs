@@ -13,7 +13,8 @@ use super::report::UncoveredPart;
 /// An element that only contains covered nodes counts as a frame: it is not listed itself, but its attributes, text,
 /// comments and namespace declarations are. Comments inside covered elements are listed too, and namespace declarations
 /// that nothing uses, since canonicalization drops them before anything is digested.
-pub(super) fn uncovered(document: &XmlDocument<'_>, covered: &[Covered]) -> Vec<UncoveredPart> {
+#[must_use]
+pub fn uncovered(document: &XmlDocument<'_>, covered: &[Covered]) -> Vec<UncoveredPart> {
     let tree = document.tree();
     let mut frames = BTreeSet::new();
     let mut declarations = Declarations { document, rendered: BTreeSet::new() };

@@ -8,6 +8,7 @@ mod document;
 mod report;
 mod trust;
 
+pub use coverage::uncovered;
 pub use document::{VerifyOptions, verify};
 pub use report::{Report, SignatureReport, SignerReport, TrustReport, UncoveredPart, Verdict};
 pub use trust::{TRUST_ANCHORS_MAX, load_anchors};

@@ -51,6 +51,35 @@ pub fn crls_after<S: StateStore + ?Sized>(
     state.scan(&from, &[table::CRL + 1], limit)?.iter().map(|(key, value)| Ok((place(key)?, decode(value)?))).collect()
 }
 
+/// As [`crls_after`], without the CRLs of CAs that are no longer pinned. Those count again if their CA is pinned again.
+///
+/// # Errors
+/// When the store fails.
+pub fn crls_in_use<S: StateStore + ?Sized>(
+    state: &S,
+    mut after: Option<CrlPlace>,
+    limit: usize,
+) -> Result<Vec<(CrlPlace, CrlRecord)>, StateStoreError> {
+    let anchors = state.cluster()?.anchors;
+    let pinned = Vec::from_iter(
+        anchors
+            .iter()
+            .filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok())
+            .map(|anchor| anchor.spki_hash()),
+    );
+    let mut found = Vec::new();
+    while found.len() < limit {
+        let page = crls_after(state, after, limit - found.len())?;
+        let Some((last, _)) = page.last() else { break };
+        after = Some(*last);
+        found.extend(
+            page.into_iter()
+                .filter(|((issuer, _), crl)| crl.vouched_by.iter().chain([issuer]).any(|key| pinned.contains(key))),
+        );
+    }
+    Ok(found)
+}
+
 /// The number of an active CRL.
 ///
 /// # Errors

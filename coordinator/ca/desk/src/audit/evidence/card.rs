@@ -1,5 +1,6 @@
 //! The checks of the card: its signature, its revocation status and its binding.
 
+use warifu_pages::{Text, text};
 use warifu_pki::{Certificate, Crl, verify_card_signature};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
@@ -8,7 +9,7 @@ use warifu_protocol::{
 };
 
 use super::checks::{Case, NOT_KEPT, Opened};
-use super::flaw::{Finding, Flaw, list, refuted, require, short, time};
+use super::flaw::{Finding, Flaw, in_japanese, list, refuted, require, short, time};
 use super::logs::{Chain, name_of};
 
 /// An order that binds a card.
@@ -48,12 +49,15 @@ impl<'a> Case<'a> {
             self.valid_card(&format!("the card's signature cannot be shown: {NOT_KEPT}"))?;
         verify_card_signature(certificate.key(), &opening.statement.message(), opening.card_signature.as_slice())
             .map_err(refuted("the card did not sign the session's statement"))?;
-        let kind = match kind {
-            AuthenticatorKind::MyNumberCard => "My Number Card",
-            AuthenticatorKind::HpkiCard => "HPKI card",
+        let [kind_ja, kind] = match kind {
+            AuthenticatorKind::MyNumberCard => ["マイナンバーカード", "My Number Card"],
+            AuthenticatorKind::HpkiCard => ["HPKI カード", "HPKI card"],
         };
         let (card, issuer) = (short(certificate.hash()), name_of(chain.issuer()));
-        Ok(format!("{kind} {card}, issued by {issuer}, signed the statement that names this session key"))
+        Ok(text!(
+            "{kind_ja} {card}（発行者 {issuer}）が、このセッションの鍵に署名を委任しました。",
+            "{kind} {card}, issued by {issuer}, signed the statement that names this session key"
+        ))
     }
 
     pub(super) fn revocation(&self) -> Finding {
@@ -75,7 +79,11 @@ impl<'a> Case<'a> {
         if let Some(intermediate) = &chain.intermediate {
             self.fresh_crl(&crls, intermediate, &chain.anchor, opened.at, "the card's CA")?;
         }
-        Ok(format!("the card was not on its issuer's CRL number {} of {}", crl.number(), time(crl.this_update())))
+        let (number, at) = (crl.number(), time(crl.this_update()));
+        Ok(text!(
+            "カードは、{at} 付けの CRL（第 {number} 号）に載っていません。署名者の証明書の失効は、ここでは検査していません。",
+            "the card was not on its issuer's CRL number {number} of {at}; the revocation of the signer's certificate is not checked"
+        ))
     }
 
     pub(super) fn binding(&self) -> Finding {
@@ -90,21 +98,25 @@ impl<'a> Case<'a> {
         require(bound.binding.cluster == order.body.cluster, "the binding is for another cluster")?;
         let signer = signer_of(bound.certificate, &message, bound.card_signature)?;
         require(signer == card, "the binding has the certificate of another card")?;
-        let how = match bound.bound_card {
+        let Text { ja, en } = match bound.bound_card {
             Some(approval) => {
-                let approver = signer_of(&approval.certificate, &message, &approval.signature)?;
-                format!(", with the approval of card {}", short(approver))
+                let approver = short(signer_of(&approval.certificate, &message, &approval.signature)?);
+                text!("カード {approver} も承認しています。", ", with the approval of card {approver}")
             }
             None if bound.has_notice => {
                 self.revisions.under_any(|cluster| {
                     let is_over = at.plus(cluster.policy.binding_delay_millis) <= login_at;
                     require(is_over, "the card logged in before the notice period of its binding was over")
                 })?;
-                ", after a notice period".to_owned()
+                text!("予告期間を経ています。", ", after a notice period")
             }
-            None => String::new(),
+            None => Text::default(),
         };
-        Ok(format!("{officers} bound the card to this credential on {}{how}", time(at)))
+        let (at, officers_ja) = (time(at), in_japanese(&officers));
+        Ok(text!(
+            "{at} に、{officers_ja} がカードをこの鍵にひも付けました。{ja}",
+            "{officers} bound the card to this credential on {at}{en}"
+        ))
     }
 
     /// Returns the last order before a Raft index that bound a card to the credential.

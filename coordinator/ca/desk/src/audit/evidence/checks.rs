@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_core::origin::{OriginError, verify_origin};
+use warifu_pages::{Text, text};
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{
@@ -11,12 +12,12 @@ use warifu_protocol::{
 };
 
 use super::document::SignedDocument;
-use super::flaw::{Finding, Flaw, list, refuted, require, short, time};
+use super::flaw::{Finding, Flaw, in_japanese, list, refuted, require, short, time};
 use super::logs::{VerifiedLog, name_of};
 use crate::audit::revisions::Revisions;
 
 /// The reasons why a site has no record, for the message about a missing one.
-pub(super) const NOT_KEPT: &str = "it predates version 3, was erased, or could not be read";
+pub(super) const NOT_KEPT: &str = "it predates version 3, was not kept, was erased, or could not be read";
 
 /// The verified parts of the evidence, and the signature that they are about.
 pub(super) struct Case<'a> {
@@ -57,7 +58,7 @@ impl<'a> Case<'a> {
         Ok(Self { revisions, credential, crls, document, logs, request })
     }
 
-    pub(super) fn sites(&self) -> String {
+    pub(super) fn sites(&self) -> Text {
         let (mut recorded, mut asked, mut witnesses) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for log in self.logs {
             for event in &log.events {
@@ -71,10 +72,14 @@ impl<'a> Case<'a> {
             others if others.is_empty() => String::new(),
             others => format!("; the entries also name {} as signing", nodes(&others)),
         };
-        format!(
-            "{} logged a partial signature, under checkpoints cosigned by {}{others}",
-            nodes(&recorded),
-            nodes(&witnesses)
+        let (recorded, witnesses) = (nodes(&recorded), nodes(&witnesses));
+        Text::new(
+            format!(
+                "{} が部分署名を記録し、その記録に{} が連署しています。",
+                in_japanese(&recorded),
+                in_japanese(&witnesses)
+            ),
+            format!("{recorded} logged a partial signature, under checkpoints cosigned by {witnesses}{others}"),
         )
     }
 
@@ -83,13 +88,9 @@ impl<'a> Case<'a> {
         let number = certificate.subject().serial_number().map(str::to_owned);
         let details: Vec<String> = certificate.hc_roles().unwrap_or_default().into_iter().chain(number).collect();
         let who = format!("{} ({})", name_of(certificate), details.join(", "));
-        let installed = self.orders().find_map(|(_, _, order)| match &order.body.command {
-            OrderCommand::InstallCertificate { credential, certificate: der, intermediates }
-                if *credential == self.credential && der.as_slice() == certificate.der() =>
-            {
-                Some((order, intermediates))
-            }
-            _ => None,
+        let installed = self.orders().find_map(|(_, _, order)| {
+            let (der, intermediates) = installed_by(&order.body.command, self.credential)?;
+            (der.as_slice() == certificate.der()).then_some((order, intermediates))
         });
         let (order, intermediates) = installed.ok_or_else(|| {
             Flaw::Missing(format!("the order that installed the certificate of {who} is missing: {NOT_KEPT}"))
@@ -98,7 +99,11 @@ impl<'a> Case<'a> {
         let chain =
             self.revisions.chain(certificate, intermediates, AnchorKind::HpkiSigning, self.document.signed_at)?;
         let (issuer, credential) = (name_of(chain.issuer()), short(self.credential));
-        Ok(format!("{who}, certified by {issuer}; installed as credential {credential} by {officers}"))
+        let officers_ja = in_japanese(&officers);
+        Ok(text!(
+            "{who}。{issuer} が発行した証明書を、{officers_ja} が鍵 {credential} に登録しました。",
+            "{who}, certified by {issuer}; installed as credential {credential} by {officers}"
+        ))
     }
 
     pub(super) fn origin(&self, proof: &OriginProof) -> Finding {
@@ -106,7 +111,11 @@ impl<'a> Case<'a> {
         let members = key.and_then(|key| verify_origin(&self.revisions.records, proof, (self.credential, None), key));
         let members = nodes(&BTreeSet::from_iter(members.map_err(refuted("the proof of origin"))?));
         let officers = list(proof.order.approvals.iter().map(|approval| &approval.officer));
-        Ok(format!("the key was never whole: {members} generated it together, as {officers} ordered"))
+        let (members_ja, officers_ja) = (in_japanese(&members), in_japanese(&officers));
+        Ok(text!(
+            "{officers_ja} の指示で{members_ja} が共同で生成した鍵で、完全な形で存在したことはありません。",
+            "the key was never whole: {members} generated it together, as {officers} ordered"
+        ))
     }
 
     pub(super) fn request(&self) -> Finding {
@@ -124,7 +133,10 @@ impl<'a> Case<'a> {
             require(times.contains(&request.signing_time), "the signing time is outside the session")
         })?;
         let (reference, seq, session) = (&request.document_id, request.seq, short(request.session));
-        Ok(format!("the key of session {session} requested it as number {seq}, with the reference {reference}"))
+        Ok(text!(
+            "セッション {session} の鍵が、{seq} 件目として署名を要求しました（参照番号 {reference}）。",
+            "the key of session {session} requested it as number {seq}, with the reference {reference}"
+        ))
     }
 
     pub(super) fn login(&self) -> Finding {
@@ -162,7 +174,11 @@ impl<'a> Case<'a> {
         require(*facility == statement.facility, "the terminal belongs to another facility")?;
         let signed = key.verify(&statement.terminal_message(), opening.terminal_signature.as_slice());
         require(signed.is_ok(), "the terminal did not sign the statement")?;
-        Ok(format!("{story}; valid until {}", time(statement.not_after)))
+        let (at, terminal, until) = (time(at), short(statement.terminal), time(statement.not_after));
+        Ok(text!(
+            "{at} に、施設 {facility} の端末 {terminal} でログインしました（{until} まで有効）。",
+            "{story}; valid until {until}"
+        ))
     }
 
     /// Returns the opening of the session. `consequence` says what its absence means for the calling check.
@@ -197,6 +213,23 @@ impl<'a> Case<'a> {
     }
 }
 
-fn nodes(nodes: &BTreeSet<NodeId>) -> String {
+pub(super) fn nodes(nodes: &BTreeSet<NodeId>) -> String {
     format!("{} {}", if nodes.len() == 1 { "node" } else { "nodes" }, list(nodes))
+}
+
+/// The kinds of the orders that can install a certificate.
+pub(in crate::audit) const INSTALLATIONS: [&str; 2] = ["certificate-installed", "dealing-ordered"];
+
+/// Returns the certificate that an order gives a credential, and its intermediates.
+pub(in crate::audit) fn installed_by(command: &OrderCommand, wanted: CredentialId) -> Option<(&Blob, &[Blob])> {
+    match command {
+        OrderCommand::InstallCertificate { credential, certificate, intermediates } if *credential == wanted => {
+            Some((certificate, intermediates))
+        }
+        OrderCommand::DealKeys { keys } => {
+            let key = keys.iter().find(|key| key.enrolment.credential == wanted)?;
+            Some((key.certificate.as_ref()?, &key.intermediates))
+        }
+        _ => None,
+    }
 }

@@ -71,26 +71,31 @@ impl Evidence {
 
     /// Parses a file, or returns the reason why it is not evidence.
     pub(in crate::audit) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        if bytes.len() > EVIDENCE_BYTES_MAX {
-            return Err(format!("the file is larger than {} MiB", EVIDENCE_BYTES_MAX >> 20));
-        }
-        let text = text::decode(bytes).ok_or("the file is not evidence: it is not text")?;
-        let malformed = |error: serde_json::Error| {
-            if error.is_eof() {
-                "the file is empty or cut off; copy it again".to_owned()
-            } else {
-                format!("the file is not evidence: {:.200}", error.to_string())
-            }
-        };
-        let Versioned { format } = serde_json::from_str(&text).map_err(malformed)?;
-        if format != FORMAT {
-            return Err(format!("the file has the format \"{format:.40}\", but this program reads {FORMAT}"));
-        }
-        let evidence: Self = serde_json::from_str(&text).map_err(malformed)?;
+        let evidence: Self = parse(bytes, FORMAT)?;
         let mut counts = evidence.logs.iter().map(|log| log.entries.len());
         if evidence.logs.len().max(evidence.crls.len()) > ITEMS_MAX || counts.any(|count| count > ITEMS_MAX) {
             return Err(format!("the file has more than {ITEMS_MAX} logs, entries of one log or CRLs"));
         }
         Ok(evidence)
     }
+}
+
+/// Parses a JSON file of this format.
+pub(super) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8], expected: &str) -> Result<T, String> {
+    if bytes.len() > EVIDENCE_BYTES_MAX {
+        return Err(format!("the file is larger than {} MiB", EVIDENCE_BYTES_MAX >> 20));
+    }
+    let text = text::decode(bytes).ok_or("the file is not evidence: it is not text")?;
+    let malformed = |error: serde_json::Error| {
+        if error.is_eof() {
+            "the file is empty or cut off; copy it again".to_owned()
+        } else {
+            format!("the file is not evidence: {:.200}", error.to_string())
+        }
+    };
+    let Versioned { format } = serde_json::from_str(&text).map_err(malformed)?;
+    if format != expected {
+        return Err(format!("the file has the format \"{format:.40}\", but this program reads {expected}"));
+    }
+    serde_json::from_str(&text).map_err(malformed)
 }

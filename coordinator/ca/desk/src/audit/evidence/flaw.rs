@@ -2,12 +2,13 @@
 
 use std::fmt::Display;
 
+use warifu_pages::Text;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::printable::error_chain;
 use warifu_report::japan_time;
 
 /// The sentence that a check has established, or the reason why it has not.
-pub(super) type Finding = Result<String, Flaw>;
+pub(super) type Finding = Result<Text, Flaw>;
 
 /// The reason why a check has not passed.
 #[derive(Clone, Debug)]
@@ -44,4 +45,9 @@ pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => items.concat(),
     }
+}
+
+/// Turns the result of [`list`] into Japanese.
+pub(super) fn in_japanese(list: &str) -> String {
+    list.replace(" and ", "、").replace(", ", "、").replace("nodes ", "拠点 ").replace("node ", "拠点 ")
 }

@@ -3,6 +3,7 @@
 //! [`prove()`] collects the evidence from a cluster or from copies of archives. [`verify()`] checks it against the genesis
 //! alone. `evidence.md` beside this crate's manifest specifies the file and the checks.
 
+mod absence;
 mod card;
 mod checks;
 mod document;
@@ -10,11 +11,16 @@ mod file;
 mod flaw;
 mod logs;
 mod prove;
+mod reconcile;
+mod testimonies;
 #[cfg(test)]
 mod tests;
 mod verify;
 
+pub use absence::{Absence, verify_either};
+pub(super) use checks::{INSTALLATIONS, installed_by};
 pub use file::{EVIDENCE_BYTES_MAX, Evidence, LogExcerpt, ProvedEntry};
-pub use prove::{ProveError, prove};
+pub use prove::{ProveError, prove, prove_either};
+pub use reconcile::{Reconciled, Standing, reconcile};
 pub use verify::verify;
 pub use warifu_report::{Check, Verdict, Verification};

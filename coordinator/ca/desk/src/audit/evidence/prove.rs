@@ -6,19 +6,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
+use warifu_client::files::json_bytes;
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Record, Records};
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{
-    AuditEvent, Blob, CertificateHash, Command, CredentialId, LogEntry, LogId, Login, OrderCommand, SessionId,
-    TerminalId,
+    AuditEvent, Blob, CertificateHash, Command, CredentialId, DocumentKind, LogEntry, LogId, Login, OrderCommand,
+    SessionId, TerminalId,
 };
 
+use super::absence::{self, Absence};
 use super::card::{BindingOrder, hash_of};
+use super::checks::{INSTALLATIONS, installed_by};
 use super::document::SignedDocument;
 use super::file::{Evidence, FORMAT, LogExcerpt, ProvedEntry};
 use super::flaw::Flaw;
 use super::logs::VerifiedLog;
+use super::testimonies::Weighed;
 use crate::Progress;
 use crate::audit::{AuditError, Auditor, FoundEntry};
 
@@ -36,13 +41,13 @@ pub enum ProveError {
     /// The document is unsigned, changed or unreadable.
     #[error("the document has no valid signature to prove: {reason}")]
     Document { reason: String },
-    /// No log has a partial signature of the document.
-    #[error("no audit log has this signature, so this cluster did not make it or its entries were removed")]
-    NotSigned,
+    /// The signature is neither proved nor absent.
+    #[error("it is UNKNOWN whether this cluster made the signature: {doubt}")]
+    Undecided { doubt: String },
     /// The logs that were searched have no partial signature, but others may.
     #[error(
-        "the audit logs that could be searched do not have this signature; try again when more nodes respond, or \
-         search copies of the archives of other sites"
+        "the audit logs that could be searched do not have this signature; search copies of other sites' archives, or ask \
+         the running cluster, which alone can prove its absence"
     )]
     NotFound,
     /// The signature is logged, but not under a cosigned checkpoint.
@@ -78,8 +83,8 @@ impl ProveError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Document { .. } | Self::NotSigned => ErrorKind::Refused,
-            Self::NotFound | Self::Unwitnessed => ErrorKind::Unknown,
+            Self::Document { .. } => ErrorKind::Refused,
+            Self::Undecided { .. } | Self::NotFound | Self::Unwitnessed => ErrorKind::Unknown,
             Self::Audit(error) => error.kind(),
         }
     }
@@ -92,10 +97,46 @@ impl ProveError {
 /// # Errors
 /// When not even one partial signature of the document can be proved.
 pub async fn prove(auditor: &Auditor, document: &[u8], progress: &dyn Progress) -> Result<Evidence, ProveError> {
-    let document = SignedDocument::read(document).map_err(|reason| ProveError::Document { reason })?;
+    let document = SignedDocument::read(document, None).map_err(|reason| ProveError::Document { reason })?;
     let evidence = Collector { auditor, progress }.collect(&document).await;
     progress.activity(None);
     evidence
+}
+
+/// Returns the file of the evidence for one signature of a document, or else that of its absence. Without `kind`, it is
+/// about the outer signature.
+pub async fn prove_either(
+    auditor: &Auditor,
+    document: &[u8],
+    kind: Option<DocumentKind>,
+    progress: &dyn Progress,
+) -> Result<Vec<u8>, ProveError> {
+    let document = SignedDocument::read(document, kind).map_err(|reason| ProveError::Document { reason })?;
+    let evidence = Collector { auditor, progress }.collect(&document).await;
+    progress.activity(None);
+    if !matches!(evidence, Err(ProveError::NotFound)) || !auditor.is_live() {
+        return Ok(evidence?.to_bytes());
+    }
+    let margin = auditor.revisions.largest_skew_millis();
+    if let Some(millis) =
+        (document.signed_at.0 + margin + 1000).checked_sub(now().0).filter(|_| document.signed_at <= now())
+    {
+        progress.note("waiting until the sites would no longer sign for the document's time");
+        tokio::time::sleep(Duration::from_millis(millis)).await;
+    }
+    let testimonies = auditor.testimonies(&[document.sought()], progress).await?;
+    let weighed = Weighed::of(&auditor.revisions, &testimonies, 0, document.signed_at);
+    if !weighed.is_absent() {
+        return Err(ProveError::Undecided { doubt: weighed.doubt() });
+    }
+    Ok(json_bytes(&Absence {
+        format: absence::FORMAT.to_owned(),
+        cluster: auditor.cluster().cluster,
+        cluster_orders: auditor.roster_orders().to_vec(),
+        consents: auditor.consents.clone(),
+        testimonies,
+    })
+    .to_vec())
 }
 
 impl Collector<'_> {
@@ -134,7 +175,7 @@ impl Collector<'_> {
 
     /// Returns each log's first partial signature of the document.
     async fn shares(&self, document: &SignedDocument) -> Result<Copies, ProveError> {
-        let filter = Filter {
+        let mut filter = Filter {
             from: Some(document.signed_at.minus(SIGNING_WINDOW_MILLIS)),
             to: Some(document.signed_at.plus(SIGNING_WINDOW_MILLIS)),
             digest: Some(document.digest),
@@ -158,9 +199,12 @@ impl Collector<'_> {
             if !shares.is_empty() {
                 return Ok(shares);
             }
+            if found.cut_at > filter.from {
+                filter.from = found.cut_at;
+                continue;
+            }
             found.coverage.warnings().iter().for_each(|warning| self.progress.warn(warning));
-            let is_certain = found.coverage.sees_every_signature && self.auditor.is_live();
-            return Err(if is_certain { ProveError::NotSigned } else { ProveError::NotFound });
+            return Err(ProveError::NotFound);
         }
     }
 
@@ -183,10 +227,11 @@ impl Collector<'_> {
     }
 
     async fn installation(&self, credential: CredentialId, document: &SignedDocument) -> Result<Copies, AuditError> {
-        let filter = Filter { credential: Some(credential), ..of_kinds(&["certificate-installed"]) };
+        let filter = Filter { credential: Some(credential), ..of_kinds(&INSTALLATIONS) };
         self.record("the installation of the certificate", filter, |_, command| {
-            matches!(order_in(command), Some(OrderCommand::InstallCertificate { certificate, .. })
-                if certificate.as_slice() == document.certificate.der())
+            order_in(command)
+                .and_then(|order| installed_by(order, credential))
+                .is_some_and(|(der, _)| der.as_slice() == document.certificate.der())
         })
         .await
     }

@@ -1,6 +1,7 @@
 //! Offline verification of evidence.
 
-use warifu_protocol::Genesis;
+use warifu_pages::{Text, text};
+use warifu_protocol::{AuditEntry, ClusterId, ClusterRecord, DocumentKind, Genesis, Order};
 use warifu_report::{Check, Verdict, Verification};
 
 use super::checks::Case;
@@ -15,8 +16,13 @@ use crate::audit::revisions::Revisions;
 /// Every input gets a verdict. If the file, the document or the logs fail their check, the later checks are left out.
 #[must_use]
 pub fn verify(evidence: &[u8], document: &[u8], genesis: &Genesis) -> Verification {
+    conclude(|checks| run(evidence, document, genesis, checks))
+}
+
+/// Runs checks, of which the last may end the run.
+pub(super) fn conclude(run: impl FnOnce(&mut Vec<Check>) -> Result<(), (&'static str, Flaw)>) -> Verification {
     let mut checks = Vec::new();
-    if let Err((name, flaw)) = run(evidence, document, genesis, &mut checks) {
+    if let Err((name, flaw)) = run(&mut checks) {
         checks.push(check(name, Err(flaw)));
     }
     let verdict = checks.iter().map(|check| check.verdict).max().unwrap_or(Verdict::Refuted);
@@ -30,31 +36,29 @@ fn run(
     checks: &mut Vec<Check>,
 ) -> Result<(), (&'static str, Flaw)> {
     let evidence = Evidence::parse(evidence).map_err(|reason| ("file", Flaw::False(reason)))?;
-    let revisions = follow(&evidence, genesis).map_err(|flaw| ("cluster", flaw))?;
+    let revisions = follow(evidence.cluster, &evidence.cluster_orders, genesis).map_err(|flaw| ("cluster", flaw))?;
     let cluster = revisions.latest();
-    let (id, threshold, nodes) = (short(cluster.cluster), cluster.threshold.0, cluster.nodes.len());
-    let changes = cluster.revision();
-    checks.push(check(
-        "cluster",
-        Ok(format!("{id}, in which {threshold} of {nodes} nodes sign; changes since the genesis: {changes}")),
-    ));
-
-    let document = SignedDocument::read(document).map_err(|reason| ("document", Flaw::False(reason)))?;
-    let SignedDocument { kind, digest, algorithm, signed_at, .. } = &document;
-    let (digest, signed_at) = (short(digest), time(*signed_at));
-    checks.push(check("document", Ok(format!("{kind} {digest} has a valid {algorithm} signature of {signed_at}"))));
+    checks.push(of_cluster(cluster));
+    let entries = evidence.logs.iter().flat_map(|log| &log.entries);
+    let events =
+        Vec::from_iter(entries.filter_map(|one| postcard::from_bytes::<AuditEntry>(one.entry.as_slice()).ok()));
+    let document = SignedDocument::find(document, |one| events.iter().any(|entry| one.is_signed_by(&entry.event)));
+    let document = document.map_err(|reason| ("document", Flaw::False(reason)))?;
+    checks.push(of_document(&document));
 
     let logs = evidence.logs.iter().map(|excerpt| VerifiedLog::of(excerpt, cluster));
     let logs: Vec<VerifiedLog> = logs.collect::<Result<_, _>>().map_err(|flaw| ("sites", flaw))?;
     let case = Case::open(&revisions, &document, &logs, &evidence.crls).map_err(|flaw| ("sites", flaw))?;
     let may_have_been_whole = document.rsa_key().is_some() && evidence.origin.is_none();
-    let remark = if may_have_been_whole {
-        "; the key has no proof of origin here, so it counts as dealt or imported"
-    } else {
-        ""
+    let remark = |Text { ja, en }| match may_have_been_whole {
+        true => text!(
+            "{ja}鍵の生成証明がないため、配布またはインポートされた鍵として扱います。",
+            "{en}; the key has no proof of origin here, so it counts as dealt or imported"
+        ),
+        false => Text { ja, en },
     };
     checks.extend([
-        check("signer", case.signer().map(|story| story + remark)),
+        check("signer", case.signer().map(remark)),
         check("request", case.request()),
         check("card", case.card()),
         check("revocation", case.revocation()),
@@ -66,17 +70,48 @@ fn run(
     Ok(())
 }
 
-fn follow(evidence: &Evidence, genesis: &Genesis) -> Result<Revisions, Flaw> {
-    let (named, given) = (evidence.cluster, genesis.cluster());
-    require(named == given, &format!("the evidence is of cluster {named}, but the genesis is of cluster {given}"))?;
-    Revisions::follow(genesis, evidence.cluster_orders.clone()).map_err(|error| Flaw::False(format!("cluster {error}")))
+pub(super) fn of_cluster(cluster: &ClusterRecord) -> Check {
+    let (id, threshold, nodes, changes) =
+        (short(cluster.cluster), cluster.threshold.0, cluster.nodes.len(), cluster.revision());
+    check(
+        "cluster",
+        Ok(text!(
+            "{id}。{nodes} 拠点のうち {threshold} 拠点で署名します。設立以来の構成の変更は {changes} 回です。",
+            "{id}, in which {threshold} of {nodes} nodes sign; changes since the genesis: {changes}"
+        )),
+    )
 }
 
-fn check(name: &str, finding: Finding) -> Check {
-    let (verdict, reason) = match finding {
+pub(super) fn of_document(
+    SignedDocument { kind, digest, algorithm, signed_at, unsigned, .. }: &SignedDocument,
+) -> Check {
+    /// The paths that fit a line.
+    const NAMED_MAX: usize = 4;
+    let (digest, signed_at, kind_ja) =
+        (short(digest), time(*signed_at), if *kind == DocumentKind::Prescription { "処方箋" } else { "調剤情報" });
+    let (count, parts) = (unsigned.len(), unsigned[..unsigned.len().min(NAMED_MAX)].join(", "));
+    check(
+        "document",
+        Ok(text!(
+            "{kind_ja} {digest} に、{signed_at} 付けの有効な署名（{algorithm}）があります。ファイルの {count} か所は署名の対象外です（大きい順に {parts}）。",
+            "{kind} {digest} has a valid {algorithm} signature of {signed_at}; it does not cover {count} parts of the file, the largest being {parts}"
+        )),
+    )
+}
+
+pub(super) fn follow(named: ClusterId, orders: &[Order], genesis: &Genesis) -> Result<Revisions, Flaw> {
+    let given = genesis.cluster();
+    require(named == given, &format!("the evidence is of cluster {named}, but the genesis is of cluster {given}"))?;
+    Revisions::follow(genesis, orders.to_vec()).map_err(|error| Flaw::False(format!("cluster {error}")))
+}
+
+pub(super) fn check(name: &str, finding: Finding) -> Check {
+    let (verdict, Text { ja, en }) = match finding {
         Ok(story) => (Verdict::Proved, story),
-        Err(Flaw::Missing(reason)) => (Verdict::Incomplete, reason),
-        Err(Flaw::False(reason)) => (Verdict::Refuted, reason),
+        Err(Flaw::Missing(reason)) => {
+            (Verdict::Incomplete, text!("この検査に必要な記録がありません（{reason}）。", "{reason}"))
+        }
+        Err(Flaw::False(reason)) => (Verdict::Refuted, text!("この検査に合格しませんでした（{reason}）。", "{reason}")),
     };
-    Check { name: name.to_owned(), verdict, reason }
+    Check { name: name.to_owned(), verdict, reason: en, japanese: Some(ja) }
 }

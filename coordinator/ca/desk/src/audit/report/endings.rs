@@ -1,8 +1,8 @@
 //! The revocations and destructions of a period.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE, Records};
+use warifu_protocol::audit_query::{AuditCall, AuditReply, CREDENTIALS_ASKED_MAX, Filter, KIND_SIGNATURE, Records};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::{AuditEvent, CredentialId, StopObject, UnixMillis};
 use warifu_report::facts::{Ending, EndingKind, Holder};
@@ -25,14 +25,43 @@ pub(super) async fn read(
     history: &RosterHistory<'_>,
     step: &Activity<'_>,
 ) -> Result<Vec<Ending>, AuditError> {
-    let credentials: BTreeSet<_> = reader.in_period(&KINDS).await?.iter().filter_map(ended_credential).collect();
-    let mut endings = Vec::new();
-    for (place, credential) in credentials.iter().enumerate() {
-        step.update(&format!("reading receipts: key {} of {}", place + 1, credentials.len()));
-        endings.extend(of_credential(reader, history, *credential).await?);
+    step.update("reading receipts");
+    let mut endings = since(reader, history, Some(reader.period.from.minus(ORDER_MILLIS_MAX))).await?;
+    // A node that was away, or has a new store, acts late on an ending of an earlier period. Only then is the whole log searched.
+    if endings.iter().any(|ending| ending.took_millis().is_none()) {
+        endings = since(reader, history, None).await?;
     }
     endings.sort_by_key(|ending| ending.at);
+    let first = endings.iter().rev().filter_map(|ending| Some((ending.holder.credential?, ending.at))).collect();
+    let mut later = signatures_since(reader, &first).await?;
+    for ending in &mut endings {
+        let later = ending.holder.credential.and_then(|credential| later.remove(&credential)).unwrap_or_default();
+        ending.late_signatures =
+            later.iter().filter(|found| ending.is_late(found.log.node, found.position, found.entry.at)).count() as u64;
+    }
     Ok(endings)
+}
+
+/// Returns each credential's partial signatures from its time on. It searches only for those that may have any.
+pub(super) async fn signatures_since(
+    reader: &Reader<'_>,
+    times: &BTreeMap<CredentialId, UnixMillis>,
+) -> Result<BTreeMap<CredentialId, Vec<FoundEntry>>, AuditError> {
+    let mut all = BTreeMap::new();
+    for part in Vec::from_iter(times.keys().copied()).chunks(CREDENTIALS_ASKED_MAX) {
+        let answers = reader.auditor.call(&AuditCall::LastSignatures(part.to_vec()), &[]).await.ok();
+        // A site of an earlier release answers only searches.
+        let answers = answers.filter(|answers| answers.unheard.iter().all(|(node, _)| reader.has_gap(*node)));
+        for (place, credential) in part.iter().enumerate() {
+            let from = Some(times[credential]);
+            let has_none = |(_, reply): &(_, AuditReply)| matches!(reply, AuditReply::LastSignatures(last) if last.get(place).is_some_and(|last| *last < from));
+            if !answers.as_ref().is_some_and(|answers| answers.heard.iter().all(has_none)) {
+                let filter = Filter { credential: Some(*credential), from, ..of_kinds(&[KIND_SIGNATURE]) };
+                all.insert(*credential, reader.look_up(&filter, Records::Omit, None).await?);
+            }
+        }
+    }
+    Ok(all)
 }
 
 fn ended_credential(found: &FoundEntry) -> Option<CredentialId> {
@@ -48,41 +77,29 @@ fn ended_credential(found: &FoundEntry) -> Option<CredentialId> {
     }
 }
 
-async fn of_credential(
-    reader: &Reader<'_>,
-    history: &RosterHistory<'_>,
-    credential: CredentialId,
-) -> Result<Vec<Ending>, AuditError> {
-    let mut endings = since(reader, history, credential, Some(reader.period.from.minus(ORDER_MILLIS_MAX))).await?;
-    // A node that was away, or has a new store, acts late on an ending of an earlier period. Only then is the whole log
-    // searched, which is slow.
-    if endings.iter().any(|ending| ending.took_millis().is_none()) {
-        endings = since(reader, history, credential, None).await?;
-    }
-    if let Some(first) = endings.iter_mut().min_by_key(|ending| ending.at) {
-        let later = Filter { credential: Some(credential), from: Some(first.at), ..of_kinds(&[KIND_SIGNATURE]) };
-        let later = reader.look_up(&later, Records::Omit, None).await?;
-        let late = later.iter().filter(|found| first.is_late(found.log.node, found.position, found.entry.at));
-        first.late_signatures = late.count() as u64;
-    }
-    Ok(endings)
-}
-
-/// Assembles the endings that begin in the period from a credential's entries, including those after the period.
+/// Assembles the endings that begin in the period, also from entries after it.
 async fn since(
     reader: &Reader<'_>,
     history: &RosterHistory<'_>,
-    credential: CredentialId,
     from: Option<UnixMillis>,
 ) -> Result<Vec<Ending>, AuditError> {
-    let filter = Filter { credential: Some(credential), from, ..of_kinds(&KINDS) };
-    let found = reader.look_up(&filter, Records::Omit, None).await?;
-    let named = found.iter().find(|found| found.labels.holder.is_some()).map(|found| holder_of(&found.labels));
-    let holder = Holder { credential: Some(credential), ..named.unwrap_or_default() };
-    let endings = [EndingKind::Revocation, EndingKind::Destruction].into_iter().filter_map(|kind| {
-        let entries =
-            found.iter().map(|found| (found.log.node, found.position, &found.entry, &found.labels.officers[..]));
-        Ending::assemble(kind, holder.clone(), entries, |at| history.at(at))
-    });
-    Ok(endings.filter(|ending| reader.period.contains(ending.at)).collect())
+    let (mut by_credential, mut endings) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    for found in reader.look_up(&Filter { from, ..of_kinds(&KINDS) }, Records::Omit, None).await? {
+        if let Some(credential) = ended_credential(&found) {
+            by_credential.entry(credential).or_default().push(found);
+        }
+    }
+    for (credential, found) in by_credential {
+        let named = found.iter().find(|found| found.labels.holder.is_some()).map(|found| holder_of(&found.labels));
+        let holder = Holder { credential: Some(credential), ..named.unwrap_or_default() };
+        for kind in [EndingKind::Revocation, EndingKind::Destruction] {
+            let entries =
+                found.iter().map(|found| (found.log.node, found.position, &found.entry, &found.labels.officers[..]));
+            endings.extend(
+                Ending::assemble(kind, holder.clone(), entries, |at| history.at(at))
+                    .filter(|ending| reader.period.contains(ending.at)),
+            );
+        }
+    }
+    Ok(endings)
 }

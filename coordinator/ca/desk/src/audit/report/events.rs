@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use warifu_core::recovery::begins_recovery;
+use warifu_pages::text;
 use warifu_protocol::audit_query::{Filter, Records};
 use warifu_protocol::{
     AuditEvent, ClusterRecord, Command, CredentialId, NodeId, Order, OrderCommand, Sha256, UnixMillis,
 };
-use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind};
+use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind, RetentionChange};
 use warifu_report::plot::Buckets;
 
 use super::error::ReportError;
@@ -70,8 +72,14 @@ fn applied_once<'a>(reader: &Reader<'_>, entries: &'a [FoundEntry]) -> Vec<&'a F
             continue;
         }
         if !is_confirmed && reader.auditor.is_live() && found.entry.at >= reader.period.from {
-            let reason = format!("too few other sites confirm its entry {}, which this report uses", found.position);
-            reader.note(Some(found.log.node), &reason);
+            let position = found.position;
+            reader.note(
+                Some(found.log.node),
+                text!(
+                    "この報告書が用いた記録 {position} を、他の拠点で確認できない。",
+                    "too few other sites confirm its entry {position}, which this report uses"
+                ),
+            );
         }
         once.push(found);
     }
@@ -79,10 +87,12 @@ fn applied_once<'a>(reader: &Reader<'_>, entries: &'a [FoundEntry]) -> Vec<&'a F
 }
 
 /// Chooses among the nodes' entries for one command: one that knows its order, with the most common labels and the
-/// median time. Entries for recovered records are left out, because they have the time of the recovery.
+/// median time. A recovered record counts only if all logs give it one time, because earlier releases dated it late.
 fn typical<'a>(by_node: &BTreeMap<NodeId, &'a FoundEntry>) -> Option<&'a FoundEntry> {
     let mut entries: Vec<&'a FoundEntry> = by_node.values().copied().collect();
-    entries.retain(|found| matches!(found.entry.event, AuditEvent::EntryApplied { .. }));
+    let is_applied = |found: &&FoundEntry| matches!(found.entry.event, AuditEvent::EntryApplied { .. });
+    let is_dated = entries.len() > 1 && entries.iter().all(|found| found.entry.at == entries[0].entry.at);
+    entries.retain(|found| is_dated || is_applied(found));
     let common: &'a FoundEntry = entries.iter().copied().max_by_key(|found| {
         (found.labels.order.is_some(), entries.iter().filter(|other| other.labels == found.labels).count())
     })?;
@@ -137,6 +147,33 @@ fn incident(found: &FoundEntry) -> Option<Incident> {
     })
 }
 
+/// Returns the orders about retention up to the end of the period.
+pub(super) async fn retention_orders(reader: &Reader<'_>) -> Result<Vec<RetentionChange>, AuditError> {
+    let filter = Filter { to: Some(reader.period.to), ..of_kinds(&["retention-set", "cards-erased", "log-erased"]) };
+    let mut found = reader.look_up(&filter, Records::Include, None).await?;
+    let change = |found: &FoundEntry| {
+        let Command::Order(order) = kept(found)?.command else { return None };
+        let OrderCommand::Retention(what) = order.body.command else { return None };
+        Some(RetentionChange {
+            at: found.entry.at,
+            id: order.body.id,
+            officers: found.labels.officers.clone(),
+            consents: order.consents.iter().map(|one| one.node).collect(),
+            order: what,
+        })
+    };
+    let all = applied_once(reader, &found).len();
+    found.retain(|one| kept(one).is_some());
+    let changes = Vec::from_iter(applied_once(reader, &found).into_iter().filter_map(change));
+    if changes.len() < all {
+        reader.note(
+            None,
+            warifu_pages::text!("保存期間に関する指示の原本がない。", "no site has kept an order about retention"),
+        );
+    }
+    Ok(changes)
+}
+
 pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditError> {
     let found = reader.in_period(&["authenticator-bound", "authenticator-pending"]).await?;
     let applications = if found.is_empty() { BTreeMap::new() } else { applications(reader).await? };
@@ -181,8 +218,7 @@ pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError
         let counted = reader.auditor.counts(from, to, buckets.step_millis).await?;
         reader.note_period(&counted.coverage);
         for (log, counts) in counted.logs {
-            // A node's stores follow each other, so together they are one log.
-            logs.entry(log.node).or_default().extend(counts.into_iter().map(|count| EventCount {
+            logs.entry(log).or_default().extend(counts.into_iter().map(|count| EventCount {
                 at: count.at,
                 kind: count.kind,
                 refusal: count.refusal.as_deref().map(shortened),
@@ -190,5 +226,15 @@ pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError
             }));
         }
     }
-    Ok(Activity::of(buckets, reader.auditor.cluster().threshold, &Vec::from_iter(logs.into_values())))
+    // A new store repeats the commands since the last recovery, but none from before it.
+    let Revisions { orders, records } = &reader.auditor.revisions;
+    let mut eras = BTreeMap::<usize, Vec<_>>::new();
+    for (log, counts) in logs {
+        let ended = orders
+            .iter()
+            .zip(records)
+            .filter(|(order, before)| begins_recovery(order) && before.log_key(log).is_some());
+        eras.entry(ended.count()).or_default().push(counts);
+    }
+    Ok(Activity::of(buckets, reader.auditor.cluster().threshold, &Vec::from_iter(eras.into_values())))
 }

@@ -4,6 +4,7 @@
 mod endings;
 mod error;
 mod events;
+mod listings;
 mod prepare;
 mod reader;
 mod sample;
@@ -11,5 +12,5 @@ mod signing;
 mod state;
 
 pub use error::ReportError;
-pub use prepare::prepare;
+pub use prepare::{annex_csv, prepare};
 pub use signing::{attest, sign_as_preparer};

@@ -1,15 +1,19 @@
 //! The steps of preparing a report.
 
+use std::collections::BTreeMap;
+
 use warifu_client::clock::now;
+use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::audit_query::BUCKET_MILLIS_MIN;
-use warifu_report::facts::{Anchor, Facts, Source, cluster_changes};
+use warifu_protocol::wire::{CredentialState, CredentialView};
+use warifu_report::facts::{Anchor, Crls, Facts, Keys, LogGap, Retained, Source, Supplement, cluster_changes};
 use warifu_report::{Period, SignedReport};
 
 use super::error::ReportError;
 use super::events::RosterHistory;
 use super::reader::Reader;
-use super::{endings, events, sample, state};
+use super::{endings, events, listings, sample, state};
 use crate::audit::Auditor;
 use crate::progress::{Activity, Progress};
 
@@ -27,25 +31,61 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let step = Activity::start(progress, "reading alarms and orders");
     let incidents = events::incidents(&reader).await?;
     let history = RosterHistory::read(&reader).await?;
-    let bindings = events::bindings(&reader).await?;
-    let endings = endings::read(&reader, &history, &step).await?;
+    let mut bindings = events::bindings(&reader).await?;
+    let mut endings = endings::read(&reader, &history, &step).await?;
     step.update("counting signatures");
     let activity = events::activity(&reader).await?;
     step.update("verifying a sample of signatures");
-    let sample = sample::check(&reader, &history, &activity).await?;
+    let sample = sample::check(&reader, &history).await?;
     step.update("asking the sites");
-    let sites = state::sites(&reader).await?;
+    let (sites, retentions) = state::sites(&reader).await?;
     let (crls, refresh) = (state::crls(auditor, progress).await?, state::refresh(auditor).await);
     let replacements_need_consent = state::replacements_need_consent(auditor).await;
     let backups = state::backups(auditor).await;
-    let keys = state::keys(auditor, &step, progress).await?;
+    let histories = state::histories(auditor).await;
+    let history_of = |credential| histories.as_ref()?.get(&credential);
+    let (mut refreshed, mut installed, mut listed_keys) = (0, BTreeMap::new(), 0);
+    let visit = |view: &CredentialView| {
+        let Some(history) = history_of(view.credential) else { return };
+        refreshed += u64::from(history.is_refreshed && view.state != CredentialState::Destroyed);
+        if let Some(certificate) = view.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok()) {
+            let is_listed = history.listed.iter().any(|(hash, _)| *hash == certificate.hash());
+            listed_keys += u64::from(is_listed && view.state == CredentialState::Suspended);
+            installed.insert(view.credential, (certificate.hash(), listings::serial_of(&certificate)));
+        }
+    };
+    let keys = state::keys(auditor, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
+    let listings = match &histories {
+        Some(all) => Some(
+            listings::read(&reader, all.values().collect(), &installed, crls.as_deref().unwrap_or_default()).await?,
+        ),
+        None => None,
+    };
+    for holder in bindings.iter_mut().map(|one| &mut one.holder).chain(endings.iter_mut().map(|one| &mut one.holder)) {
+        holder.name =
+            holder.credential.and_then(history_of).map(|history| history.name.clone()).or_else(|| holder.name.take());
+    }
+    let retention_orders = events::retention_orders(&reader).await?;
     drop(step);
-
-    let gaps = reader.into_gaps();
-    for gap in &gaps {
-        progress.warn(&gap.node.map_or_else(|| gap.reason.clone(), |node| format!("node {node}: {}", gap.reason)));
+    let [gaps, retired_logs] = reader.into_gaps();
+    for gap in gaps.iter().chain(&retired_logs) {
+        progress
+            .warn(&gap.node.map_or_else(|| gap.reason.en.clone(), |node| format!("node {node}: {}", gap.reason.en)));
     }
     let (cluster, orders) = (auditor.cluster(), auditor.roster_orders());
+    let mut changes = cluster_changes(history.records, orders, &history.times, period);
+    changes.extend(retention_orders.iter().filter(|one| period.contains(one.at)).map(Into::into));
+    changes.sort_by_key(|change| change.at);
+    let in_force = history.at(period.from).revision()..=history.at(period.to).revision();
+    let sites_max = history
+        .records
+        .iter()
+        .filter(|one| in_force.contains(&one.revision()))
+        .map(|one| one.nodes.len())
+        .max()
+        .unwrap_or_default();
+    let (service, retained) =
+        (auditor.genesis().body().name.to_string(), Retained::of(&retentions, &retention_orders, period));
     let facts = Facts {
         period,
         prepared_at,
@@ -53,20 +93,27 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         cluster: cluster.clone(),
         anchors: Anchor::all_of(cluster),
         sites,
-        gaps,
+        gaps: gaps.iter().map(|gap| LogGap { node: gap.node, reason: gap.reason.en.clone() }).collect(),
         keys,
-        crls,
+        crls: crls.map(|crls| Crls::of(&crls, &cluster.policy, now())),
         refresh,
         replacements_need_consent,
         backups,
         bindings,
         endings,
-        changes: cluster_changes(history.records, orders, &history.times, period),
+        changes,
         incidents,
         activity,
         sample,
+        supplement: Some(Supplement { service, gaps, retired_logs, listings, listed_keys, retained, sites_max }),
     };
     Ok(SignedReport::new(facts, orders.to_vec()))
+}
+
+/// Returns the annex as a file that Excel opens.
+#[must_use]
+pub fn annex_csv(signed: &SignedReport) -> Vec<u8> {
+    warifu_sheet::to_csv(&warifu_report::ANNEX_HEADER, signed.annex())
 }
 
 /// The console prepares reports on another thread.

@@ -2,33 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use rand::Rng as _;
-use rand::distributions::WeightedIndex;
+use rand::seq::SliceRandom as _;
 use warifu_pki::Certificate;
-use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE, Records};
+use warifu_protocol::audit_query::{BUCKET_MILLIS_MIN, BUCKETS_MAX, Filter, KIND_SIGNATURE, Records};
 use warifu_protocol::limits::SESSION_MILLIS_MAX;
 use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{AuditEvent, Blob, CertificateHash, Command, CredentialId, OrderCommand, SessionId, UnixMillis};
-use warifu_report::facts::{Activity, Sample, SampledSignature};
+use warifu_protocol::{AuditEvent, Blob, CertificateHash, Command, CredentialId, SessionId, UnixMillis};
+use warifu_report::facts::{Sample, SampledSignature};
 
 use super::events::RosterHistory;
 use super::reader::{Reader, kept, of_kinds};
 use crate::audit::AuditError;
+use crate::audit::evidence::{INSTALLATIONS, installed_by};
 
-/// Random times at which a session is drawn. Each takes up to four searches.
+/// Signatures that are drawn.
 const DRAWS: usize = 24;
 /// Entries of one session that are read from each log: more than a physician signs in a day.
 const SESSION_ENTRIES_MAX: usize = 500;
 /// A session's entries lie within this distance of each other, whatever the clocks' skew.
 const SESSION_SPAN_MILLIS: u64 = SESSION_MILLIS_MAX + 60 * 60 * 1000;
 
-pub(super) async fn check(
-    reader: &Reader<'_>,
-    history: &RosterHistory<'_>,
-    activity: &Activity,
-) -> Result<Sample, AuditError> {
+pub(super) async fn check(reader: &Reader<'_>, history: &RosterHistory<'_>) -> Result<Sample, AuditError> {
     let mut sample = Sample::default();
-    for (session, at) in draw(reader, activity).await? {
+    for (session, at) in draw(reader).await? {
         let (from, to) = (Some(at.minus(SESSION_SPAN_MILLIS)), Some(at.plus(SESSION_SPAN_MILLIS)));
         let filter = Filter { session: Some(session), from, to, ..of_kinds(&["session-opened", KIND_SIGNATURE]) };
         let found = reader.look_up(&filter, Records::Include, Some(SESSION_ENTRIES_MAX)).await?;
@@ -52,25 +48,31 @@ pub(super) async fn check(
     Ok(sample)
 }
 
-/// Returns the sessions that signed next after random times, each with the time of that signature. Busy times are drawn
-/// more often.
-async fn draw(reader: &Reader<'_>, activity: &Activity) -> Result<BTreeMap<SessionId, UnixMillis>, AuditError> {
-    let mut sessions = BTreeMap::new();
-    let Ok(weights) = WeightedIndex::new(activity.signatures.iter().map(|count| *count as f64)) else {
-        return Ok(sessions);
-    };
-    for _ in 0..DRAWS {
-        let bucket = rand::thread_rng().sample(&weights);
-        let start = activity.buckets.start_of(bucket).max(reader.period.from);
-        let end = activity.buckets.start_of(bucket + 1).min(reader.period.to);
-        let random = UnixMillis(rand::thread_rng().gen_range(start.0..end.0));
-        for from in [random, start] {
-            let filter = Filter { from: Some(from), to: Some(end), ..of_kinds(&[KIND_SIGNATURE]) };
-            if let Some(found) = reader.look_up(&filter, Records::Omit, Some(1)).await?.first()
-                && let AuditEvent::DocumentShare { request, .. } = &found.entry.event
-            {
+/// Returns the sessions of signatures that are drawn with equal chances, each with the time of that signature. The draws
+/// are shared out over ever shorter times by their counts, down to one minute.
+async fn draw(reader: &Reader<'_>) -> Result<BTreeMap<SessionId, UnixMillis>, AuditError> {
+    let (mut sessions, mut open) = (BTreeMap::new(), vec![(reader.period.from, reader.period.to, DRAWS)]);
+    while let Some((from, to, draws)) = open.pop() {
+        if to.distance(from) > BUCKET_MILLIS_MIN {
+            let step = to.distance(from).div_ceil(BUCKETS_MAX / 10).next_multiple_of(BUCKET_MILLIS_MIN);
+            let mut counts = reader.auditor.counts(from, to, step).await?.signatures();
+            counts.retain(|(at, _)| (from..to).contains(at));
+            let mut drawn = Vec::from_iter(
+                (0..draws)
+                    .filter_map(|_| counts.choose_weighted(&mut rand::thread_rng(), |(_, count)| *count as f64).ok()),
+            );
+            drawn.sort_unstable();
+            open.extend(
+                drawn.chunk_by(PartialEq::eq).map(|same| (same[0].0, same[0].0.plus(step).min(to), same.len())),
+            );
+            continue;
+        }
+        let found = reader
+            .look_up(&Filter { from: Some(from), to: Some(to), ..of_kinds(&[KIND_SIGNATURE]) }, Records::Omit, None)
+            .await?;
+        for found in found.choose_multiple(&mut rand::thread_rng(), draws) {
+            if let AuditEvent::DocumentShare { request, .. } = &found.entry.event {
                 sessions.insert(request.request.session, found.entry.at);
-                break;
             }
         }
     }
@@ -79,21 +81,15 @@ async fn draw(reader: &Reader<'_>, activity: &Activity) -> Result<BTreeMap<Sessi
 
 /// Returns the certificates that a credential has or had. They are looked up by hash, so their source need not be
 /// trusted.
-async fn certificates(
+pub(super) async fn certificates(
     reader: &Reader<'_>,
     credential: CredentialId,
 ) -> Result<BTreeMap<CertificateHash, Certificate>, AuditError> {
-    let filter = Filter { credential: Some(credential), ..of_kinds(&["certificate-installed", "dealing-ordered"]) };
+    let filter = Filter { credential: Some(credential), ..of_kinds(&INSTALLATIONS) };
     let mut found: Vec<Blob> = Vec::new();
     for entry in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept) {
         let Command::Order(order) = entry.command else { continue };
-        match order.body.command {
-            OrderCommand::InstallCertificate { certificate, .. } => found.push(certificate),
-            OrderCommand::DealKeys { keys } => found.extend(
-                keys.into_iter().filter(|key| key.enrolment.credential == credential).filter_map(|key| key.certificate),
-            ),
-            _ => {}
-        }
+        found.extend(installed_by(&order.body.command, credential).map(|(certificate, _)| certificate.clone()));
     }
     // An earlier release kept no orders.
     if reader.auditor.is_live() {

@@ -4,38 +4,37 @@ use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
-use warifu_protocol::audit_query::{AuditCall, AuditReply, SiteFacts};
+use warifu_protocol::audit_query::{AuditCall, AuditReply, KeyHistory, SiteFacts};
 use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
-use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{LogId, NodeId, Origin, Sha256};
-use warifu_report::facts::{Crls, KeyCensus, Keys, RetentionYears, Site, SiteStatus};
+use warifu_protocol::wire::{CredentialView, CrlDetails, Read, View};
+use warifu_protocol::{CredentialId, LogId, Origin, Retention, Sha256};
+use warifu_report::facts::{KeyCensus, Keys, RetentionYears, Site, SiteStatus};
 use warifu_threshold::rsa::KeyState;
 
-use super::reader::{Reader, shortened};
+use super::reader::{Reader, shortened, unheard};
 use crate::audit::{AuditError, Auditor};
 use crate::progress::{Activity, Progress};
 
 /// Credentials in one answer: about half a megabyte with RSA keys.
 const CREDENTIALS_PAGE: u16 = PROOFS_ASKED_MAX as u16;
-/// Attempts to get the same answer from f + 1 nodes, which differ while an entry is being applied.
-const AGREEMENT_ATTEMPTS: usize = 4;
 /// Problems of one archive that the report lists.
 const PROBLEMS_MAX: usize = 5;
 
-pub(super) async fn sites(reader: &Reader<'_>) -> Result<Vec<Site>, AuditError> {
+/// Returns the sites, and each one's record of retention.
+pub(super) async fn sites(reader: &Reader<'_>) -> Result<(Vec<Site>, Vec<Retention>), AuditError> {
     let auditor = reader.auditor;
     let mut sites: Vec<_> = auditor.cluster().node_ids().into_iter().map(|node| Site { node, status: None }).collect();
     if !auditor.is_live() {
-        return Ok(sites);
+        return Ok((sites, Vec::new()));
     }
     let sent = now();
     let answers = auditor.facts().await?;
     let received = now();
     for (node, reason) in &answers.unheard {
-        reader.note(Some(*node), reason);
+        reader.note(Some(*node), unheard(reason));
     }
     for site in &mut sites {
         let Some((_, facts)) = answers.heard.iter().find(|(node, _)| *node == site.node) else { continue };
@@ -59,7 +58,7 @@ pub(super) async fn sites(reader: &Reader<'_>) -> Result<Vec<Site>, AuditError> 
             retention: RetentionYears { logs: rule.log_years, cards: rule.card_years },
         });
     }
-    Ok(sites)
+    Ok((sites, answers.heard.into_iter().map(|(_, facts)| facts.retention).collect()))
 }
 
 /// Has a log cosigned up to its present end, and returns that size if the cosignatures verify.
@@ -86,20 +85,38 @@ pub(super) async fn backups(auditor: &Auditor) -> Option<Backups> {
     if let View::Backups(backups) = view { Some(backups) } else { None }
 }
 
-pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<Option<Crls>, AuditError> {
+pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<Option<Vec<CrlDetails>>, AuditError> {
     let mut crls = Vec::new();
     let mut after = None;
     while crls.len() <= CRLS_MAX as usize {
         let Some(View::CrlsAfter(page)) = agreed(auditor, Read::CrlsAfter(after), progress).await? else { break };
-        let Some(last) = page.last() else { return Ok(Some(Crls::of(&crls, &auditor.cluster().policy, now()))) };
+        let Some(last) = page.last() else { return Ok(Some(crls)) };
         after = Some(last.place);
         crls.extend(page);
     }
     Ok(None)
 }
 
+/// Returns nothing if the sites are of an earlier release.
+pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId, KeyHistory>> {
+    let mut all = BTreeMap::new();
+    loop {
+        let AuditReply::Histories(page) =
+            auditor.agreed(&AuditCall::Histories { after: all.keys().next_back().copied() }).await.ok()??
+        else {
+            return None;
+        };
+        if page.is_empty() {
+            return Some(all);
+        }
+        all.extend(page.into_iter().map(|history| (history.credential, history)));
+    }
+}
+
+/// Counts the keys, and shows each to `visit`.
 pub(super) async fn keys(
     auditor: &Auditor,
+    mut visit: impl FnMut(&CredentialView),
     step: &Activity<'_>,
     progress: &dyn Progress,
 ) -> Result<Option<Keys>, AuditError> {
@@ -114,6 +131,7 @@ pub(super) async fn keys(
         };
         (after, count) = (Some(last.credential), count + page.len());
         page.iter().for_each(|view| census.add(view, now()));
+        page.iter().for_each(&mut visit);
         let generated = page.iter().filter(|view| view.origin == Origin::Generated).filter_map(|view| {
             let public = KeyState::decode(view.public_key_package.as_ref()?.as_slice()).ok()?;
             Some((view.credential, (Some(&view.holder), Sha256::new(public.key().id().0))))
@@ -124,27 +142,14 @@ pub(super) async fn keys(
     }
 }
 
-/// Returns the view that f + 1 nodes sign. It asks only that many at first, because a national registry has gigabytes.
 async fn agreed(auditor: &Auditor, read: Read, progress: &dyn Progress) -> Result<Option<View>, AuditError> {
     if !auditor.is_live() {
         return Ok(None);
     }
-    let (call, needed) = (AuditCall::State(read), usize::from(auditor.cluster().liars) + 1);
-    let few: Vec<NodeId> = auditor.cluster().node_ids().into_iter().take(needed).collect();
-    for attempt in 0..AGREEMENT_ATTEMPTS {
-        let heard = match auditor.call(&call, if attempt == 0 { &few[..] } else { &[] }).await {
-            Ok(answers) => answers.heard,
-            Err(AuditError::NobodyHeard(_)) => continue,
-            Err(error) => return Err(error),
-        };
-        for (_, reply) in &heard {
-            if let AuditReply::View(Some(view)) = reply
-                && heard.iter().filter(|(_, other)| other == reply).count() >= needed
-            {
-                return Ok(Some(view.clone()));
-            }
-        }
+    if let Some(AuditReply::View(view)) = auditor.agreed(&AuditCall::State(read)).await? {
+        return Ok(view);
     }
+    let needed = auditor.cluster().liars + 1;
     progress.warn(&format!("the registry cannot be read: fewer than {needed} nodes give the same answer"));
     Ok(None)
 }

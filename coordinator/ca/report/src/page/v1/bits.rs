@@ -11,24 +11,24 @@ use crate::facts::Holder;
 const ROWS_UNBROKEN_MAX: usize = 6;
 
 /// Shows a text in both languages. The style sheet hides one if the reader asks.
-pub(super) fn both(japanese: &str, english: &str) -> Markup {
+pub(in crate::page) fn both(japanese: &str, english: &str) -> Markup {
     html! { span.ja lang="ja" { (plain(japanese)) } " " span.en lang="en" { (plain(english)) } }
 }
 
-pub(super) fn text(text: &Text) -> Markup {
+pub(in crate::page) fn text(text: &Text) -> Markup {
     both(&text.ja, &text.en)
 }
 
-pub(super) fn time(at: UnixMillis) -> Markup {
+pub(in crate::page) fn time(at: UnixMillis) -> Markup {
     html! { time { (japan_time(at)) } }
 }
 
-pub(super) fn number(value: u64) -> Markup {
+pub(in crate::page) fn number(value: u64) -> Markup {
     html! { td.number { (grouped(value)) } }
 }
 
 /// Lists words, or shows a dash if there are none.
-pub(super) fn list(items: impl IntoIterator<Item = String>) -> Markup {
+pub(in crate::page) fn list(items: impl IntoIterator<Item = String>) -> Markup {
     let items: Vec<String> = items.into_iter().collect();
     html! {
         @if items.is_empty() { "—" }
@@ -36,15 +36,15 @@ pub(super) fn list(items: impl IntoIterator<Item = String>) -> Markup {
     }
 }
 
-pub(super) fn names<'a>(names: impl IntoIterator<Item = &'a Name>) -> Markup {
+pub(in crate::page) fn names<'a>(names: impl IntoIterator<Item = &'a Name>) -> Markup {
     list(names.into_iter().map(|name| name.as_str().to_owned()))
 }
 
-pub(super) fn nodes<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> Markup {
+pub(in crate::page) fn nodes<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> Markup {
     list(nodes.into_iter().map(|node| node.get().to_string()))
 }
 
-pub(super) fn role(role: OfficerRole) -> Markup {
+pub(in crate::page) fn role(role: OfficerRole) -> Markup {
     match role {
         OfficerRole::SecurityOfficer => both("セキュリティ責任者", "security officer"),
         OfficerRole::Administrator => both("システム管理者", "administrator"),
@@ -53,7 +53,7 @@ pub(super) fn role(role: OfficerRole) -> Markup {
     }
 }
 
-pub(super) fn holder(holder: &Holder) -> Markup {
+pub(in crate::page) fn holder(holder: &Holder) -> Markup {
     html! {
         @if let Some(name) = &holder.name { (plain(name)) " " }
         @if let Some(id) = &holder.id { "(" (id.as_str()) ")" }
@@ -63,7 +63,7 @@ pub(super) fn holder(holder: &Holder) -> Markup {
 }
 
 /// Shows a table whose header repeats on each printed page, or says that it has no rows.
-pub(super) fn table(columns: &[[&str; 2]], rows: impl IntoIterator<Item = Markup>) -> Markup {
+pub(in crate::page) fn table(columns: &[[&str; 2]], rows: impl IntoIterator<Item = Markup>) -> Markup {
     let rows: Vec<Markup> = rows.into_iter().collect();
     html! {
         @if rows.is_empty() {
@@ -77,10 +77,10 @@ pub(super) fn table(columns: &[[&str; 2]], rows: impl IntoIterator<Item = Markup
     }
 }
 
-pub(super) fn heading(japanese: &str, english: &str) -> Markup {
+pub(in crate::page) fn heading(japanese: &str, english: &str) -> Markup {
     html! { "\n" h3 { (both(japanese, english)) } }
 }
 
-pub(super) fn remark(japanese: &str, english: &str) -> Markup {
+pub(in crate::page) fn remark(japanese: &str, english: &str) -> Markup {
     html! { p.remark { (both(japanese, english)) } }
 }

@@ -7,7 +7,7 @@ use warifu_protocol::UnixMillis;
 const SECOND: u64 = 1000;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
-pub(super) const DAY: u64 = 24 * HOUR;
+pub(in crate::page) const DAY: u64 = 24 * HOUR;
 
 /// Returns true if the character would hide or reorder the text around it.
 pub(crate) fn is_hidden(character: char) -> bool {
@@ -19,7 +19,7 @@ pub(crate) fn is_hidden(character: char) -> bool {
 }
 
 /// Escapes hidden characters other than line breaks. HTML is escaped on output.
-pub(super) fn plain(text: &str) -> String {
+pub(in crate::page) fn plain(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for character in text.replace("\r\n", "\n").replace('\t', " ").chars() {
         if is_hidden(character) && character != '\n' {
@@ -31,26 +31,26 @@ pub(super) fn plain(text: &str) -> String {
     shown
 }
 
-pub(super) fn hex(id: impl AsRef<[u8]>) -> String {
+pub(in crate::page) fn hex(id: impl AsRef<[u8]>) -> String {
     id.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Writes a number with commas between thousands.
-pub(super) fn grouped(number: u64) -> String {
+pub(in crate::page) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
     groups.collect::<Vec<_>>().join(",")
 }
 
-pub(super) fn total(values: impl IntoIterator<Item = u64>) -> u64 {
+pub(in crate::page) fn total(values: impl IntoIterator<Item = u64>) -> u64 {
     values.into_iter().fold(0, u64::saturating_add)
 }
 
-pub(super) fn japan_time(at: UnixMillis) -> String {
+pub(in crate::page) fn japan_time(at: UnixMillis) -> String {
     format_in_japan(at, "%Y-%m-%d %H:%M:%S")
 }
 
-pub(super) fn format_in_japan(at: UnixMillis, format: &str) -> String {
+pub(in crate::page) fn format_in_japan(at: UnixMillis, format: &str) -> String {
     match i64::try_from(at.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok()) {
         Some(instant) => Offset::constant(9).to_datetime(instant).strftime(format).to_string(),
         None => format!("{} ms", at.0),
@@ -58,7 +58,7 @@ pub(super) fn format_in_japan(at: UnixMillis, format: &str) -> String {
 }
 
 /// Writes a duration in its largest unit, in Japanese and in English.
-pub(super) fn duration(millis: u64) -> [String; 2] {
+pub(in crate::page) fn duration(millis: u64) -> [String; 2] {
     let (unit, names) = match millis {
         0..SECOND => (1, ["ミリ秒", "ms"]),
         SECOND..MINUTE => (SECOND, ["秒", "s"]),

@@ -7,13 +7,13 @@
 //! takes only what the signatures freeze anyway: the fields of the serialized types, lookups and counts in them, the
 //! digests, and the parts that each party attests. It uses the `Display` of no such type.
 
-mod bits;
+pub(super) mod bits;
 mod criteria;
 mod custody;
-mod formats;
+pub(super) mod formats;
 mod layout;
 mod operation;
-mod plot;
+pub(super) mod plot;
 mod signing;
 
 pub(crate) use formats::is_hidden;

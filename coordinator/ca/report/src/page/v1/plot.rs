@@ -7,9 +7,9 @@ use super::bits::both;
 use super::formats::{DAY, duration, format_in_japan, grouped, total};
 use crate::facts::Activity;
 
-pub(super) const BLUE: &str = "#1f5f99";
-pub(super) const ORANGE: &str = "#e8833a";
-pub(super) const GREY: &str = "#b4bcc4";
+pub(in crate::page) const BLUE: &str = "#1f5f99";
+pub(in crate::page) const ORANGE: &str = "#e8833a";
+pub(in crate::page) const GREY: &str = "#b4bcc4";
 
 /// Labels on the time axis.
 const LABELS_MAX: usize = 7;
@@ -20,7 +20,12 @@ const TOP: f64 = 30.0;
 const BOTTOM: f64 = 150.0;
 
 /// Plots one value for each of the activity's buckets.
-pub(super) fn plot([japanese, english]: [&str; 2], colour: &str, activity: &Activity, values: &[u64]) -> Markup {
+pub(in crate::page) fn plot(
+    [japanese, english]: [&str; 2],
+    colour: &str,
+    activity: &Activity,
+    values: &[u64],
+) -> Markup {
     let (label, buckets) = (format!("{japanese} / {english}"), activity.buckets);
     // The buckets come from a file, so the work is bounded by the values that are really there.
     let bars = values.iter().copied().take(buckets.count);

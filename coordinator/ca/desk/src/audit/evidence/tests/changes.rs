@@ -11,7 +11,7 @@ use super::super::{Evidence, Verdict, verify};
 use super::story::Story;
 
 /// Returns the JSON pointers of all numbers and strings.
-fn fields(value: &Value, pointer: &str) -> Vec<String> {
+pub(super) fn fields(value: &Value, pointer: &str) -> Vec<String> {
     match value {
         Value::Object(map) => map.iter().flat_map(|(key, value)| fields(value, &format!("{pointer}/{key}"))).collect(),
         Value::Array(items) => {
@@ -22,7 +22,7 @@ fn fields(value: &Value, pointer: &str) -> Vec<String> {
 }
 
 /// Changes a number, or one character of a string to a digit, which is valid in hexadecimal, base64 and names.
-fn change(value: &mut Value, place: Index, digit: u8) {
+pub(super) fn change(value: &mut Value, place: Index, digit: u8) {
     *value = match &*value {
         Value::String(text) => {
             let mut characters: Vec<char> = text.chars().collect();

@@ -1,6 +1,7 @@
 //! Tests of the verifier. `prove` is tested against real clusters, with the CLI.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod absence;
 mod changes;
 mod story;
 mod verdicts;

@@ -5,7 +5,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Ca, Card, DAY, HOUR, NOW, Signer, World, name};
 
-use super::super::{EVIDENCE_BYTES_MAX, Evidence, Verdict, verify};
+use super::super::{EVIDENCE_BYTES_MAX, Evidence, Verdict, verify, verify_either};
 use super::story::{CARD_SERIAL, CREDENTIAL, Story, applied};
 use super::{named, verified};
 
@@ -228,4 +228,27 @@ fn another_document_or_cluster_and_files_that_are_not_evidence_are_refuted_by_th
     refuted(&file[..100], &document, genesis, "file", "cut off");
     evidence.logs = vec![evidence.logs[1].clone(); 65];
     refuted(&evidence.to_bytes(), &document, genesis, "file", "more than 64");
+}
+
+#[test]
+fn the_samples_have_their_verdicts() {
+    let read =
+        |name| std::fs::read_to_string(format!("{}/evidence-samples/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    for (names, verdict) in [
+        (["changed-cluster.json", "signed.xml", "genesis.toml"], Verdict::Proved),
+        (["absence.json", "outside.xml", "absence-genesis.toml"], Verdict::Absent),
+    ] {
+        let [file, document, genesis] = names.map(read);
+        let genesis = warifu_protocol::Genesis::from_toml(&genesis).unwrap();
+        assert_eq!(verify_either(file.as_bytes(), document.as_bytes(), &genesis, None).verdict, verdict);
+    }
+}
+
+#[test]
+fn text_that_was_added_outside_the_signature_is_named() {
+    let mut story = Story::new();
+    let added = format!("<Drugs>{}</Drugs></Document>", "morphine ".repeat(10));
+    let document = String::from_utf8(story.document()).unwrap().replace("</Document>", &added);
+    let lines = verify(&story.evidence().to_bytes(), document.as_bytes(), &story.world.genesis).lines();
+    assert!(lines[1].contains("Drugs (105 B)"), "{lines:#?}");
 }

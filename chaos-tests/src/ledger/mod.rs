@@ -1,0 +1,9 @@
+//! `years --ledger`: a cluster's history is written down as it is made, and the audit is compared with that.
+
+mod book;
+mod comparison;
+mod outside;
+mod phases;
+
+pub use comparison::Report;
+pub use phases::{Extent, run};

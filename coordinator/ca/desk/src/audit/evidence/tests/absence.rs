@@ -1,0 +1,147 @@
+//! Proofs of absence from sites that lie, are silent, or have lost a store.
+
+use std::panic::AssertUnwindSafe;
+
+use proptest::prelude::*;
+use proptest::sample::Index;
+use warifu_protocol::audit_query::{ExaminedLog, Presence, Testimony};
+use warifu_protocol::{LogId, Order, OrderCommand, StoreId, chain_hash};
+use warifu_testkit::{DAY, NOW, identity, node, node_entry_of};
+
+use super::super::absence::FORMAT;
+use super::super::document::SignedDocument;
+use super::super::verify::follow;
+use super::super::{Absence, Verdict, verify_either};
+use super::changes::{change, fields};
+use super::story::Story;
+
+/// Returns the testimonies of all sites but number 2, which cosigns. Site 1 signs an edited one.
+fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testimony)) -> Absence {
+    let (cluster, sought) = (story.world.cluster(), SignedDocument::read(&story.document(), None).unwrap().sought());
+    let testify = |number| {
+        let checkpoint = Some(story.excerpt(number, vec![(story.share(), None)]).checkpoint);
+        let mut testimony = Testimony {
+            chain: chain_hash(cluster, orders),
+            at: sought.signed_at.plus(DAY),
+            margin_millis: story.world.genesis.body().policy.clock_skew_millis_max,
+            sought: vec![sought],
+            keys: vec![None],
+            logs: vec![ExaminedLog {
+                log: LogId { node: node(number), store: 0 },
+                checkpoint,
+                erased: 0,
+                findings: vec![Presence::Absent],
+            }],
+        };
+        if number == 1 {
+            edit(&mut testimony);
+        }
+        identity(cluster, number).sign(testimony)
+    };
+    let testimonies = [1, 3, 4, 5].map(testify).into();
+    Absence { format: FORMAT.to_owned(), cluster, cluster_orders: orders.to_vec(), consents: Vec::new(), testimonies }
+}
+
+fn verdict(story: &Story, file: &impl serde::Serialize) -> Verdict {
+    verify_either(&serde_json::to_vec(file).unwrap(), &story.document(), &story.world.genesis, None).verdict
+}
+
+fn replacement(story: &mut Story, number: u8) -> Order {
+    story
+        .world
+        .order(OrderCommand::ReplaceStore { node: node_entry_of(node(number), 0x77), store: StoreId::new([9; 16]) })
+}
+
+#[test]
+fn three_signers_cannot_hide_behind_one_liar_and_withheld_answers() {
+    let story = Story::new();
+    let mut file = absence(&story, &[], |_| {});
+    assert_eq!(verdict(&story, &file), Verdict::Absent);
+    file.testimonies.pop();
+    assert_eq!(verdict(&story, &file), Verdict::Incomplete);
+    file.testimonies.push(file.testimonies[2].clone());
+    assert_eq!(verdict(&story, &file), Verdict::Refuted);
+
+    // Four sites deny what the fifth has logged.
+    let mut file = absence(&story, &[], |_| {});
+    let mut own = file.testimonies[0].body.clone();
+    (own.logs[0].log.node, own.logs[0].findings[0]) = (node(2), Presence::Logged);
+    file.testimonies.insert(1, identity(file.cluster, 2).sign(own));
+    assert_eq!(verdict(&story, &file), Verdict::Incomplete);
+}
+
+#[test]
+fn a_site_testifies_only_for_its_own_whole_log_and_for_this_signature() {
+    use Presence::{CopyEnds, Damaged, Erased, TooEarly, Unconfirmed, Unread, Unwitnessed};
+
+    let story = Story::new();
+    for finding in [CopyEnds, Damaged, Erased, TooEarly, Unconfirmed, Unread, Unwitnessed] {
+        assert_eq!(
+            verdict(&story, &absence(&story, &[], |one| one.logs[0].findings[0] = finding)),
+            Verdict::Incomplete
+        );
+    }
+    let other = absence(&story, &[], |_| {}).testimonies.remove(1).body.logs.remove(0);
+    let edits: [&dyn Fn(&mut Testimony); 8] = [
+        &|one| one.chain = [1; 32].into(),
+        &|one| one.margin_millis -= 1,
+        &|one| one.sought[0].rendered = [1; 32].into(),
+        &|one| one.keys.clear(),
+        &|one| one.logs[0].findings.clear(),
+        &|one| one.logs[0].checkpoint = None,
+        &|one| one.logs[0].checkpoint.clone_from(&other.checkpoint),
+        &|one| one.logs.push(other.clone()),
+    ];
+    for (place, edit) in edits.into_iter().enumerate() {
+        assert_eq!(verdict(&story, &absence(&story, &[], edit)), Verdict::Refuted, "{place}");
+    }
+}
+
+#[test]
+fn a_lost_store_counts_only_near_its_time() {
+    let mut story = Story::new();
+    let orders = [replacement(&mut story, 2)];
+    assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), Verdict::Incomplete);
+    story.request.signing_time = NOW.plus(10 * DAY);
+    assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), Verdict::Absent);
+}
+
+#[test]
+fn a_key_that_a_newer_roster_has_retired_does_not_testify() {
+    let mut story = Story::new();
+    let (orders, file) = ([replacement(&mut story, 3)], serde_json::to_vec(&absence(&story, &[], |_| {})).unwrap());
+    let revisions = follow(story.world.cluster(), &orders, &story.world.genesis).ok().unwrap();
+    assert_eq!(
+        verify_either(&file, &story.document(), &story.world.genesis, Some(revisions.latest())).verdict,
+        Verdict::Incomplete
+    );
+}
+
+#[test]
+fn a_proof_with_any_one_field_changed_is_refuted() {
+    let story = Story::new();
+    let whole = serde_json::to_value(absence(&story, &[], |_| {})).unwrap();
+    proptest!(ProptestConfig::with_cases(2), |(place: Index, digit in 0..10_u8)| {
+        for pointer in fields(&whole, "").iter().filter(|pointer| !pointer.contains("/keys/")) {
+            let mut changed = whole.clone();
+            change(changed.pointer_mut(pointer).unwrap(), place, digit);
+            prop_assert_eq!(verdict(&story, &changed), Verdict::Refuted, "{}", pointer);
+        }
+    });
+}
+
+#[test]
+fn fuzz() {
+    let story = Story::new();
+    let whole = absence(&story, &[], |_| {});
+    let (file, document, genesis) =
+        (serde_json::to_vec(&whole).unwrap(), story.document(), AssertUnwindSafe(&story.world.genesis));
+    bolero::check!().with_type::<[(u16, u8); 2]>().for_each(|edits| {
+        let (genesis, mut edited): (&AssertUnwindSafe<_>, _) = (&genesis, file.clone());
+        for (place, value) in edits {
+            edited[usize::from(*place) % file.len()] = value & 0x7f;
+        }
+        let is_absent = verify_either(&edited, &document, genesis, None).verdict == Verdict::Absent;
+        assert_eq!(is_absent, Absence::parse(&edited) == Some(Ok(whole.clone())));
+    });
+}

@@ -1,0 +1,93 @@
+//! The long tables of a report, for a spreadsheet.
+
+use warifu_protocol::{Name, UnixMillis};
+
+use crate::facts::{EndingKind, Holder};
+use crate::report::SignedReport;
+use crate::time::japan_time;
+
+pub const ANNEX_HEADER: [&str; 7] = ["time_jst", "event", "holder", "name", "credential", "officers", "detail"];
+
+impl SignedReport {
+    /// Returns a row for each ending of a key, binding, change and incident, by time.
+    #[must_use]
+    pub fn annex(&self) -> Vec<[String; 7]> {
+        let (facts, nobody, mut rows) = (&self.report.facts, &Holder::default(), Vec::new());
+        let mut add = |at: Option<UnixMillis>, event: &str, holder: &Holder, officers: &[Name], detail: String| {
+            let cells = [
+                at.map(japan_time),
+                holder.id.as_ref().map(Name::to_string),
+                holder.name.clone(),
+                holder.credential.map(|id| id.to_string()),
+            ];
+            let [at, id, name, credential] = cells.map(Option::unwrap_or_default);
+            rows.push([
+                at,
+                event.to_owned(),
+                id,
+                name,
+                credential,
+                Vec::from_iter(officers.iter().map(Name::as_str)).join(" "),
+                detail,
+            ]);
+        };
+        for ending in &facts.endings {
+            let receipts = match ending.kind {
+                EndingKind::Revocation => Vec::from_iter(
+                    ending.receipts.iter().map(|one| format!("node {} entry {}", one.node, one.position)),
+                ),
+                EndingKind::Destruction => Vec::from_iter(
+                    ending.erasures.iter().map(|one| format!("node {} entry {}", one.node, one.position)),
+                ),
+            };
+            let took =
+                ending.took_millis().map_or_else(|| "UNFINISHED".to_owned(), |millis| format!("took {millis} ms"));
+            let detail = format!(
+                "{took}; later partial signatures: {}; receipts: {}",
+                ending.late_signatures,
+                receipts.join(", ")
+            );
+            add(Some(ending.at), ending.kind.order_kind(), &ending.holder, &ending.officers, detail);
+        }
+        for one in facts.supplement.iter().flat_map(|more| &more.listings).flatten() {
+            let dated = |at| format!("revoked as of {}; documents since: {}", japan_time(at), one.later_documents);
+            add(
+                one.at,
+                "certificate-listed",
+                &one.holder,
+                &[],
+                one.revoked_at.map_or_else(|| "date unknown".to_owned(), dated),
+            );
+        }
+        for one in &facts.bindings {
+            add(
+                Some(one.at),
+                "card-bound",
+                &one.holder,
+                &one.officers,
+                one.application.map(|id| format!("application {id}")).unwrap_or_default(),
+            );
+        }
+        for one in &facts.changes {
+            add(
+                one.at,
+                "cluster-changed",
+                nobody,
+                &one.officers,
+                Vec::from_iter(one.differences.iter().map(|text| text.en.as_str())).join("; "),
+            );
+        }
+        for one in &facts.incidents {
+            let kind = serde_json::json!(one.kind);
+            add(
+                Some(one.at),
+                kind.as_str().unwrap_or_default(),
+                nobody,
+                &[],
+                format!("node {} entry {}: {}", one.node, one.position, one.detail),
+            );
+        }
+        rows.sort_unstable();
+        rows
+    }
+}

@@ -1,0 +1,191 @@
+//! The tables of keys, revocations, destructions and refreshes.
+
+use maud::{Markup, html};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{NodeId, UnixMillis};
+
+use super::bits::{both, heading, holder, list, names, nodes, number, remark, table, time};
+use super::formats::{duration, plain, total};
+use super::plot::{BLUE, plot};
+use super::words::excerpt;
+use crate::facts::{Ending, EndingKind, Facts, KeyOrigin, Keys, Listing, Supplement};
+
+pub(super) fn tables(facts: &Facts, more: &Supplement) -> Markup {
+    let of_kind = |kind| {
+        let mut all = Vec::from_iter(facts.endings.iter().filter(|ending| ending.kind == kind));
+        all.sort_by_key(|one| {
+            (
+                one.late_signatures == 0,
+                one.receipts.len() >= one.receipts_needed && one.erasures.len() >= one.erasures_owed.len(),
+            )
+        });
+        all
+    };
+    let columns = |receipts| {
+        [
+            ["日時", "Time"],
+            ["加入者と鍵", "Holder and credential"],
+            ["承認者", "Officers"],
+            receipts,
+            ["所要時間", "Took"],
+        ]
+    };
+    html! {
+        (heading("鍵の内訳（作成時点）", "Keys by origin, suite and state, at preparation"))
+        @match &facts.keys {
+            Some(found) => (keys(found)),
+            None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
+        }
+        (heading("鍵の失効（担当者の指示）", "Revocations by order"))
+        (remark(
+            "所要時間は、最初の拠点が指示を受けてから必要な数の受領証がそろうまでの時間で、各拠点の時計による。受領証は「拠点: 経過時間 #監査ログ内の位置」の形で示す。",
+            "A revocation lasts from the first site's action until enough receipts exist, by the sites' clocks. Each receipt reads \"site: delay #position in its audit log\".",
+        ))
+        (excerpt(&columns(["受領証", "Receipts"]), &of_kind(EndingKind::Revocation), |one| ending(one)))
+        (heading("証明書の失効（認証局の CRL）", "Revocations by CRL"))
+        @match &more.listings {
+            Some(all) => (listings(all)),
+            None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
+        }
+        (heading("廃棄", "Destructions"))
+        (remark(
+            "所要時間は、全拠点がシェアと古い KEK を消去するまでの時間である。* は KEK がファイルであり、消去を証明できないことを示す。ポリシーによる自動廃棄には承認者がいない。",
+            "A destruction lasts until every site has erased its shares and old KEKs. * marks a KEK file, whose erasure cannot be proved. A destruction by policy has no officers.",
+        ))
+        (excerpt(&columns(["廃棄証明", "Destruction receipts"]), &of_kind(EndingKind::Destruction), |one| ending(one)))
+        (refreshes(facts, more))
+    }
+}
+
+fn listings(all: &[Listing]) -> Markup {
+    let mut all = Vec::from_iter(all);
+    all.sort_by_key(|one| one.later_documents == 0);
+    let columns = [
+        ["鍵の停止", "Key stopped"],
+        ["加入者と鍵", "Holder and credential"],
+        ["失効日", "Date of revocation"],
+        ["その後の署名", "Documents since"],
+    ];
+    excerpt(&columns, &all, |one| {
+        html! {
+            td { @match one.at { Some(at) => (time(at)), None => (both("指示で停止済み", "Earlier, by order")) } }
+            td { (holder(&one.holder)) }
+            @match one.revoked_at {
+                Some(at) => { td { (time(at)) } (number(one.later_documents)) }
+                None => td.not-met colspan="2" { (both("不明", "Unknown")) },
+            }
+        }
+    })
+}
+
+fn keys(keys: &Keys) -> Markup {
+    let rows = keys.groups.iter().map(|group| {
+        let origin = match group.origin {
+            KeyOrigin::Generated => both("拠点による分散生成", "generated"),
+            KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
+            KeyOrigin::Imported => both("インポート", "imported"),
+        };
+        let state = match group.state {
+            CredentialState::Generating => both("生成中", "generating"),
+            CredentialState::Generated => both("生成済み", "generated"),
+            CredentialState::Certified => both("証明書登録済み", "certified"),
+            CredentialState::Active => both("有効", "active"),
+            CredentialState::Suspended => both("一時停止", "suspended"),
+            CredentialState::Revoked => both("失効", "revoked"),
+            CredentialState::Destroyed => both("廃棄済み", "destroyed"),
+        };
+        html! {
+            td.inline { (origin) }
+            td { (list(group.suite.as_deref().map(plain))) }
+            td.inline { (state) }
+            (number(group.keys))
+        }
+    });
+    let all = total(keys.groups.iter().map(|group| group.keys));
+    let sum = html! { td.inline colspan="3" { (both("合計", "Total")) } (number(all)) };
+    table(&[["由来", "Origin"], ["署名方式", "Suite"], ["状態", "State"], ["件数", "Keys"]], rows.chain([sum]))
+}
+
+fn ending(ending: &Ending) -> Markup {
+    let receipt = |node: NodeId, at: UnixMillis, position: u64, mark: &str| {
+        let [_, after] = duration(at.0.saturating_sub(ending.at.0));
+        html! { span.receipt { b { (node.get()) (mark) ":" } " +" (after) " #" (position) } " " }
+    };
+    let (count, needed) = match ending.kind {
+        EndingKind::Revocation => (ending.receipts.len(), ending.receipts_needed),
+        EndingKind::Destruction => (ending.erasures.len(), ending.erasures_owed.len()),
+    };
+    let is_missing = |node: &&NodeId| ending.erasures.iter().all(|erasure| erasure.node != **node);
+    let missing: Vec<_> = ending.erasures_owed.iter().filter(is_missing).collect();
+    let end = match ending.kind {
+        EndingKind::Revocation => needed.checked_sub(1).and_then(|last| ending.receipts.get(last)).map(|last| last.at),
+        EndingKind::Destruction => {
+            let owed = ending.erasures.iter().filter(|erasure| ending.erasures_owed.contains(&erasure.node));
+            owed.map(|erasure| erasure.at).max().filter(|_| missing.is_empty())
+        }
+    };
+    let late = ending.late_signatures;
+    html! {
+        td { (time(ending.at)) }
+        td { (holder(&ending.holder)) }
+        td { (names(&ending.officers)) }
+        td {
+            div.inline { (both(&format!("{count} か所（必要 {needed} か所）"), &format!("{count} sites ({needed} needed)"))) }
+            @match ending.kind {
+                EndingKind::Revocation => @for given in &ending.receipts { (receipt(given.node, given.at, given.position, "")) },
+                EndingKind::Destruction => @for given in &ending.erasures {
+                    (receipt(given.node, given.at, given.position, if given.proved { "" } else { "*" }))
+                },
+            }
+            @if !missing.is_empty() { div.inline.not-met { (both("未提出の拠点", "Missing sites")) ": " (nodes(missing)) } }
+            @if late > 0 { div.inline.not-met { (both("受領後の部分署名", "Partial signatures afterwards")) ": " (late) } }
+        }
+        td.word {
+            @match end.map(|end| duration(end.0.saturating_sub(ending.at.0))) {
+                Some([japanese, english]) => (both(&japanese, &english)),
+                None => span.not-met { (both("未完了", "Unfinished")) },
+            }
+        }
+    }
+}
+
+fn refreshes(facts: &Facts, more: &Supplement) -> Markup {
+    let refreshes = &facts.activity.refreshes;
+    let rounds = total(refreshes.rounds.iter().copied());
+    let counts = [
+        (both("担当者による更新指示", "Refresh orders by officers"), Some(refreshes.ordered)),
+        (
+            both(
+                "拠点が開始した更新（1 回で複数の鍵を扱う）",
+                "Rounds that the sites started, each for a batch of keys",
+            ),
+            Some(rounds),
+        ),
+        (both("RSA 鍵の更新の失敗報告", "Reports of a failed RSA refresh attempt"), Some(refreshes.failures)),
+        (both("失われたシェアの修復", "Repairs of lost shares"), Some(refreshes.repairs)),
+        (both("KEK の更新（全拠点の合計）", "KEK rotations, of all sites"), Some(refreshes.kek_rotations)),
+        (
+            both("一度以上更新された鍵（作成時点）", "Keys refreshed at least once, at preparation"),
+            facts.keys.as_ref().filter(|_| more.listings.is_some()).map(|keys| keys.refreshed),
+        ),
+    ];
+    let rows = counts.into_iter().filter_map(|(label, count)| Some(html! { td.inline { (label) } (number(count?)) }));
+    let schedule = match facts.cluster.policy.refresh_after_millis {
+        0 => remark("ポリシーは定期的な更新を定めていない。", "The policy does not refresh shares by age."),
+        millis => {
+            let [japanese, english] = duration(millis);
+            remark(
+                &format!("ポリシーは {japanese}ごとの更新を定めている。"),
+                &format!("The policy refreshes shares after {english}."),
+            )
+        }
+    };
+    html! {
+        div.together {
+            (heading("シェアの更新", "Refreshes"))
+            (schedule)
+            (table(&[["事象", "Event"], ["件数", "Count"]], rows))
+        }
+        @if rounds > 0 { (plot(["更新", "Refresh rounds"], BLUE, &facts.activity, &refreshes.rounds)) }
+    }
+}

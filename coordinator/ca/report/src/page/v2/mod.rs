@@ -1,0 +1,14 @@
+//! The page of the format `warifu-report-v2`. Its length does not grow with the number of keys: the annex has the rest.
+//!
+//! A release freezes it like [`super::v1`], whose style, plot and small parts it uses.
+
+mod criteria;
+mod custody;
+mod layout;
+mod operation;
+mod signing;
+mod words;
+
+use super::v1::{bits, formats, plot};
+
+pub(crate) use layout::{FORMAT, render};
