@@ -209,11 +209,9 @@ async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> 
     let approve = format!("officer inbox approve {} --yes --key", reference.as_str().context("an order")?);
     Desk { run: &office.run }.by("security-2", 0, &approve)?;
     let dossier = async || anyhow::Ok(office.desk.dossiers(&Stage::RUNNING).await?.remove(0));
-    until("the registrar has seen the key", async || Ok(dossier().await?.standing.stage >= Stage::Certificate)).await?;
-    let dossier = dossier().await?;
-    ensure!(
-        dossier.issued.is_none() && dossier.problem.is_some_and(|text| text.contains("no verified proof of origin"))
-    );
+    let is_refused = |text: String| text.contains("no verified proof of origin");
+    until("the registrar refuses the key", async || Ok(dossier().await?.problem.is_some_and(is_refused))).await?;
+    ensure!(dossier().await?.issued.is_none());
     Ok(())
 }
 
