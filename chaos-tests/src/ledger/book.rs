@@ -38,6 +38,9 @@ pub(super) struct Ledger {
     pub(super) refresh_orders: usize,
     pub(super) backups: BTreeSet<PathBuf>,
     pub(super) changes: usize,
+    pub(super) restores: usize,
+    /// The starts of the stores whose logs can be read.
+    pub(super) starts: usize,
 }
 
 pub(super) struct Book {

@@ -81,6 +81,21 @@ impl Report {
         self.equal("backup files", ledger.backups.len(), count("incidents", "backed-up"));
         self.equal("changes of the cluster", ledger.changes, items(&facts["changes"]).count());
         self.equal("defects in the sample", 0, items(&facts["sample"]["defects"]).count());
+        let in_state = |wanted| ledger.keys.values().filter(|(_, state)| *state == wanted).count();
+        self.equal(
+            "revoked keys that await destruction",
+            in_state("revoked"),
+            &facts["keys"]["destruction_unscheduled"],
+        );
+        self.equal("keys that a CRL has suspended", in_state("suspended"), &facts["supplement"]["listed_keys"]);
+        self.equal("cards", ledger.bindings - ledger.destructions, &facts["keys"]["cards"]);
+        let faults =
+            ["without_dual_control", "repeated_holders", "repeated_keys", "unreadable_certificates", "expired"];
+        self.equal("faulty keys", [0; 5], faults.map(|name| &facts["keys"][name]));
+        self.equal("active and stale CRLs", [2, 0], ["active", "stale"].map(|name| &facts["crls"][name]));
+        self.equal("starts", ledger.starts, &activity["starts"]);
+        self.equal("restores", ledger.restores, count("incidents", "restored"));
+        self.equal("all incidents", ledger.backups.len() + ledger.restores, items(&facts["incidents"]).count());
         // A second signer set raises the estimate, and a log that was not read lowers it.
         let documents = ledger.documents.len();
         self.within(

@@ -47,7 +47,11 @@ pub async fn run(options: &ClusterOptions, extent: Extent) -> anyhow::Result<Rep
     cluster.wait_ready(FOLLOW_DEADLINE).await?;
     cluster.publish_crls(1).await?;
     cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
-    let book = &mut Book { commands: Commands::of(&cluster, &program), cluster, ledger: Ledger::default() };
+    let book = &mut Book {
+        commands: Commands::of(&cluster, &program),
+        cluster,
+        ledger: Ledger { starts: 5, ..Ledger::default() },
+    };
     let mut report = Report::default();
     let history = async {
         let doctor = a_key_leaks(book, &mut report).await?;
@@ -166,12 +170,14 @@ async fn costs_grow(book: &mut Book, report: &mut Report) -> anyhow::Result<()> 
 async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> anyhow::Result<()> {
     report.begin("a site is away")?;
     book.cluster.kill_node(node(5));
+    book.ledger.starts -= 1;
     book.work(doctor).await?;
     report.compare(book, SITE_UNHEARD).await?;
     disowns(book, report, true).await?;
 
     report.begin("it has caught up")?;
     book.cluster.start_node(node(5))?;
+    book.ledger.starts += 2;
     book.cluster.wait_ready(FOLLOW_DEADLINE).await?;
     report.compare(book, LATE_CRL).await?;
 
@@ -196,6 +202,8 @@ async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> 
     book.cluster.wait_ready(FOLLOW_DEADLINE).await?;
     bulk(book).until_repaired(node(6)).await?;
     book.ledger.changes += 2;
+    // The old site had started twice.
+    book.ledger.starts -= 1;
     book.work(doctor).await?;
     let until = UnixMillis(*book.ledger.logins[1].1.end());
     for (source, code) in [("", 3), (" --with-cluster --archive node-5/data/archive", 0)] {
@@ -229,6 +237,7 @@ async fn all_disks_are_lost(
     .await?;
     recovery::recover(&mut book.cluster, &book.commands, program, THRESHOLD).await?;
     book.ledger.changes += 5;
+    (book.ledger.restores, book.ledger.starts) = (3, 2 * 3);
     site::bring_large_crl(&book.cluster, 0).await?;
     book.load_crl().await?;
     book.work(doctor).await?;
