@@ -67,10 +67,6 @@ pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, Com
     Ok(if is_whole { Exit::Done } else { Exit::Unknown })
 }
 
-pub(super) fn write_annex(signed: &SignedReport, path: &Path) -> Result<(), CommandError> {
-    Ok(files::write_new(path, &annex_csv(signed), MODE_PUBLIC)?)
-}
-
 /// Checks that a report can be written to a new file, before any work is done for it.
 pub(super) fn check_new(path: &Path) -> Result<(), CommandError> {
     if has_ending(path, "pdf") {

@@ -6,12 +6,13 @@ use warifu_client::cluster::{Trust, load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_desk::audit::add_pin_check;
 use warifu_desk::audit::evidence::{self, EVIDENCE_BYTES_MAX, Verdict, Verification};
+use warifu_desk::audit::report::annex_csv;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_pages::Language;
 use warifu_protocol::Sha256;
 use warifu_protocol::canonical::sha256;
 
-use super::report::{check_new, write_annex};
+use super::report::check_new;
 use crate::args::RosterPinArg;
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
@@ -108,7 +109,7 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
     if let Some(path) = args.annex.as_deref().filter(|_| verification.verdict != Verdict::Refuted)
         && let Ok((signed, _)) = warifu_report::SignedReport::read(&file)
     {
-        write_annex(&signed, path)?;
+        files::write_new(path, &annex_csv(&signed), files::MODE_PUBLIC)?;
     }
     Ok(show(&verification, console))
 }

@@ -68,7 +68,7 @@ pub(super) fn details(signed: &SignedReport, part: Part) -> Markup {
     }
 }
 
-pub(super) const fn party_name(party: Party) -> [&'static str; 2] {
+pub(in crate::page) const fn party_name(party: Party) -> [&'static str; 2] {
     match party {
         Party::Preparer => ["作成者", "Preparer"],
         Party::Custodian => ["鍵預かり事業者", "Custodian"],
@@ -76,7 +76,7 @@ pub(super) const fn party_name(party: Party) -> [&'static str; 2] {
     }
 }
 
-pub(super) fn opinion(opinion: Opinion) -> Markup {
+pub(in crate::page) fn opinion(opinion: Opinion) -> Markup {
     let (class, japanese, english) = match opinion {
         Opinion::Confirmed => ("met", "確認した", "Confirmed"),
         Opinion::Denied => ("not-met", "否認した", "Denied"),
@@ -86,7 +86,7 @@ pub(super) fn opinion(opinion: Opinion) -> Markup {
     html! { span.opinion.(class) { (both(japanese, english)) } }
 }
 
-fn answer<'a>(signed: &'a SignedReport, party: Party, criterion: &Criterion) -> Option<&'a Answer> {
+pub(in crate::page) fn answer<'a>(signed: &'a SignedReport, party: Party, criterion: &Criterion) -> Option<&'a Answer> {
     signed.signed_by(party)?.answers.criteria.get(&criterion.id)
 }
 
@@ -101,7 +101,7 @@ fn status(criterion: &Criterion) -> Markup {
     html! { span.status.(class) { (both(japanese, english)) } }
 }
 
-fn outcome(outcome: Outcome) -> Markup {
+pub(in crate::page) fn outcome(outcome: Outcome) -> Markup {
     let (class, japanese, english) = match outcome {
         Outcome::Passed => ("met", "合格", "Passed"),
         Outcome::Failed => ("not-met", "不合格", "Failed"),

@@ -42,7 +42,7 @@ pub(super) fn tables(facts: &Facts) -> Markup {
     }
 }
 
-fn keys(keys: &Keys) -> Markup {
+pub(in crate::page) fn keys(keys: &Keys) -> Markup {
     let rows = keys.groups.iter().map(|group| {
         let origin = match group.origin {
             KeyOrigin::Generated => both("拠点による分散生成", "generated"),
@@ -71,6 +71,11 @@ fn keys(keys: &Keys) -> Markup {
 }
 
 fn ending(ending: &Ending) -> Markup {
+    ending_row(ending, |count, needed| format!("{count} 拠点（必要 {needed}）"))
+}
+
+/// `in_japanese` words the numbers of given and needed receipts.
+pub(in crate::page) fn ending_row(ending: &Ending, in_japanese: fn(usize, usize) -> String) -> Markup {
     let receipt = |node: NodeId, at: UnixMillis, position: u64, mark: &str| {
         let [_, after] = duration(at.0.saturating_sub(ending.at.0));
         html! { span.receipt { b { (node.get()) (mark) ":" } " +" (after) " #" (position) } " " }
@@ -94,7 +99,7 @@ fn ending(ending: &Ending) -> Markup {
         td { (holder(&ending.holder)) }
         td { (names(&ending.officers)) }
         td {
-            div.inline { (both(&format!("{count} 拠点（必要 {needed}）"), &format!("{count} sites ({needed} needed)"))) }
+            div.inline { (both(&in_japanese(count, needed), &format!("{count} sites ({needed} needed)"))) }
             @match ending.kind {
                 EndingKind::Revocation => @for given in &ending.receipts { (receipt(given.node, given.at, given.position, "")) },
                 EndingKind::Destruction => @for given in &ending.erasures {

@@ -8,13 +8,13 @@
 //! digests, and the parts that each party attests. It uses the `Display` of no such type.
 
 pub(super) mod bits;
-mod criteria;
-mod custody;
+pub(super) mod criteria;
+pub(super) mod custody;
 pub(super) mod formats;
 mod layout;
 mod operation;
 pub(super) mod plot;
-mod signing;
+pub(super) mod signing;
 
 pub(crate) use formats::is_hidden;
 pub(crate) use layout::{DATA_END, DATA_START, FORMAT, render};

@@ -62,7 +62,7 @@ pub(super) fn tables(facts: &Facts) -> Markup {
     }
 }
 
-fn sample(facts: &Facts) -> Markup {
+pub(in crate::page) fn sample(facts: &Facts) -> Markup {
     let sample = &facts.sample;
     let defects = sample.defects.iter().map(|defect| {
         let check = match defect.kind {

@@ -4,7 +4,9 @@ use maud::{Markup, html};
 
 use super::bits::{both, remark, table, text};
 use super::formats::plain;
-use crate::{Answer, Criterion, Opinion, Outcome, Part, Party, SignedReport, Status};
+use crate::page::v1::criteria::{answer, outcome};
+pub(super) use crate::page::v1::criteria::{opinion, party_name};
+use crate::{Criterion, Outcome, Part, Party, SignedReport, Status};
 
 pub(super) fn summary(signed: &SignedReport) -> Markup {
     let rows = signed.report.criteria.iter().map(|criterion| {
@@ -68,28 +70,6 @@ pub(super) fn details(signed: &SignedReport, part: Part) -> Markup {
     }
 }
 
-pub(super) const fn party_name(party: Party) -> [&'static str; 2] {
-    match party {
-        Party::Preparer => ["作成者", "Preparer"],
-        Party::Custodian => ["鍵預かり事業者", "Custodian"],
-        Party::Ca => ["認証局", "CA"],
-    }
-}
-
-pub(super) fn opinion(opinion: Opinion) -> Markup {
-    let (class, japanese, english) = match opinion {
-        Opinion::Confirmed => ("met", "確認した", "Confirmed"),
-        Opinion::Denied => ("not-met", "否認した", "Denied"),
-        Opinion::Noted => ("note", "所見あり", "Noted"),
-        Opinion::Blank => ("missing", "未回答", "Open"),
-    };
-    html! { span.opinion.(class) { (both(japanese, english)) } }
-}
-
-fn answer<'a>(signed: &'a SignedReport, party: Party, criterion: &Criterion) -> Option<&'a Answer> {
-    signed.signed_by(party)?.answers.criteria.get(&criterion.id)
-}
-
 /// Each status has a symbol, so that it can be read without colour.
 fn status(criterion: &Criterion) -> Markup {
     let (class, japanese, english) = match criterion.status {
@@ -99,15 +79,4 @@ fn status(criterion: &Criterion) -> Markup {
         Status::ToAttest => ("to-attest", "△ 要確認", "△ To attest"),
     };
     html! { span.status.(class) { (both(japanese, english)) } }
-}
-
-fn outcome(outcome: Outcome) -> Markup {
-    let (class, japanese, english) = match outcome {
-        Outcome::Passed => ("met", "合格", "Passed"),
-        Outcome::Failed => ("not-met", "不合格", "Failed"),
-        Outcome::Unknown => ("not-met", "不明", "Unknown"),
-        Outcome::ToAttest => ("to-attest", "要確認", "To attest"),
-        Outcome::Note => ("note", "参考", "Note"),
-    };
-    html! { span.mark.(class) { (both(japanese, english)) } }
 }

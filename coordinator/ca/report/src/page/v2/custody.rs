@@ -1,14 +1,13 @@
 //! The tables of keys, revocations, destructions and refreshes.
 
 use maud::{Markup, html};
-use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{NodeId, UnixMillis};
 
-use super::bits::{both, heading, holder, list, names, nodes, number, remark, table, time};
-use super::formats::{duration, plain, total};
+use super::bits::{both, heading, holder, number, remark, table, time};
+use super::formats::{duration, total};
 use super::plot::{BLUE, plot};
 use super::words::excerpt;
-use crate::facts::{Ending, EndingKind, Facts, KeyOrigin, Keys, Listing, Supplement};
+use crate::facts::{Ending, EndingKind, Facts, Listing, Supplement};
+use crate::page::v1::custody::{ending_row, keys};
 
 pub(super) fn tables(facts: &Facts, more: &Supplement) -> Markup {
     let of_kind = |kind| {
@@ -78,75 +77,8 @@ fn listings(all: &[Listing]) -> Markup {
     })
 }
 
-fn keys(keys: &Keys) -> Markup {
-    let rows = keys.groups.iter().map(|group| {
-        let origin = match group.origin {
-            KeyOrigin::Generated => both("拠点による分散生成", "generated"),
-            KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
-            KeyOrigin::Imported => both("インポート", "imported"),
-        };
-        let state = match group.state {
-            CredentialState::Generating => both("生成中", "generating"),
-            CredentialState::Generated => both("生成済み", "generated"),
-            CredentialState::Certified => both("証明書登録済み", "certified"),
-            CredentialState::Active => both("有効", "active"),
-            CredentialState::Suspended => both("一時停止", "suspended"),
-            CredentialState::Revoked => both("失効", "revoked"),
-            CredentialState::Destroyed => both("廃棄済み", "destroyed"),
-        };
-        html! {
-            td.inline { (origin) }
-            td { (list(group.suite.as_deref().map(plain))) }
-            td.inline { (state) }
-            (number(group.keys))
-        }
-    });
-    let all = total(keys.groups.iter().map(|group| group.keys));
-    let sum = html! { td.inline colspan="3" { (both("合計", "Total")) } (number(all)) };
-    table(&[["由来", "Origin"], ["署名方式", "Suite"], ["状態", "State"], ["件数", "Keys"]], rows.chain([sum]))
-}
-
 fn ending(ending: &Ending) -> Markup {
-    let receipt = |node: NodeId, at: UnixMillis, position: u64, mark: &str| {
-        let [_, after] = duration(at.0.saturating_sub(ending.at.0));
-        html! { span.receipt { b { (node.get()) (mark) ":" } " +" (after) " #" (position) } " " }
-    };
-    let (count, needed) = match ending.kind {
-        EndingKind::Revocation => (ending.receipts.len(), ending.receipts_needed),
-        EndingKind::Destruction => (ending.erasures.len(), ending.erasures_owed.len()),
-    };
-    let is_missing = |node: &&NodeId| ending.erasures.iter().all(|erasure| erasure.node != **node);
-    let missing: Vec<_> = ending.erasures_owed.iter().filter(is_missing).collect();
-    let end = match ending.kind {
-        EndingKind::Revocation => needed.checked_sub(1).and_then(|last| ending.receipts.get(last)).map(|last| last.at),
-        EndingKind::Destruction => {
-            let owed = ending.erasures.iter().filter(|erasure| ending.erasures_owed.contains(&erasure.node));
-            owed.map(|erasure| erasure.at).max().filter(|_| missing.is_empty())
-        }
-    };
-    let late = ending.late_signatures;
-    html! {
-        td { (time(ending.at)) }
-        td { (holder(&ending.holder)) }
-        td { (names(&ending.officers)) }
-        td {
-            div.inline { (both(&format!("{count} か所（必要 {needed} か所）"), &format!("{count} sites ({needed} needed)"))) }
-            @match ending.kind {
-                EndingKind::Revocation => @for given in &ending.receipts { (receipt(given.node, given.at, given.position, "")) },
-                EndingKind::Destruction => @for given in &ending.erasures {
-                    (receipt(given.node, given.at, given.position, if given.proved { "" } else { "*" }))
-                },
-            }
-            @if !missing.is_empty() { div.inline.not-met { (both("未提出の拠点", "Missing sites")) ": " (nodes(missing)) } }
-            @if late > 0 { div.inline.not-met { (both("受領後の部分署名", "Partial signatures afterwards")) ": " (late) } }
-        }
-        td.word {
-            @match end.map(|end| duration(end.0.saturating_sub(ending.at.0))) {
-                Some([japanese, english]) => (both(&japanese, &english)),
-                None => span.not-met { (both("未完了", "Unfinished")) },
-            }
-        }
-    }
+    ending_row(ending, |count, needed| format!("{count} か所（必要 {needed} か所）"))
 }
 
 fn refreshes(facts: &Facts, more: &Supplement) -> Markup {

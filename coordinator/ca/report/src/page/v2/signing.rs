@@ -6,7 +6,8 @@ use super::bits::{both, heading, holder, names, number, remark, table, time};
 use super::formats::{hex, plain};
 use super::plot::{BLUE, GREY, ORANGE, plot};
 use super::words::{self, excerpt};
-use crate::facts::{Binding, DefectKind, Facts, RefusalOf};
+use crate::facts::{Binding, Facts, RefusalOf};
+use crate::page::v1::signing::sample;
 
 pub(super) fn tables(facts: &Facts) -> Markup {
     let activity = &facts.activity;
@@ -51,24 +52,5 @@ pub(super) fn tables(facts: &Facts) -> Markup {
             "The sample has the sessions of signatures that were drawn at random. It is not a check of every signature.",
         ))
         (sample(facts))
-    }
-}
-
-fn sample(facts: &Facts) -> Markup {
-    let sample = &facts.sample;
-    let defects = sample.defects.iter().map(|defect| {
-        let check = match defect.kind {
-            DefectKind::Card => both("カードの署名または証明書が無効", "Invalid card signature or certificate"),
-            DefectKind::Consent => both("セッションが認めていない要求", "Request that the session did not authorize"),
-            DefectKind::Replay => both("要求番号の再利用または範囲外", "Request number reused or out of range"),
-            DefectKind::OfficerKey => both("担当者の鍵による要求", "Request by an officer's key"),
-            DefectKind::Role => both("資格のない証明書", "Certificate without the role"),
-        };
-        html! { td { code.id { (hex(defect.session)) } } td.not-met { (check) } }
-    });
-    html! {
-        @if !sample.defects.is_empty() { (table(&[["セッション", "Session"], ["不合格の理由", "Failure"]], defects)) }
-        @if sample.sessions.is_empty() { (table(&[], [])) }
-        div.sessions { @for session in &sample.sessions { code.id { (hex(session)) } } }
     }
 }
