@@ -241,3 +241,18 @@ fn a_rotation_moves_a_file_kek_into_the_token() {
         assert!(open(KekSource::Pkcs11(token)).unwrap().share_record(credential, epoch).unwrap().is_some());
     });
 }
+
+#[test]
+#[ignore = "needs SoftHSM2"]
+fn a_token_without_aes_gcm_is_refused_before_its_pin_is_tried() {
+    with_softhsm(|hsm| {
+        let directory = tempfile::tempdir().unwrap();
+        hsm.must_make_token("warifu");
+        let check = || Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1)).check_mechanisms();
+        check().unwrap();
+        let file = std::env::var_os("SOFTHSM2_CONF").unwrap();
+        fs::write(&file, fs::read_to_string(&file).unwrap() + "slots.mechanisms = CKM_AES_KEY_GEN\n").unwrap();
+        hsm.pkcs11.clone().finalize().unwrap();
+        assert!(matches!(check(), Err(KekError::Mechanisms { .. })));
+    });
+}

@@ -95,7 +95,7 @@ impl Pkcs11Kek {
     }
 
     /// Fails if the token is there and says that it lacks a mechanism. It needs no PIN.
-    pub(crate) fn check_mechanisms(&self) -> Result<(), KekError> {
+    pub fn check_mechanisms(&self) -> Result<(), KekError> {
         let listed = || {
             let module = self.module().ok()?;
             module.get_mechanism_list(self.find_token(&module).ok()?).ok()

@@ -13,8 +13,8 @@ use warifu_core::directory::{key_histories, known_key};
 use warifu_core::registry::{self, Registry as _};
 use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
-    AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, ExaminedLog, LogId, Presence, SignedCall, SiteFacts,
-    Sought, Testimony,
+    AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, ExaminedLog, LogId, SignedCall, SiteFacts, Sought,
+    Testimony,
 };
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::OrderReply;
@@ -179,14 +179,16 @@ impl AuditService {
                     .and_then(|note| open_cosigned(note, &cluster).ok())
                     .filter(|opened| opened.log == log.id());
                 let erased_through = erased_through.max(archive.retention().map_err(failed)?.log_erased_through);
-                let asked =
-                    Examination { sought: &sought, margin_millis, now, cosigned: cosigned.as_ref(), erased_through };
+                let asked = Examination {
+                    sought: &sought,
+                    margin_millis,
+                    now,
+                    cosigned: cosigned.as_ref(),
+                    erased_through,
+                    is_confirmed: gate.is_open(),
+                };
                 log.catch_up(&state, || start.elapsed() < CATCH_UP_DEADLINE / 2);
-                let mut findings = log.examine(&asked, || start.elapsed() < CATCH_UP_DEADLINE);
-                findings
-                    .iter_mut()
-                    .filter(|found| **found == Presence::Absent && !gate.is_open())
-                    .for_each(|found| *found = Presence::Unconfirmed);
+                let findings = log.examine(&asked, || start.elapsed() < CATCH_UP_DEADLINE);
                 let erased = log.log().positions().map_or(0, |positions| positions.start);
                 logs.push(ExaminedLog { log: log.id(), checkpoint: cosigned.and(checkpoint), erased, findings });
             }

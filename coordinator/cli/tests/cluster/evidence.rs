@@ -179,3 +179,29 @@ async fn each_signature_is_proved_on_its_own_and_what_it_does_not_cover_is_named
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn a_thousand_equal_documents_hide_nothing_from_a_proof_or_a_sample() -> anyhow::Result<()> {
+    // Both sites sign every document, so each log has more than a search returns.
+    let mut run = crate::cluster::running().await?;
+    let doctors =
+        [(run.holder("quiet", "Medical Doctor").await?, 1), (run.holder("busy", "Medical Doctor").await?, 1_010)];
+    run.cluster.stop_node(node(3));
+    run.cluster.wait_ready(READY).await?;
+    let (desk, mut busy) = (Desk { run: &run }, None);
+    for (doctor, documents) in doctors {
+        let file = desk.path(&format!("{documents}.session"));
+        let mut session = doctor.log_in(&run.cluster, &file, KeyKind::Ed25519, 2_000).await?;
+        for _ in 0..documents {
+            let signed = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?;
+            fs::write(desk.path("last.xml"), signed.xml)?;
+        }
+        busy = Some(session.session());
+    }
+    desk.by("security-1", 0, "audit prove last.xml --out last.evidence --officer")?;
+    let report = desk.by("security-1", 3, "audit report --from yesterday --to now --officer")?.json()?;
+    let sample = &report["report"]["facts"]["sample"];
+    ensure!(sample["sessions"].as_array().is_some_and(|all| all.contains(&serde_json::json!(busy))), "{sample}");
+    Ok(())
+}

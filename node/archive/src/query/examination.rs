@@ -28,6 +28,8 @@ pub struct Examination<'a> {
     pub cosigned: Option<&'a OpenedCheckpoint>,
     /// The last month whose entries an order has erased.
     pub erased_through: Option<Period>,
+    /// Whether the other sites have confirmed the store. An unconfirmed one may be an old copy.
+    pub is_confirmed: bool,
 }
 
 impl IndexedLog {
@@ -115,6 +117,8 @@ impl IndexedLog {
         } else if !self.is_live && self.log().positions()?.start > 0 && self.begins_after(from) {
             // The copy may lack more than the order has erased.
             Presence::Damaged
+        } else if !asked.is_confirmed {
+            Presence::Unconfirmed
         } else {
             Presence::Absent
         })

@@ -358,7 +358,7 @@ proptest! {
 
 #[test]
 fn a_signature_is_absent_only_from_a_log_that_is_whole_for_its_time() {
-    use Presence::{Absent, CopyEnds, Damaged, Erased, Logged, TooEarly, Unread, Unwitnessed};
+    use Presence::{Absent, CopyEnds, Damaged, Erased, Logged, TooEarly, Unconfirmed, Unread, Unwitnessed};
 
     let (mut site, later) = (Site::new(), NOW.plus(1000 * HOUR));
     // The clock has jumped, so the index does not find the signature near its signing time.
@@ -383,12 +383,14 @@ fn a_signature_is_absent_only_from_a_log_that_is_whole_for_its_time() {
         now: later,
         cosigned: Some(&cosigned),
         erased_through: None,
+        is_confirmed: true,
     };
     let examine = |log: &IndexedLog, asked: &Examination<'_>| log.examine(asked, || true);
     assert_eq!(site.indexed.examine(&asked, || false), [Unread; 2]);
     assert_eq!(examine(&site.indexed, &asked), [Logged, Absent]);
     assert_eq!(examine(&site.indexed, &Examination { now: NOW.plus(1000), ..asked }), [TooEarly; 2]);
     assert_eq!(examine(&site.indexed, &Examination { cosigned: None, ..asked }), [Unwitnessed; 2]);
+    assert_eq!(examine(&site.indexed, &Examination { is_confirmed: false, ..asked }), [Unconfirmed; 2]);
     let other = OpenedCheckpoint { checkpoint: Checkpoint { root: [9; 32].into(), ..checkpoint }, ..cosigned.clone() };
     assert_eq!(examine(&site.indexed, &Examination { cosigned: Some(&other), ..asked }), [Damaged; 2]);
 

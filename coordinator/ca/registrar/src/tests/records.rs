@@ -174,6 +174,7 @@ async fn a_damaged_record_is_named_and_a_lost_store_comes_back_only_from_a_backu
     rusqlite::Connection::open(&database).unwrap().execute(damage, [&damaged[0]]).unwrap();
     let page = store.page(&[], 0).unwrap();
     assert_eq!((&page.applications[..], &page.damaged), (&stored[1..], &damaged));
+    assert_eq!(page.damaged_credentials, [stored[0].standing.credential]);
     assert_eq!(back_up("second").unwrap().damaged, damaged);
 
     drop(store);

@@ -6,14 +6,14 @@ use anyhow::{Context as _, ensure};
 use rcgen::{PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_api::Problem;
-use warifu_application::{Application, RegistrarClient, SignedDecision, Stage, Verdict};
+use warifu_application::{Application, LicenceFinding, RegistrarClient, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{Anchors, Sitting};
+use warifu_desk::applications::{Anchors, Sitting, hold_back};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::{Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
-use warifu_protocol::{Blob, Enrolment, Fault, OrderCommand, SubjectFields};
+use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
 use warifu_testkit::{eventually, http, until};
 use warifu_threshold::rsa::KeySize;
@@ -368,6 +368,40 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
     let pinned = first_answer(&office, &signed, "pinned", &format!("roster_pin = '{}'", "7".repeat(64))).await?;
     ensure!(pinned.contains("serves a roster that is refused"), "{pinned}");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_record_a_hidden_holder_and_a_released_desk_let_nobody_pass() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let signed = office.apply(&[Step::Accept]).await?;
+    let damaged = json!({ "applications": [], "next": null, "damaged_credentials": [signed.credential()] });
+    office.desk_to_registrar.edit(move |_, body| *body = damaged.clone());
+    let mut items = office.open_orders(&signed).await?;
+    hold_back(&office.registrar.client, &mut items).await?;
+    ensure!(matches!(&items[0].state, InboxState::Blocked { reason } if reason.contains("damaged")));
+    office.desk_to_registrar.be_honest();
+    office.complete(Step::Deal, &signed).await?;
+    office.complete(Step::Install, &signed).await?;
+
+    let is_refused_to_released_desk = |verdict| {
+        let decision =
+            SignedDecision::new(signed.application.cluster, signed.id, verdict, office.officer(Step::Refuse), now())?;
+        let answer = office.desk_to_registrar.post("/v1/decisions", &json!(decision))?;
+        ensure!(answer.status == 409 && answer.body.to_string().contains("0.4.0"), "{answer:?}");
+        Ok(())
+    };
+    let register = fs::read_to_string(&office.files.register_file)?;
+    fs::write(&office.files.register_file, "half a file")?;
+    office.true_registrar.fresh_dossier(&signed.id.to_string()).await?;
+    is_refused_to_released_desk(Verdict::Accept { checked: Some("seen".parse()?) })?;
+
+    fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
+    office
+        .registrar_to_coordinator
+        .edit(|_, body| edit_at(body, "/holders/*/suspended_by_order", &|value| *value = true.into()));
+    let rows = eventually(async || Ok(office.true_registrar.licences("").await?.rows)).await?;
+    ensure!(matches!(&rows[..], [row] if row.finding == LicenceFinding::Withdrawn), "{rows:?}");
+    is_refused_to_released_desk(Verdict::Refuse { reason: "withdrawn".parse()? })
 }
 
 /// Starts another registrar with a further setting, and returns its answer to an application.

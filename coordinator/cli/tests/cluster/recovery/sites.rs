@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::{eventually, node, until};
+use warifu_testkit::{eventually, http, metric_value, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, words};
@@ -152,8 +152,11 @@ impl Running {
         let path = desk.path(&format!("{place}/config.toml"));
         fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", "[node]\nroster = '../../roster.json'\n"))?;
         self.cluster.start_node(node(site))?;
-        self.cluster.wait_ready(READY).await?;
-        until("the site is repaired", async || Ok(self.admin(site, "work")?["work"]["shares_missing"] == 0)).await
+        until("the site is repaired", async || Ok(self.admin(site, "work")?["work"]["shares_missing"] == 0)).await?;
+        let page = http::get(self.cluster.node_http(node(site)).context("an address")?, "/metrics").await?.text();
+        let stored = metric_value(&page, "warifu_node_shares_stored");
+        ensure!(stored >= Some(1.0), "the site says that it misses no share, and has {stored:?}");
+        Ok(self.cluster.wait_ready(READY).await?)
     }
 
     /// Has a holder log in and sign, and saves the document under this name.

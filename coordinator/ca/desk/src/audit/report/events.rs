@@ -150,7 +150,10 @@ fn incident(found: &FoundEntry) -> Option<Incident> {
 /// Returns the orders about retention up to the end of the period.
 pub(super) async fn retention_orders(reader: &Reader<'_>) -> Result<Vec<RetentionChange>, AuditError> {
     let filter = Filter { to: Some(reader.period.to), ..of_kinds(&["retention-set", "cards-erased", "log-erased"]) };
-    let mut found = reader.look_up(&filter, Records::Include, None).await?;
+    Ok(retention_changes(reader, reader.look_up(&filter, Records::Include, None).await?))
+}
+
+fn retention_changes(reader: &Reader<'_>, mut found: Vec<FoundEntry>) -> Vec<RetentionChange> {
     let change = |found: &FoundEntry| {
         let Command::Order(order) = kept(found)?.command else { return None };
         let OrderCommand::Retention(what) = order.body.command else { return None };
@@ -171,7 +174,7 @@ pub(super) async fn retention_orders(reader: &Reader<'_>) -> Result<Vec<Retentio
             warifu_pages::text!("保存期間に関する指示の原本がない。", "no site has kept an order about retention"),
         );
     }
-    Ok(changes)
+    changes
 }
 
 pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditError> {
@@ -237,4 +240,34 @@ pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError
         eras.entry(ended.count()).or_default().push(counts);
     }
     Ok(Activity::of(buckets, reader.auditor.cluster().threshold, &Vec::from_iter(eras.into_values())))
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::audit_query::{Labels, Record};
+    use warifu_protocol::{AuditEntry, Blob, LogId};
+    use warifu_report::Period;
+    use warifu_testkit::{NOW, Officers, node};
+
+    use super::*;
+    use crate::Silent;
+    use crate::audit::Auditor;
+
+    #[tokio::test]
+    async fn a_retention_order_that_no_site_has_kept_is_a_gap() -> Result<(), AuditError> {
+        let auditor = Auditor::of_archives(&Officers::default().found(|_| {}), &[], &Silent).await?;
+        let reader = Reader::new(&auditor, Period { from: NOW, to: NOW.plus(1) });
+        let (entry, kind) = (Sha256::new([1; 32]), "log-erased".to_owned());
+        let found = FoundEntry {
+            log: LogId { node: node(1), store: 0 },
+            position: 0,
+            bytes: Blob::default(),
+            entry: AuditEntry::new(NOW, AuditEvent::EntryApplied { index: 1, entry, kind, refusal: None }),
+            labels: Labels::default(),
+            record: Record::Missing { reason: "damaged".to_owned() },
+        };
+        assert!(retention_changes(&reader, vec![found]).is_empty());
+        assert!(reader.into_gaps()[0].iter().any(|gap| gap.reason.en.contains("an order about retention")));
+        Ok(())
+    }
 }
