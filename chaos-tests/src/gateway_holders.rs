@@ -2,7 +2,8 @@
 //!
 //! Both gateways use the same cluster and sign in turn, so that what else the machine does falls on both. Every holder
 //! has an RSA-2048 key of their own. The larger gateway is then measured again while the documents of one holder hang on
-//! their way to the cluster, and the cluster refuses those of another.
+//! their way to the cluster, and the cluster refuses those of another. Last, a prescription is verified before and after
+//! the cluster and the gateway have loaded a large CRL.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,8 +23,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use warifu_agent::SignedResponse;
-use warifu_agent::gateway::{Running, start};
+use warifu_agent::gateway::{GatewayConfig, Running, start};
+use warifu_agent::{SignedResponse, TrustConfig};
 use warifu_api::ApiClient;
 use warifu_client::card::{Card, CardDescription, CardError, Pin, PinEntry, PinState};
 use warifu_client::clock::now;
@@ -33,7 +34,7 @@ use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, Name};
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{LocalCluster, TrialGateway};
-use warifu_trial::pki::signing_validity;
+use warifu_trial::pki::{list_times, signing_validity};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::fixture::Fixture;
@@ -51,6 +52,7 @@ const REFUSED_AT_ONCE: usize = 16;
 const STALL_BYTES: usize = 100 * 1024;
 /// Holders that are enrolled at once. The cluster takes four dealings at a time.
 const ENROLMENTS_AT_ONCE: usize = 3;
+const CRL_ENTRIES: u64 = 100_000;
 /// Longer than a gateway's own retries.
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -82,6 +84,10 @@ pub struct Report {
     disturbed_ratio: f64,
     /// The documents that the cluster refused meanwhile.
     refused: u64,
+    /// A verification with an empty CRL, and with a large one.
+    verifications: [Spread; 2],
+    /// The second over the first, at the median.
+    crl_ratio: f64,
 }
 
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
@@ -105,9 +111,22 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     }
     PROGRESS.tell("signing beside slow and refused documents")?;
     let (disturbed, refused) = disturb(&many, &link, &doctors, options.documents).await?;
+    PROGRESS.tell("verifying")?;
+    let verifications = verify(cluster, &one, &doctors[0].name, options.documents).await?;
+    let crl_ratio = verifications[1].p50_us / verifications[0].p50_us;
     let (one, many) = (of_one.spread(), of_many.spread());
     let (ratio, disturbed_ratio) = (many.p50_us / one.p50_us, disturbed.p50_us / many.p50_us);
-    Ok(Report { holders: options.holders, one, many, ratio, disturbed, disturbed_ratio, refused })
+    Ok(Report {
+        holders: options.holders,
+        one,
+        many,
+        ratio,
+        disturbed,
+        disturbed_ratio,
+        refused,
+        verifications,
+        crl_ratio,
+    })
 }
 
 /// Times the other holders' documents beside those of two holders in trouble. Returns the number of refusals too.
@@ -141,6 +160,36 @@ async fn disturb(gateway: &Gateway, link: &Link, doctors: &[Doctor], documents: 
     let refusals = refusals.load(Ordering::Relaxed);
     ensure!(refusals > 0, "no document was refused; time more documents");
     Ok((spread, refusals))
+}
+
+/// Times verifications with an empty CRL, and with a large one both at the cluster and in the gateway's `[trust]`.
+async fn verify(cluster: &LocalCluster, gateway: &Gateway, holder: &Name, rounds: u32) -> anyhow::Result<[Spread; 2]> {
+    let body = json!({ "xml": gateway.answer(holder, "first").await?.xml });
+    let measure = async || {
+        let mut times = Latencies::default();
+        for _ in 0..rounds {
+            let started = Instant::now();
+            let report: Value = gateway.client.post("/v1/verify", &body).await?;
+            times.record(started.elapsed());
+            ensure!(report["signatures"][0]["checks"]["revocation"] == "passed", "{report}");
+            // This keeps below the coordinator's rate limit.
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        Ok(times.spread())
+    };
+    let before = measure().await?;
+    let serials = (0..CRL_ENTRIES).map(|number| CertificateSerial::new(&(1 << 56 | number).to_be_bytes()));
+    let (from, until) = list_times(now());
+    let (crl, file) = (
+        cluster.hpki.crl(now().0, &serials.collect::<Result<Vec<_>, _>>()?, from, until)?,
+        cluster.directory().join("large.crl"),
+    );
+    std::fs::write(&file, &crl)?;
+    let trust = Some(TrustConfig { crls: vec![file.display().to_string()], ..TrustConfig::default() });
+    gateway.running.replace_tenants(GatewayConfig { trust, ..gateway.config.clone() })?;
+    cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
+    warifu_testkit::until("the gateway has the CRL", async || Ok(gateway.config.state.join("crls").exists())).await?;
+    Ok([before, measure().await?])
 }
 
 /// The way to the coordinator, on which large requests hang.
@@ -194,7 +243,8 @@ impl Link {
 /// A running gateway, and its application's client.
 struct Gateway {
     client: ApiClient,
-    _running: Running,
+    running: Running,
+    config: GatewayConfig,
 }
 
 impl Gateway {
@@ -206,7 +256,7 @@ impl Gateway {
         config.coordinators.urls = vec![link.url.clone()];
         config.https.mutual_listen = Some(([127, 0, 0, 1], 0).into());
         config.applications[0].spki = Some(application.spki);
-        let running = start(config).await?;
+        let running = start(config.clone()).await?;
         let facility = LocalCluster::CLINIC.parse()?;
         for doctor in doctors.iter_mut() {
             running.log_in(&facility, &doctor.name, &mut doctor.card, &Pin::on_reader()).await?;
@@ -219,7 +269,7 @@ impl Gateway {
             proxy: None,
             timeout: DEADLINE,
         };
-        let gateway = Self { client: connection.client()?, _running: running };
+        let gateway = Self { client: connection.client()?, running, config };
         for doctor in doctors.iter() {
             gateway.sign(&doctor.name, "first").await?;
         }
@@ -310,17 +360,20 @@ impl Card for CardInMemory {
 
 impl Outcome for Report {
     fn passes(&self) -> bool {
-        self.ratio.max(self.disturbed_ratio) <= RATIO_MAX && self.disturbed.max_us < HELD_UP.as_secs_f64() * 1e6
+        self.ratio.max(self.disturbed_ratio).max(self.crl_ratio) <= RATIO_MAX
+            && self.disturbed.max_us < HELD_UP.as_secs_f64() * 1e6
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { holders, one, many, ratio, disturbed, disturbed_ratio, refused } = self;
+        let Self { holders, one, many, ratio, disturbed, disturbed_ratio, refused, verifications, crl_ratio } = self;
         writeln!(f, "{} documents at each gateway, with RSA-2048 keys", one.count)?;
         writeln!(f, "  {:>4} holder logged in   {one}", 1)?;
         writeln!(f, "  {holders:>4} holders logged in  {many}")?;
         writeln!(f, "  beside a slow document and {refused} refused ones  {disturbed}")?;
+        writeln!(f, "  a verification with an empty CRL  {}", verifications[0])?;
+        writeln!(f, "  with CRLs of {CRL_ENTRIES} entries, {crl_ratio:.2} times as long  {}", verifications[1])?;
         let verdict = if self.passes() { "passed" } else { "FAILED" };
         write!(
             f,

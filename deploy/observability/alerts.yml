@@ -626,6 +626,30 @@ groups:
           summary: "Gateway {{ $labels.gateway }} cannot sign. Its /readyz gives the reason."
           runbook: "deploy/runbooks/gateway-down.md"
 
+      - alert: WarifuGatewayFacilityNotReady
+        expr: count by (gateway) (warifu_gateway_facility_ready == 0) and on (gateway) warifu_gateway_ready == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value }} facilities of gateway {{ $labels.gateway }} are refused or could not be checked. Its /readyz names them."
+          runbook: "deploy/runbooks/gateway-down.md"
+
+      - alert: WarifuGatewayCrlFailing
+        expr: warifu_gateway_crl_problems > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Gateway {{ $labels.gateway }} cannot renew a CRL of another CA. Its /readyz names the source."
+          runbook: "deploy/runbooks/gateway-down.md"
+
+      - alert: WarifuGatewayReloadFailed
+        expr: warifu_gateway_reload_failed == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The last reload of gateway {{ $labels.gateway }} failed. Its log gives the reason."
+          runbook: "deploy/runbooks/gateway-down.md"
+
       - alert: WarifuGatewayCertificateExpiring
         expr: warifu_gateway_https_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         for: 5m

@@ -7,6 +7,7 @@
 #![warn(missing_docs)]
 
 mod audit;
+mod checks;
 mod client;
 mod crls;
 mod facts;
@@ -29,6 +30,7 @@ pub mod version;
 mod views;
 
 pub use audit::{AuditAnswers, AuditBody, AuditFailure};
+pub use checks::{CardAnswer, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
 pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,

@@ -35,6 +35,12 @@ pub const CRLS: &str = "/v1/crls";
 pub const CRL_DETAILS: &str = "/v1/crls/details";
 /// `POST` [`RevocationsBody`](crate::RevocationsBody) (ca): looks certificates up in the active CRLs.
 pub const REVOCATIONS: &str = "/v1/revocations";
+/// `POST` [`TerminalsBody`](crate::TerminalsBody) (platform): checks that holders can log in at these terminals.
+pub const CHECK_TERMINALS: &str = "/v1/checks/terminals";
+/// `POST` [`CardShown`](crate::CardShown) (platform): checks that a bound card can log in.
+pub const CHECK_CARD: &str = "/v1/checks/card";
+/// `POST` [`RevocationsBody`](crate::RevocationsBody) (platform): looks signing certificates up in the active CRLs.
+pub const CHECK_SIGNERS: &str = "/v1/checks/signers";
 /// `GET` (ca, operations, auditor): a page of credentials; query `after`, `limit`.
 pub const CREDENTIALS: &str = "/v1/credentials";
 /// `POST` a `DirectoryQuery` (ca, operations, auditor): searches for holders, or lists sessions, facilities, terminals

@@ -223,7 +223,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Facility(group) => facility::run(group.command, Console::new(group.json)).await?,
             Command::Crl(group) => crl::run(group.command, Console::new(group.json)).await?,
             Command::Session(group) => session::run(group.command, Console::new(group.json)).await?,
-            Command::Card(group) => card::run(group.command, Console::new(group.json))?,
+            Command::Card(group) => card::run(group.command, Console::new(group.json)).await?,
             Command::Terminal(group) => terminal::run(group.command, Console::new(group.json)).await?,
             #[cfg(feature = "embedded")]
             Command::Gateway(command) => crate::commands::gateway::run(command, Console::new(false)).await?,

@@ -10,8 +10,8 @@ use comfy_table::{ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 use serde::Serialize;
-use warifu_client::text::half_width;
 use warifu_desk::Progress;
+use warifu_pki::folding::half_width;
 use warifu_protocol::printable;
 
 /// A confirmation prompt was declined or failed.

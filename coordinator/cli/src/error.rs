@@ -71,6 +71,10 @@ pub(crate) enum CommandError {
     #[cfg(feature = "embedded")]
     #[error("the gateway stopped after a fault; see its log")]
     GatewayStopped,
+    #[error("the dispensing is not signed: {0}. Ask the prescribing facility")]
+    NotDispensed(String),
+    #[error("{0} check(s) failed")]
+    ChecksFailed(usize),
     #[error(transparent)]
     TrialCard(#[from] TrialCardError),
     #[error("the card's certificate is invalid")]

@@ -12,7 +12,7 @@ use warifu_api::{CardShown, HolderCredential, InterfaceVersion, Problem, Problem
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
-use warifu_protocol::{Fault, Name, Refusal, Sha256};
+use warifu_protocol::{Fault, Name, Refusal, SpkiHash};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
@@ -31,17 +31,28 @@ pub(super) async fn credential_by_card(
     body: UnreadBody,
 ) -> Result<Json<HolderCredential>, ProblemResponse> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
+    Ok(Json(seen(bound(&app, &shown).await?.credential, version)))
+}
+
+/// A card that is bound, or about to be.
+pub(super) struct BoundCard {
+    pub(super) card: Certificate,
+    pub(super) issuer: SpkiHash,
+    pub(super) credential: CredentialView,
+}
+
+pub(super) async fn bound(app: &App, shown: &CardShown) -> Result<BoundCard, Problem> {
     let card = parse(shown.card_certificate.as_slice())?;
-    for digest in digests(&app, &card, &shown)? {
-        if let Some(view) = find(&app, CredentialSelector::Card(digest)).await?
+    for issuer in issuers(app, &card, shown)? {
+        if let Some(view) = find(app, CredentialSelector::Card(serial_digest(issuer, card.serial()))).await?
             && is_card_of(&card, &view.credential)
         {
-            return Ok(Json(seen(view.credential, version)));
+            return Ok(BoundCard { card, issuer, credential: view.credential });
         }
     }
     let detail = "this card is not bound to any credential; use another card of the holder, or ask the CA's desk to bind this \
          one";
-    Err(Problem::of(404, ProblemCode::CardUnknown, Fault::Card, detail).into())
+    Err(Problem::of(404, ProblemCode::CardUnknown, Fault::Card, detail))
 }
 
 /// Returns the credential of a holder who has logged in at one of the client's facilities within the last year.
@@ -81,9 +92,8 @@ fn parse(der: &[u8]) -> Result<Certificate, Problem> {
     Certificate::parse(der).map_err(|error| Problem::from(&Refusal::CardRefused { reason: error.to_string() }))
 }
 
-/// Returns the digests under which the registry may know the card: one for each possible issuer, since generations of a
-/// CA share a name.
-fn digests(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<Sha256>, Problem> {
+/// Returns the keys that may have issued the card. Generations of a CA share a name.
+fn issuers(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<SpkiHash>, Problem> {
     if shown.intermediates.len() > INTERMEDIATES_MAX {
         let (what, limit) = ("intermediate certificates".to_owned(), INTERMEDIATES_MAX as u64);
         return Err(Problem::from(&Refusal::TooLarge { what, limit }));
@@ -97,7 +107,7 @@ fn digests(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<Sha25
         let reason = format!("its issuer `{}` is not a CA that the cluster knows", card.issuer());
         return Err(Problem::from(&Refusal::CardRefused { reason }));
     }
-    Ok(issuers.into_iter().map(|issuer| serial_digest(issuer, card.serial())).collect())
+    Ok(issuers)
 }
 
 /// Issuer and serial can be guessed, so that the whole certificate has to be the bound one.

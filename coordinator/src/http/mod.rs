@@ -5,6 +5,7 @@ mod audit;
 mod body;
 mod call_window;
 mod caller;
+mod checks;
 mod clients;
 mod crls;
 mod dealings;

@@ -164,16 +164,22 @@ pub(super) async fn revocations(
     body: UnreadBody,
 ) -> Result<Json<RevocationsAnswer>, ProblemResponse> {
     let Received { value, .. } = body.json::<RevocationsBody>(&app, &caller.client).await?;
-    let fits = |query: &RevocationQuery| Certificate::parse(query.certificate.as_slice()).is_ok();
-    let is_sound = value.certificates.len() <= REVOCATION_QUERIES_MAX && value.certificates.iter().all(fits);
-    let view = if is_sound { read(&app, Read::Revocations(value.certificates)).await? } else { None };
-    match view {
+    match read(&app, Read::Revocations(sound_queries(value)?)).await? {
         Some(View::Revocations(results)) => Ok(Json(RevocationsAnswer { results })),
-        _ => Err(malformed(format!(
-            "the request must contain at most {REVOCATION_QUERIES_MAX} certificates, each in DER"
-        ))
-        .into()),
+        _ => Err(unsound_queries().into()),
     }
+}
+
+pub(super) fn sound_queries(
+    RevocationsBody { certificates }: RevocationsBody,
+) -> Result<Vec<RevocationQuery>, Problem> {
+    let fits = |query: &RevocationQuery| Certificate::parse(query.certificate.as_slice()).is_ok();
+    let is_sound = certificates.len() <= REVOCATION_QUERIES_MAX && certificates.iter().all(fits);
+    if is_sound { Ok(certificates) } else { Err(unsound_queries()) }
+}
+
+fn unsound_queries() -> Problem {
+    malformed(format!("the request must contain at most {REVOCATION_QUERIES_MAX} certificates, each in DER"))
 }
 
 /// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes.
@@ -206,6 +212,6 @@ pub(super) struct RosterQuery {
     pub(super) after: u64,
 }
 
-async fn read(app: &App, read: Read) -> Result<Option<View>, Problem> {
+pub(super) async fn read(app: &App, read: Read) -> Result<Option<View>, Problem> {
     app.nodes.read(&read).await.map_err(|error| read_problem(&error))
 }

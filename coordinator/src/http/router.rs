@@ -75,6 +75,9 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(sessions::close_session_by_card))
         .routes(routes!(holders::credential_by_card))
         .routes(routes!(holders::credential_of_holder))
+        .routes(routes!(super::checks::check_terminals))
+        .routes(routes!(super::checks::check_card))
+        .routes(routes!(super::checks::check_signers))
         .routes(routes!(sign::sign))
         .routes(routes!(orders::relay_order))
         .routes(routes!(super::inbox::change_inbox))
@@ -142,6 +145,9 @@ mod tests {
             paths::SESSION_CLOSE,
             paths::SESSION_CLOSE_BY_CARD,
             paths::CREDENTIAL_BY_CARD,
+            paths::CHECK_TERMINALS,
+            paths::CHECK_CARD,
+            paths::CHECK_SIGNERS,
             paths::CREDENTIAL_OF_HOLDER,
             paths::SIGN,
             paths::ORDERS,

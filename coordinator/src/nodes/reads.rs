@@ -129,6 +129,9 @@ fn newness(view: Option<&View>) -> u64 {
             1 + views.iter().filter_map(|view| view.fresh_until).max().map_or(0, |at| at.0)
         }
         Some(View::OrderApplied(_) | View::RsaKeys(_) | View::Facts(_) | View::Generation(_) | View::Backups(_)) => 1,
+        Some(View::SignerRevocations(views)) => {
+            1 + views.iter().filter_map(|view| view.fresh_until).max().map_or(0, |at| at.0)
+        }
         Some(View::OriginProofs(proofs)) => 1 + proofs.len() as u64,
         Some(View::RosterConsents(page)) => 1 + page.len() as u64,
         Some(View::ConsentRule(rule)) => 1 + rule.demanded_by.len() as u64 + 32 * u64::from(rule.holds),

@@ -12,7 +12,7 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 38] = [
+const ROUTES: [(&str, &str, &str, u16); 41] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
@@ -20,6 +20,9 @@ const ROUTES: [(&str, &str, &str, u16); 38] = [
     ("post", paths::SESSION_CLOSE, "p", 400),
     ("post", paths::SESSION_CLOSE_BY_CARD, "p", 400),
     ("post", paths::CREDENTIAL_BY_CARD, "p", 400),
+    ("post", paths::CHECK_TERMINALS, "p", 400),
+    ("post", paths::CHECK_CARD, "p", 400),
+    ("post", paths::CHECK_SIGNERS, "p", 400),
     ("get", paths::CREDENTIAL_OF_HOLDER, "p", 404),
     ("post", paths::SIGN, "p", 400),
     ("post", paths::ORDERS, "c", 400),

@@ -475,3 +475,39 @@ tests:
             exp_annotations:
               summary: "The cluster has not confirmed 2 logouts at gateway g1."
               runbook: "deploy/runbooks/gateway-down.md"
+
+  - name: a gateway's facilities, CRLs and settings
+    interval: 1m
+    input_series:
+      - { series: 'warifu_gateway_ready{gateway="g1"}', values: "1x70" }
+      - { series: 'warifu_gateway_ready{gateway="g2"}', values: "0x70" }
+      - { series: 'warifu_gateway_facility_ready{gateway="g1",facility="a"}', values: "0x70" }
+      - { series: 'warifu_gateway_facility_ready{gateway="g1",facility="b"}', values: "1x70" }
+      - { series: 'warifu_gateway_facility_ready{gateway="g2",facility="a"}', values: "0x70" }
+      - { series: 'warifu_gateway_crl_problems{gateway="g1"}', values: "1x70" }
+      - { series: 'warifu_gateway_reload_failed{gateway="g1"}', values: "1x70" }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: WarifuGatewayFacilityNotReady }
+      - eval_time: 15m
+        alertname: WarifuGatewayFacilityNotReady
+        exp_alerts:
+          - exp_labels: { severity: ticket, gateway: "g1" }
+            exp_annotations:
+              summary: "1 facilities of gateway g1 are refused or could not be checked. Its /readyz names them."
+              runbook: "deploy/runbooks/gateway-down.md"
+      - { eval_time: 59m, alertname: WarifuGatewayCrlFailing }
+      - eval_time: 60m
+        alertname: WarifuGatewayCrlFailing
+        exp_alerts:
+          - exp_labels: { severity: ticket, gateway: "g1" }
+            exp_annotations:
+              summary: "Gateway g1 cannot renew a CRL of another CA. Its /readyz names the source."
+              runbook: "deploy/runbooks/gateway-down.md"
+      - { eval_time: 4m, alertname: WarifuGatewayReloadFailed }
+      - eval_time: 5m
+        alertname: WarifuGatewayReloadFailed
+        exp_alerts:
+          - exp_labels: { severity: ticket, gateway: "g1" }
+            exp_annotations:
+              summary: "The last reload of gateway g1 failed. Its log gives the reason."
+              runbook: "deploy/runbooks/gateway-down.md"

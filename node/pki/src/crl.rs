@@ -45,6 +45,15 @@ pub struct RevokedEntry {
     pub reason: Option<RevocationReason>,
 }
 
+impl RevokedEntry {
+    /// Returns the date of a routine revocation, whose reason casts no doubt on earlier signatures.
+    #[must_use]
+    pub fn routine_since(&self) -> Option<UnixMillis> {
+        use RevocationReason::{AffiliationChanged, CessationOfOperation, Superseded};
+        matches!(self.reason?, Superseded | AffiliationChanged | CessationOfOperation).then_some(self.since)
+    }
+}
+
 /// Why a certificate was revoked (RFC 5280 section 5.3.1). A certificate on hold counts as revoked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RevocationReason {

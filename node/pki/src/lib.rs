@@ -15,6 +15,7 @@ pub mod crl_scope;
 pub mod csr;
 pub mod enquiry;
 pub mod extensions;
+pub mod folding;
 pub mod hc_role;
 pub mod name;
 mod name_match;

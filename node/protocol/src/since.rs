@@ -83,6 +83,8 @@ pub enum FeatureGate {
     HoldsReleased,
     /// The end and the CRL location of a card are kept from its binding or login on.
     CardValidity,
+    /// The dates of routine revocations of signing certificates are kept.
+    RoutineRevocations,
 }
 
 impl FeatureGate {
@@ -103,7 +105,7 @@ impl FeatureGate {
             | Self::LoginRemembered
             | Self::MoreInCertificates => 2,
             Self::RsaRefresh | Self::StepDeadlines | Self::HoldsReleased => 3,
-            Self::CardValidity => 4,
+            Self::CardValidity | Self::RoutineRevocations => 4,
         }
     }
 }
@@ -191,6 +193,7 @@ impl Read {
             | Self::RosterConsents { .. }
             | Self::ConsentRule
             | Self::Backups
+            | Self::SignerRevocations(_)
             | Self::Generation
             | Self::Directory(crate::directory::DirectoryQuery::EndingCards { .. })
             | Self::OriginProofs(_) => 4,

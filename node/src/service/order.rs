@@ -327,6 +327,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             Some(View::Credentials(found.iter().map(|(id, record)| record.view(*id, &stores)).collect()))
         }
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
+        Read::SignerRevocations(queries) => registry::signer_revocations(state, queries)?.map(View::SignerRevocations),
         Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
         Read::RsaKeys | Read::Directory(_) | Read::Facts(_) | Read::Generation | Read::OriginProofs(_) => None,
         Read::RosterConsents { after } => {

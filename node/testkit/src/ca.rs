@@ -254,3 +254,13 @@ fn base_params(common_name: &str) -> CertificateParams {
     params.use_authority_key_identifier_extension = true;
     params
 }
+
+/// A subjectAltName with a directoryName, in which HPKI certificates have a short name in Japanese.
+pub fn japanese_name(name: &str) -> CustomExtension {
+    let wrap = |content: Vec<u8>, tag: u8| [vec![tag, content.len() as u8], content].concat();
+    let common_name = [wrap(vec![0x55, 4, 3], 0x06), wrap(name.into(), 0x0c)].concat();
+    CustomExtension::from_oid_content(
+        &[2, 5, 29, 17],
+        [0x30, 0x31, 0x30, 0xa4, 0x30].into_iter().fold(common_name, wrap),
+    )
+}

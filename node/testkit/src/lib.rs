@@ -44,8 +44,8 @@ mod waiting;
 mod world;
 
 pub use ca::{
-    Ca, DAY, HOUR, NOW, RawKey, card_params, hc_roles, policies, resign, resign_crl, revoked, set_validity,
-    signing_params,
+    Ca, DAY, HOUR, NOW, RawKey, card_params, hc_roles, japanese_name, policies, resign, resign_crl, revoked,
+    set_validity, signing_params,
 };
 pub use card::{Card, statement};
 pub use metrics::{metric_value, must_list_metrics};

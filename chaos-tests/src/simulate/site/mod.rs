@@ -342,6 +342,7 @@ impl World {
             | Read::RosterConsents { .. }
             | Read::ConsentRule
             | Read::Backups
+            | Read::SignerRevocations(_)
             | Read::Generation
             | Read::OriginProofs(_)
             | Read::ObjectVersion(_)

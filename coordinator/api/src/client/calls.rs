@@ -25,8 +25,9 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer,
-    FactsAnswer, HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, paths,
+    ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
+    CrlPieceAnswer, FactsAnswer, HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody,
+    RosterConsentsAnswer, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
 };
 
 /// # Errors
@@ -226,6 +227,21 @@ impl ApiClient {
     /// Looks certificates up in the active CRLs. Coordinators and nodes before version 3 do not support this.
     pub async fn revocations(&self, body: &RevocationsBody) -> Result<RevocationsAnswer, ApiError> {
         self.post(paths::REVOCATIONS, body).await
+    }
+
+    /// Checks that holders can log in at these terminals. Coordinators before version 4 respond with status 404.
+    pub async fn check_terminals(&self, body: &TerminalsBody) -> Result<TerminalsAnswer, ApiError> {
+        self.post(paths::CHECK_TERMINALS, body).await
+    }
+
+    /// Checks that a bound card can log in. Coordinators before version 4 respond with status 404.
+    pub async fn check_card(&self, shown: &CardShown) -> Result<CardAnswer, ApiError> {
+        self.post(paths::CHECK_CARD, shown).await
+    }
+
+    /// Looks signing certificates up in the active CRLs. Coordinators before version 4 respond with status 404.
+    pub async fn check_signers(&self, body: &RevocationsBody) -> Result<SignersAnswer, ApiError> {
+        self.post(paths::CHECK_SIGNERS, body).await
     }
 
     /// Reads the current officers and policy. Coordinators before version 3 respond with status 404.

@@ -7,9 +7,9 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use warifu_client::clock::now;
-use warifu_client::text::half_width;
 use warifu_client::time::{parse_end, parse_start};
 use warifu_pages::Text;
+use warifu_pki::folding::half_width;
 use warifu_protocol::UnixMillis;
 use zeroize::Zeroizing;
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use warifu_client::card::{
-    Card, CardError, ObjectSelector, Pin, PinError, Pkcs11Card, Pkcs11Options, TokenSelector, open_card, pin_from,
+    Card, CardChoice, CardError, ObjectSelector, Pin, PinError, Pkcs11Card, Pkcs11Options, TokenSelector, pin_from,
 };
 use warifu_protocol::{AuthenticatorKind, printable};
 
@@ -22,6 +22,10 @@ pub(crate) struct CardArgs {
     /// Use the card through this PKCS#11 module, such as OpenSC's opensc-pkcs11.so
     #[arg(long, value_name = "PATH")]
     pkcs11_module: Option<PathBuf>,
+
+    /// Use the card on the reader whose name contains this text; `warifu card check` lists the readers
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["token_label", "token_serial", "slot"])]
+    reader: Option<String>,
 
     /// Select the PKCS#11 token by label [default: JPKI, or the only token present]
     #[arg(long, value_name = "LABEL", requires = "pkcs11_module")]
@@ -63,6 +67,7 @@ impl CardArgs {
         Self {
             card: Some(card),
             pkcs11_module: None,
+            reader: None,
             token_label: None,
             token_serial: None,
             slot: None,
@@ -79,7 +84,7 @@ impl CardArgs {
     /// Panics if neither a card nor a module is selected, which the argument parser prevents.
     pub(crate) fn open(&self) -> Result<Box<dyn Card>, CardError> {
         if let Some(card) = &self.card {
-            return open_card(card, Some(prompt_pin));
+            return CardChoice { name: card.clone(), reader: self.reader.clone() }.open(Some(prompt_pin));
         }
         let options = self.pkcs11_options().expect("the parser asks for a card file or a module");
         Ok(Box::new(Pkcs11Card::open(&options)?.with_prompt(Some(prompt_pin))))
@@ -91,6 +96,10 @@ impl CardArgs {
     /// # Errors
     /// [`CardError::Locked`] before anybody types anything; [`CardError::Pin`].
     pub(crate) fn pin(&self, card: &dyn Card) -> Result<Pin, CardError> {
+        if !card.describe().trial {
+            crate::console::Console::new(false)
+                .hint("take the card off the reader afterwards: it may stay unlocked until then");
+        }
         let environment = env::var_os(PIN_ENVIRONMENT);
         pin_from(self.pin_file.as_deref(), environment, card, prompt_pin)
     }
@@ -104,7 +113,10 @@ impl CardArgs {
         };
         Some(Pkcs11Options {
             module: self.pkcs11_module.clone()?,
-            token: serial.or_else(|| self.slot.map(TokenSelector::Slot)).or(label),
+            token: serial
+                .or_else(|| self.slot.map(TokenSelector::Slot))
+                .or(label)
+                .or_else(|| self.reader.clone().map(TokenSelector::Reader)),
             certificate: object(&self.object_id, &self.object_label),
             private_key: object(&self.private_key_id, &self.private_key_label),
         })

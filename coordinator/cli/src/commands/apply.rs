@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_application::{Applicant, Date, Licence, RegistrationNumber, Standing, Submission, cms};
-use warifu_client::card::{CardError, Pin, kind_of_card, open_signature_card};
+use warifu_client::card::{CardChoice, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_SECRET};
@@ -51,6 +51,9 @@ pub(crate) struct ApplyArgs {
     /// Card to bind and to sign with: `mnc` (My Number Card), `hpki` (HPKI card) or a trial card file
     #[arg(long, value_name = "mnc|hpki|FILE")]
     card: PathBuf,
+    /// Use the card on the reader whose name contains this text
+    #[arg(long, value_name = "NAME")]
+    reader: Option<String>,
     /// Read the card's authentication PIN from this file instead of prompting
     #[arg(long, value_name = "FILE")]
     pin_file: Option<PathBuf>,
@@ -118,8 +121,8 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
     };
 
     let selected = CardArgs::for_trial_card(args.card.clone(), args.pin_file.clone());
-    let mut card = selected.open()?;
-    let (pin, kind) = (selected.pin(card.as_ref())?, kind_of_card(&args.card, card.as_ref()));
+    let mut card = args.choice().open(Some(prompt_pin))?;
+    let (pin, kind) = (selected.pin(card.as_ref())?, args.choice().kind(card.as_ref()));
     let mut application = applicant.fill_in(cluster, credential, kind, card.as_mut(), &pin, now())?;
     application.kana = args.kana.clone();
     application.intermediates = intermediates.into_iter().map(Blob).collect();
@@ -146,12 +149,18 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
     Ok(())
 }
 
+impl ApplyArgs {
+    fn choice(&self) -> CardChoice {
+        CardChoice { name: self.card.clone(), reader: self.reader.clone() }
+    }
+}
+
 fn sign(args: &ApplyArgs, file: &[u8]) -> Result<Vec<u8>, CardError> {
     let password = match &args.password_file {
         Some(path) => Pin::from_file(path)?,
         None => prompt_pin("Signature password / 署名用パスワード: ")?,
     };
-    cms::sign(file, open_signature_card(&args.card, &password)?.as_mut(), &password)
+    cms::sign(file, args.choice().open_for_signature(&password)?.as_mut(), &password)
 }
 
 /// Prints the state of an application for its applicant, in English and in Japanese.

@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use warifu_agent::{AnyAgentConfig, Finding, Part, check_card, check_machine};
 use warifu_application::Date;
-use warifu_client::card::{Card as _, CardAlgorithm, CardError, Pin, SoftwareCard};
+use warifu_client::card::{Card as _, CardAlgorithm, CardChoice, CardError, Pin, SoftwareCard};
 use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::verify::Check;
 use warifu_pki::Certificate;
 use warifu_protocol::{AuthenticatorKind, CertificateHash, SubjectFields, UnixMillis};
 use warifu_trial::card::{add_signature_key, new_trial_card_at, new_trial_hpki_card};
@@ -26,6 +28,12 @@ pub(crate) enum CardCommand {
         #[command(flatten)]
         card: Box<CardArgs>,
     },
+    /// Check the card's software, the reader, the card, the network and the clock, without trying a PIN
+    #[command(after_help = "The exit code is 1 if a check fails.\n\n\
+        Examples:\n  \
+        warifu card check\n  \
+        warifu card check --config agent.toml")]
+    Check(CheckArgs),
     /// Create a TRIAL card in a file, certified by a trial CA
     #[command(after_help = "The card locks after three wrong PINs.\n\n\
         Examples:\n  \
@@ -54,6 +62,19 @@ pub(crate) enum CardCommand {
         #[arg(long, value_name = "FILE")]
         pin_file: Option<PathBuf>,
     },
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct CheckArgs {
+    /// Agent configuration file. Without it, the network and the clock are not checked
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["card", "reader"])]
+    config: Option<PathBuf>,
+    /// Card to look for: `hpki`, `mnc`, a PKCS#11 module, or a trial card file (repeatable)
+    #[arg(long, value_name = "CARD", default_values = ["hpki", "mnc"])]
+    card: Vec<PathBuf>,
+    /// Look only at the readers whose name contains this text
+    #[arg(long, value_name = "NAME")]
+    reader: Option<String>,
 }
 
 #[derive(clap::Args, Debug)]
@@ -128,9 +149,10 @@ struct Shown {
 }
 
 /// Runs a subcommand.
-pub(crate) fn run(command: CardCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: CardCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CardCommand::Show { card } => show(&card, console),
+        CardCommand::Check(args) => check(args, console).await,
         CardCommand::NewTrial(args) => {
             let pin = new_pin(args.pin_file.as_deref())?;
             let algorithm = if args.p384 { CardAlgorithm::EcdsaP384Sha384 } else { CardAlgorithm::RsaSha256 };
@@ -156,6 +178,21 @@ pub(crate) fn run(command: CardCommand, console: Console) -> Result<(), CommandE
             Ok(())
         }
     }
+}
+
+async fn check(CheckArgs { config, card, reader }: CheckArgs, console: Console) -> Result<(), CommandError> {
+    let findings = if let Some(config) = config {
+        check_machine(&AnyAgentConfig::load(&config)?).await?
+    } else {
+        let local =
+            check_card(card.into_iter().map(|name| CardChoice { name, reader: reader.clone() }).collect()).await;
+        [local, [Part::Network, Part::Clock].map(|part| part.unchecked("it needs --config")).into()].concat()
+    };
+    let row = |one: &Finding| [one.part.texts().1.to_owned(), one.result.to_string(), one.detail.clone()];
+    console.data(&findings, || table(["part", "result", "found"], findings.iter().map(row)));
+    let failed = Vec::from_iter(findings.iter().filter(|one| one.result == Check::Failed));
+    failed.iter().for_each(|one| console.hint(format!("{} {}", one.advice.ja, one.advice.en)));
+    if failed.is_empty() { Ok(()) } else { Err(CommandError::ChecksFailed(failed.len())) }
 }
 
 fn new_pin(file: Option<&Path>) -> Result<Pin, CardError> {

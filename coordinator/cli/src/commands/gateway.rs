@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use warifu_agent::gateway::{GatewayConfig, check, start};
+use warifu_agent::gateway::{GatewayConfig, check, check_online, start};
 use warifu_client::hardening::harden_agent;
 use warifu_daemon::{Log, Process};
 
@@ -14,7 +14,7 @@ use crate::error::CommandError;
 pub(crate) enum GatewayCommand {
     /// Keep holders' sessions and sign for applications over HTTPS
     #[command(after_help = "Holders log in with their card at any machine whose agent names this gateway. SIGHUP \
-        reloads the HTTPS certificate and the log filter.\n\n\
+        reloads the facilities, applications, tokens, trusted CAs, certificates and log filter.\n\n\
         Example:\n  \
         warifu gateway serve --config /etc/warifu/gateway.toml")]
     Serve {
@@ -24,16 +24,27 @@ pub(crate) enum GatewayCommand {
         /// Check the configuration and the files that it names, and exit
         #[arg(long)]
         check: bool,
+        /// With --check: also ask the coordinators about each facility, and fetch the CRLs
+        #[arg(long, requires = "check")]
+        online: bool,
     },
 }
 
 /// Runs the gateway until the process is interrupted.
 pub(crate) async fn run(command: GatewayCommand, console: Console) -> Result<(), CommandError> {
-    let GatewayCommand::Serve { config: file, check: only_checks } = command;
+    let GatewayCommand::Serve { config: file, check: only_checks, online } = command;
     let config = GatewayConfig::load(&file)?;
     if only_checks {
-        check(&config)?;
+        check(&config)?.iter().for_each(|warning| console.warn(warning));
+        let problems = if online { check_online(&config).await? } else { Vec::new() };
+        problems.iter().for_each(|problem| console.error(problem));
+        if !problems.is_empty() {
+            return Err(CommandError::ChecksFailed(problems.len()));
+        }
         console.print("the configuration is valid");
+        if !online {
+            console.hint("only the files were checked; add `--online` to check the facilities and CRLs");
+        }
         return Ok(());
     }
     let process = Process::new("gateway", Log::start(&config.log)).map_err(CommandError::Runtime)?;

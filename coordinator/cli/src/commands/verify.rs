@@ -6,8 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use warifu_client::verify::{VerifyOptions, load_anchors, verify};
+use warifu_client::clock::now;
+use warifu_client::files::crls::{crl_files, read_crls};
+use warifu_client::verify::{Verifier, VerifyOptions, load_anchors};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
+use warifu_pki::Crl;
 use warifu_protocol::{UnixMillis, printable};
 
 use crate::args::start_time;
@@ -22,7 +25,7 @@ use crate::hints::Hint as _;
     1  The document is unsigned, or a signature is not valid\n  \
     2  Usage error, or a file cannot be read\n\n\
     Example:\n  \
-    warifu verify signed.xml --trust hpki-ca.pem")]
+    warifu verify signed.xml --trust hpki-ca.pem --crl hpki.crl")]
 pub(crate) struct VerifyArgs {
     /// Signed XML document
     pub(crate) file: PathBuf,
@@ -30,12 +33,18 @@ pub(crate) struct VerifyArgs {
     /// checked
     #[arg(long, value_name = "FILE_OR_DIR")]
     pub(crate) trust: Vec<PathBuf>,
+    /// CRL of a trusted CA, or a directory of them. Without a fresh one, revocation is not checked
+    #[arg(long, value_name = "FILE_OR_DIR", requires = "trust")]
+    pub(crate) crl: Vec<PathBuf>,
     /// Validate certificates at this time, such as "2026-04-01 09:30" in Japan, instead of each signature's claimed signing time
     #[arg(long, value_name = "TIME", value_parser = start_time)]
     pub(crate) at: Option<UnixMillis>,
     /// Print the report as JSON
     #[arg(long)]
     pub(crate) json: bool,
+    /// Add `checks` and `warnings` to each signature in the JSON, as --crl does
+    #[arg(long)]
+    pub(crate) checks: bool,
 }
 
 /// Runs `warifu verify` and prints the report.
@@ -44,15 +53,17 @@ pub(crate) struct VerifyArgs {
 ///
 /// When the report cannot be written. A file that cannot be read is reported on standard error, with exit code 2.
 pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
-    let inputs = read_document(&args.file).and_then(|xml| Ok((xml, load_anchors(&args.trust)?)));
-    let (xml, anchors) = match inputs {
+    let inputs = read_document(&args.file).and_then(|xml| Ok((xml, verifier(args)?)));
+    let (xml, verifier) = match inputs {
         Ok(inputs) => inputs,
         Err(error) => {
             Console::new(false).error(format!("{error:#}"));
             return Ok(ExitCode::from(EXIT_UNREADABLE));
         }
     };
-    let report = verify(&xml, &VerifyOptions { anchors, at: args.at });
+    let mut report = verifier.verify(&xml);
+    verifier.check_revocation(&mut report, now());
+    let report = if args.checks || !args.crl.is_empty() { report.with_checks() } else { report };
     let text = if args.json {
         printable::json(&serde_json::to_string_pretty(&report)?) + "\n"
     } else {
@@ -67,6 +78,17 @@ pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
         Console::new(false).hint(hint);
     }
     Ok(ExitCode::from(if report.valid { 0 } else { EXIT_INVALID }))
+}
+
+fn verifier(args: &VerifyArgs) -> anyhow::Result<Verifier> {
+    let verifier = Verifier::new(VerifyOptions { anchors: load_anchors(&args.trust)?, at: args.at }, &[]);
+    for path in args.crl.iter().flat_map(|path| crl_files(path)) {
+        let context = || format!("cannot use a CRL of {}", path.display());
+        for der in read_crls(&path)? {
+            verifier.add_crl(Crl::parse(&der).with_context(context)?, now()).with_context(context)?;
+        }
+    }
+    Ok(verifier)
 }
 
 /// Exit code for a document with an invalid signature or none.

@@ -4,7 +4,7 @@ use warifu_client::card::{CardError, ObjectKind, PinError};
 use warifu_client::connection::{ConnectionError, Setting};
 use warifu_client::keys::PassphraseError;
 use warifu_client::terminal::TerminalError;
-use warifu_client::verify::{Report, SignatureReport, TrustReport};
+use warifu_client::verify::{Concern, Report, SignatureReport, TrustReport};
 use warifu_trial::card::TrialCardError;
 
 use super::Hint;
@@ -25,7 +25,7 @@ impl Hint for CardError {
     fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::NoModule { .. } => "pass the module's path with `--pkcs11-module`",
-            Self::SeveralTokens { .. } => "select a card with `--token-label`, `--token-serial` or `--slot`",
+            Self::SeveralTokens { .. } => "select a card with `--reader`; `warifu card check` lists the readers",
             Self::NoObject { what, .. } | Self::SeveralObjects { what, .. } => match what {
                 ObjectKind::Certificate => "select a certificate with `--object-id` or `--object-label`",
                 ObjectKind::PrivateKey => "select a key with `--private-key-id` or `--private-key-label`",
@@ -76,7 +76,12 @@ impl Hint for Report {
         if self.signatures.iter().any(|signature| signature.trust == TrustReport::NotAsked) {
             return Some("to check the certificate chain, pass the CA's certificate with `--trust`");
         }
-        let has_unsure_time = |signature: &SignatureReport| signature.valid && signature.note.is_some();
+        let has_unsure_time = |signature: &SignatureReport| {
+            signature.valid && signature.note.is_some_and(|note| note.contains("certificate was checked"))
+        };
+        if self.signatures.iter().any(|signature| signature.note == Some(Concern::RevocationNotChecked.texts()[2])) {
+            return Some("to check revocation, pass a fresh CRL of each CA with `--crl`");
+        }
         self.signatures.iter().any(has_unsure_time).then_some("to check the certificate at another time, pass `--at`")
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use warifu_application::{Applicant, Dossier, Licence, RegistrarClient, Stage, Standing, Submission, cms};
-use warifu_client::card::{CardAlgorithm, CardError, Pin, open_signature_card};
+use warifu_client::card::{CardAlgorithm, CardChoice, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::TerminalKey;
@@ -76,8 +76,11 @@ pub(super) async fn apply(
         .expect("the dentist's names are names");
     let (id, kind) = (cluster.genesis().cluster(), AuthenticatorKind::MyNumberCard);
     let application = applicant.fill_in(id, Some(credential), kind, &mut dentist.card()?, &dentist.pin()?, now())?;
-    let signed =
-        cms::sign(&application.to_bytes(), open_signature_card(&dentist.card_file, &password)?.as_mut(), &password)?;
+    let signed = cms::sign(
+        &application.to_bytes(),
+        CardChoice::named(&dentist.card_file).open_for_signature(&password)?.as_mut(),
+        &password,
+    )?;
     let portal = RegistrarClient::new(&registry.files.connection(cluster, client))?;
     let standing = portal.submit(&Submission::attached(signed)).await?;
     Ok((dentist, registry.desk.client.dossier(&standing.id.to_string()).await?))

@@ -1,12 +1,17 @@
 //! A clinic's day at its machine: software calls the agent, people type PINs, and things go wrong.
 
 mod by_card;
+mod disks;
 mod forged_fields;
 mod forged_links;
 mod gateway;
 pub(super) mod hospital;
 mod late;
+mod middleware;
 mod mistakes;
+mod pharmacy;
+mod tenants;
+mod truth;
 mod web;
 
 use std::fs::File;
@@ -121,11 +126,15 @@ impl Agent {
 
     /// Opens the PIN page and submits its form.
     fn type_pin(&self, holder: &str, pin: &str) -> anyhow::Result<(u16, String)> {
+        self.send_form(&self.fill_in(holder, pin)?)
+    }
+
+    fn fill_in(&self, holder: &str, pin: &str) -> anyhow::Result<String> {
         let host = format!("host: {}", self.address);
         let (_, page) = self.raw("GET", &format!("/login?holder={holder}"), &[&host], "")?;
         let form =
             page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.split('"').next()).context("a form")?;
-        self.send_form(&format!("holder={holder}&form={form}&pin={pin}"))
+        Ok(format!("holder={holder}&form={form}&pin={pin}"))
     }
 
     fn send_form(&self, form: &str) -> anyhow::Result<(u16, String)> {
@@ -287,14 +296,18 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     ensure!(agent.next_number("dr-1")? == 5 + DEATHS, "one number for each document");
 
     // An answer is lost, and the doctor logs in again: the document is the one that was sent before.
-    must_fail_with(&without_answer(&run, &agent, "visit-lost")?, "outcome-unknown", "same")?;
     let pin = std::fs::read_to_string(&first.pin_file)?;
+    let (form, sent) = (agent.fill_in("dr-1", &pin)?, Instant::now());
+    must_fail_with(&without_answer(&run, &agent, "visit-lost")?, "outcome-unknown", "same")?;
     // The coordinator may have lost its connections while it was stopped.
     run.cluster.wait_ready(READY).await?;
-    let (_, page) = agent.type_pin("dr-1", &pin)?;
+    let (_, page) = agent.send_form(&form)?;
+    // A signing time is rounded down to a second. `disks` shows the same without an RSA key's time limit.
+    let is_too_late =
+        sent.elapsed() > Duration::from_millis(warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX - 1000);
     ensure!(page.contains("ログインしました"), "a new login: {page}");
     signed(&agent.sign("dr-1", "visit-lost")?)?;
-    ensure!(agent.next_number("dr-1")? == 1, "it was signed in the session before");
+    ensure!(agent.next_number("dr-1")? == 1 || is_too_late, "it was signed in the session before");
 
     // A day ends.
     ensure!(agent.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);

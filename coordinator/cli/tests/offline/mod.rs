@@ -4,4 +4,4 @@ mod architecture;
 mod card_module;
 mod card_software;
 mod help;
-mod verify;
+pub(crate) mod verify;

@@ -1,7 +1,8 @@
 /* A PKCS#11 module with the oddities of cards' own modules, all at once, before a real module (MODULE, given to the
  * compiler): each card is in two slots, its label is zeros, it does not say that it was initialized, its private keys
  * tell nothing of their public half, nothing has a label that can be read, and what is refused is refused without the
- * length that the standard asks for. LOGINS names a file that gets a byte for each login of the user. */
+ * length that the standard asks for. Its keys want the PIN each time, and it signs only with CKM_RSA_PKCS.
+ * LOGINS names a file that gets a byte for each login of the user. */
 #include <dlfcn.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +14,8 @@ enum { GET_FUNCTION_LIST = 3, GET_SLOT_LIST = 4, GET_TOKEN_INFO = 6, OPEN_SESSIO
 #define SECOND (1UL << 40)
 enum { TOKEN_INITIALIZED = 0x400, USER = 1, PRIVATE_KEY = 3, SENSITIVE = 0x11, TYPE_INVALID = 0x12 };
 enum { CLASS = 0, LABEL = 3, KEY_TYPE = 0x100, MODULUS = 0x120, PUBLIC_KEY_INFO = 0x129, EC_POINT = 0x181 };
+
+enum { SIGN_INIT = 42, ALWAYS_AUTHENTICATE = 0x202, RSA_PKCS = 1, MECHANISM_INVALID = 0x70 };
 
 static function_list *real, odd;
 
@@ -54,10 +57,19 @@ static ulong get_attribute_value(ulong session, ulong object, attribute *attribu
     call(session, object, &asked, 1);
     for (ulong i = 0; i < count; i++) {
         ulong type = attributes[i].type;
+        if (type == ALWAYS_AUTHENTICATE && attributes[i].value) {
+            *(unsigned char *)attributes[i].value = 1;
+            return 0;
+        }
         if (type == LABEL) return TYPE_INVALID;
         if (class == PRIVATE_KEY && (type == KEY_TYPE || type == MODULUS || type == PUBLIC_KEY_INFO || type == EC_POINT)) return SENSITIVE;
     }
     return call(session, object, attributes, count);
+}
+
+static ulong sign_init(ulong session, ulong *mechanism, ulong key) {
+    ulong (*call)(ulong, ulong *, ulong) = real->functions[SIGN_INIT];
+    return *mechanism == RSA_PKCS ? call(session, mechanism, key) : MECHANISM_INVALID;
 }
 
 ulong C_GetFunctionList(function_list **list) {
@@ -71,6 +83,7 @@ ulong C_GetFunctionList(function_list **list) {
     odd.functions[OPEN_SESSION] = open_session;
     odd.functions[LOGIN] = login;
     odd.functions[GET_ATTRIBUTE_VALUE] = get_attribute_value;
+    odd.functions[SIGN_INIT] = sign_init;
     *list = &odd;
     return 0;
 }

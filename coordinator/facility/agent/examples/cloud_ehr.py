@@ -30,7 +30,7 @@ def sign(document_id: str) -> Any:
 
 class Ehr(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
-        self.page(f"A prescription is ready for {HOLDER} to sign.", self.path[1:] or uuid.uuid4().hex)
+        self.page(f"A prescription is ready for {HOLDER} to sign.", urlsplit(self.path).path[1:] or uuid.uuid4().hex)
 
     def do_POST(self) -> None:
         if self.headers["Origin"] != ORIGIN:  # Another site's form must not sign.

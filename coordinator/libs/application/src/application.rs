@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::files;
-use warifu_client::text::half_width;
 use warifu_client::time::Date;
 use warifu_pki::Certificate;
+use warifu_pki::folding::half_width;
+use warifu_pki::folding::name_forms;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
     AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialId, Name,
@@ -203,19 +204,6 @@ impl Application {
         let fits = |own: &SubjectFields| own.common_name().eq_ignore_ascii_case(&self.latin_name);
         let own = card.and_then(|card| card.subject().to_subject_fields().ok()).filter(fits);
         own.ok_or_else(|| Reason::CardRefused.because("the HPKI card has another Latin name"))
-    }
-}
-
-/// Returns a name without spaces, and with Latin letters in half width. If it has a former surname in brackets, as in
-/// 山田［佐藤］花子, it returns the name under each surname.
-#[must_use]
-pub fn name_forms(name: &str) -> Vec<String> {
-    let name: String = name.chars().filter(|one| !one.is_whitespace()).map(half_width).collect();
-    match name.split(['[', ']', '(', ')', '〔', '〕']).collect::<Vec<_>>()[..] {
-        [present, former, given] if ![present, former, given].contains(&"") => {
-            [present, former].map(|surname| format!("{surname}{given}")).into()
-        }
-        _ => vec![name],
     }
 }
 

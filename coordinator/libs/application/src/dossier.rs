@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_client::time::Date;
 use warifu_pages::{Text, text};
+use warifu_pki::folding::name_forms;
 use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Name, Note, Sha256};
 
-use crate::application::{Application, name_forms};
+use crate::application::Application;
 use crate::doubt::Doubt;
 use crate::findings::{Findings, Hindrance, Hold};
 use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};

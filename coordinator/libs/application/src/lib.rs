@@ -20,7 +20,7 @@ mod signer;
 mod tests;
 
 pub use anchor::SignerAnchor;
-pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError, name_forms};
+pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError};
 pub use client::{RegistrarClient, RegistrarError};
 pub use dossier::{Dossier, DossierPage, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
 pub use doubt::Doubt;
@@ -33,3 +33,4 @@ pub use messages::{
 pub use refusal::{Reason, Refusal};
 pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};
 pub use warifu_client::time::{Date, DateError};
+pub use warifu_pki::folding::name_forms;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_client::text::half_width;
+use warifu_pki::folding::half_width;
 use warifu_protocol::Name;
 
 /// A national licence. Each has its own register, so a number is unique only within its licence.

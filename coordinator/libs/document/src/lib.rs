@@ -12,6 +12,7 @@ mod data;
 mod embed;
 mod error;
 mod place;
+mod prescriber;
 mod text;
 mod xml;
 
@@ -21,5 +22,6 @@ pub use data::{check_data, dispensing_of_data, prescription_of_data};
 pub use embed::{Embedding, Gap, embed};
 pub use error::{DATA_BYTES_MAX, DataError, DocumentError};
 pub use place::{SignaturePlace, document_id};
+pub use prescriber::Prescriber;
 pub use text::{DOCUMENT_BYTES_MAX, DOCUMENT_FILE_BYTES_MAX, to_utf8};
 pub use xml::{ATTRIBUTES_MAX, DEPTH_MAX, MARKUP_MAX, NAMESPACES_MAX, XmlDocument};

@@ -68,7 +68,7 @@ pub fn register(xml: &str, document_id: &DocumentId) -> Result<String, DocumentE
     Ok(Gap::inside(&document, management).fill(xml, &format!("<{name} Value=\"{document_id}\"/>")))
 }
 
-const PRESCRIPTION_CSV: &str = "SJ1\n1,1,9999999,13,割符試験クリニック\n2,1000001,東京都試験区一丁目一番\n\
+const PRESCRIPTION_CSV: &str = "SJ1\n1,1,0000001,13,割符試験クリニック\n2,1000001,東京都試験区一丁目一番\n\
     5,9000001,シケン　イシ,試験　医師\n11,9000002,試験　患者,ｼｹﾝ ｶﾝｼﾞｬ\n12,1\n13,20000101\n51,20260401\n\
     101,1,1,,7\n111,1,3,,１日３回毎食後　服用,1\n201,1,1,1,2,999999999,試験用錠剤　５ｍｇ,3,1,錠\n";
 

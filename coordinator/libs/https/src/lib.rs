@@ -13,5 +13,5 @@ mod validity;
 
 pub use drain::drain_body;
 pub use server::serve;
-pub use tls::{TlsError, log_renewal, require_alt_name, tls_config, tls_config_for};
+pub use tls::{TlsError, log_renewal, names_host, require_alt_name, tls_config, tls_config_for};
 pub use validity::Validity;

@@ -61,6 +61,16 @@ pub fn tls_config(
     tls_config_for(certificates(certificate)?, key_file, clients)
 }
 
+/// Returns whether a client accepts this server certificate's names for a host name or an IP address.
+#[must_use]
+pub fn names_host(certificate: &Path, host: &str) -> bool {
+    let check = || {
+        let (chain, name) = (certificates(certificate).ok()?, host.trim_matches(['[', ']']).try_into().ok()?);
+        rustls::client::verify_server_name(&chain.first()?.try_into().ok()?, &name).ok()
+    };
+    check().is_some()
+}
+
 /// Fails for a server certificate that names no host, which every current client refuses.
 pub fn require_alt_name(certificate: &Path) -> Result<(), TlsError> {
     use x509_cert::der::Decode as _;

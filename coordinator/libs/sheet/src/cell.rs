@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use warifu_client::text::half_width;
+use warifu_pki::folding::half_width;
 
 use crate::error::Damage;
 

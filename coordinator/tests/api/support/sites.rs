@@ -493,7 +493,7 @@ impl Sites {
             Read::RsaKeys => Some(View::RsaKeys([(5, 3)].into())),
             Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) | Read::Inbox(_) => None,
             Read::Facts(_) | Read::RosterConsents { .. } => None,
-            Read::Backups | Read::Generation | Read::OriginProofs(_) => None,
+            Read::Backups | Read::SignerRevocations(_) | Read::Generation | Read::OriginProofs(_) => None,
             Read::ConsentRule => {
                 Some(View::ConsentRule(warifu_protocol::ConsentRule { holds: true, demanded_by: Vec::new() }))
             }

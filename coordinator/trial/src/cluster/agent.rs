@@ -39,6 +39,9 @@ impl LocalCluster {
             allowed_holders: None,
             cards: vec!["mnc".into()],
             gateways: Vec::new(),
+            reader: None,
+            refuse_mismatch: false,
+            trust: None,
             folders: Vec::new(),
         }
     }

@@ -46,11 +46,13 @@ impl TrialGateway {
             agent_port: 18750,
             https: HttpsConfig { listen, mutual_listen: None, certificate, key },
             coordinators: agent.coordinators,
+            trust: None,
             facilities: vec![FacilityConfig {
                 id: agent.facility.clone(),
                 terminal_key,
                 holders_by_card: true,
                 allowed_holders: None,
+                refuse_mismatch: false,
                 client: None,
                 holders: Vec::new(),
             }],
@@ -73,6 +75,7 @@ impl TrialGateway {
             ca: self.ca_file.clone(),
             facilities: self.config.facilities.iter().map(|facility| facility.id.clone()).collect(),
             label: Some("試験病院".to_owned()),
+            labels: std::collections::BTreeMap::new(),
             proxy: None,
         }
     }

@@ -8,13 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use warifu_pki::folding::{bare_number, fold, fold_romaji};
 use warifu_pki::names_and_serial;
 use warifu_protocol::directory::Search;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, UnixMillis};
 use warifu_threshold::Suite;
 
-use super::folding::{bare_number, fold, fold_romaji};
 use super::slots::Slots;
 use crate::registry::{Changes, CredentialRecord, Registry as _, StateStore, StateStoreError, holder_names, table};
 

@@ -2,7 +2,6 @@
 //! compare those of several nodes.
 
 mod facts;
-mod folding;
 mod index;
 mod keys;
 mod queries;
@@ -10,7 +9,7 @@ mod rows;
 mod slots;
 
 pub use facts::answer_all;
-pub use folding::{bare_number, fold, fold_romaji, has_words};
 pub use index::{HolderIndex, changed_credentials};
 pub use keys::{key_histories, known_key};
 pub use queries::{answer, needs_index};
+pub use warifu_pki::folding::{bare_number, fold, fold_romaji, has_words};

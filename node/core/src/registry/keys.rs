@@ -172,6 +172,8 @@ pub mod table {
     pub const RECOVERED: u8 = 0x7c;
     /// Credentials, terminals and cards that were stopped, and whose record a recovery has lost.
     pub const TOMBSTONE: u8 = 0x7d;
+    /// CRL series and serial digest → the date of a signing certificate's routine revocation.
+    pub const ROUTINE_REVOCATION: u8 = 0x7e;
     /// Credential by public key, of every key that the cluster has ever had.
     pub const GROUP_KEY: u8 = 0x3f;
 }

@@ -44,6 +44,7 @@ pub use ceremony::rsa_refresh::{RsaRefreshBatch, RsaRefreshReads, site_set};
 pub use crl::issuers::crls_missing;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, crls_in_use, session_card_listed};
 pub use crl::revocations::revocation_views;
+pub use crl::signers::signer_revocations;
 pub use due::DESTROYED_PER_ENTRY_MAX;
 pub use evidence::{login, retention};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};

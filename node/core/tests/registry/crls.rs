@@ -319,3 +319,28 @@ fn a_list_of_which_nothing_comes_makes_room_for_another_and_one_that_is_on_its_w
     }
     assert!(left[0].len() > 3 && moving.len() > 3, "several pieces");
 }
+
+#[test]
+fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
+    use rcgen::RevocationReason::{KeyCompromise, Superseded};
+    use warifu_protocol::wire::{RevocationQuery, SignerRevocation};
+
+    let (mut world, [physician, _]) = World::ready();
+    world.upgrade();
+    let ask = |world: &World, ca: &Ca, certificate| {
+        let issuer = warifu_pki::Certificate::parse(ca.der.as_slice()).unwrap().spki_hash();
+        warifu_core::registry::signer_revocations(&world.store, &[RevocationQuery { certificate, issuer }])
+            .unwrap()
+            .unwrap()[0]
+    };
+    assert_eq!(ask(&world, &world.card_ca, physician.card.der), SignerRevocation::default());
+    let certificate = Card::rsa(&world.signing_ca, 77, |_| {}).der;
+    for (reason, since) in [(Superseded, Some(world.now)), (KeyCompromise, None)] {
+        let number = world.fresh();
+        let crl =
+            world.signing_ca.crl_with(number, world.now, &[77], |crl| crl.revoked_certs[0].reason_code = Some(reason));
+        world.must_load_list(&crl, number);
+        let found = ask(&world, &world.signing_ca, certificate.clone());
+        assert_eq!((found.listed, found.routine_since), (true, since));
+    }
+}

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::views::{
     CeremonyView, CredentialView, CrlDetails, CrlView, HolderView, NodeStatus, RevocationQuery, RevocationView,
-    SessionView,
+    SessionView, SignerRevocation,
 };
 use crate::{
     CeremonyId, Command, CredentialId, DestructionReceipt, ImportPacket, KeyPacket, NodeSigned, ObjectVersion, OrderId,
@@ -95,6 +95,8 @@ pub enum Read {
     OriginProofs(Vec<CredentialId>),
     /// The backup points and drills.
     Backups,
+    /// As [`Self::Revocations`], for signing certificates only, with the dates of routine revocations.
+    SignerRevocations(Vec<RevocationQuery>),
 }
 
 /// By what a credential is looked for.
@@ -283,4 +285,6 @@ pub enum View {
     OriginProofs(Vec<crate::generation::OriginProof>),
     /// The backup points and drills.
     Backups(crate::backup::Backups),
+    /// The answer to [`Read::SignerRevocations`].
+    SignerRevocations(Vec<SignerRevocation>),
 }

@@ -29,6 +29,31 @@ pub struct RevocationView {
     pub fresh_until: Option<UnixMillis>,
 }
 
+/// The revocation status of a signing certificate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SignerRevocation {
+    /// True if a CRL lists the certificate.
+    pub listed: bool,
+    /// The date of the revocation, if its reason is superseded, affiliationChanged or cessationOfOperation.
+    pub routine_since: Option<UnixMillis>,
+    /// The time until which a CRL that covers the certificate is fresh; absent if no CRL covers it.
+    pub fresh_until: Option<UnixMillis>,
+}
+
+impl SignerRevocation {
+    /// Combines the findings of two CRLs. The graver revocation counts.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        let dates = [self, other].into_iter().filter(|one| one.listed).map(|one| one.routine_since);
+        Self {
+            listed: self.listed || other.listed,
+            routine_since: dates.min().flatten(),
+            fresh_until: self.fresh_until.max(other.fresh_until),
+        }
+    }
+}
+
 /// A credential, and where its holder works.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct HolderView {

@@ -6,12 +6,12 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
-use warifu_client::text::half_width;
 use warifu_desk::batch::{Input, List};
 use warifu_desk::directory::{CredentialRef, HolderRow, Tabular, csv};
 use warifu_desk::orders::Attachment;
 use warifu_desk::{Plan, Request, Silent};
 use warifu_pages::text;
+use warifu_pki::folding::half_width;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{CredentialId, Note, OrderCommand, SubjectFields, printable};
 

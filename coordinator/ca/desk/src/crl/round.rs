@@ -7,12 +7,11 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use warifu_api::{ApiClient, ApiError};
 use warifu_client::clock::now;
+use warifu_client::crl::{FetchError, FetchedCrl, Web, fetch_crls, host_of};
 use warifu_pki::Crl;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
 use warifu_protocol::{Policy, UnixMillis};
 
-use super::fetch::{FetchError, FetchedCrl, fetch_crls, host_of};
-use super::web::Web;
 use crate::facts::{Claim, Sites};
 use crate::orders::crl_name;
 

@@ -342,11 +342,9 @@ fn a_certificate_with_the_name_from_before_a_marriage_is_not_installed() {
     model.dossier.standing.stage = Stage::Installation;
     let (subject, key) = (model.world.credential(ID).subject, rcgen::KeyPair::try_from(trial_key_der(1)).unwrap());
     for (name, is_installed) in [("試験花子", true), ("旧姓花子", false)] {
-        // A subjectAltName with a directoryName, whose common name has 12 bytes.
-        let names = [b"\x30\x1b\xa4\x19\x30\x17\x31\x15\x30\x13\x06\x03\x55\x04\x03\x0c\x0c", name.as_bytes()].concat();
         let certificate =
             model.world.signing_ca.certify(ISSUED_SERIAL, key.public_key_raw(), &subject, "Dentist", |params| {
-                params.custom_extensions.push(rcgen::CustomExtension::from_oid_content(&[2, 5, 29, 17], names));
+                params.custom_extensions.push(warifu_testkit::japanese_name(name));
             });
         model.dossier.issued = Some(Issued { certificate, intermediates: Vec::new() });
         let need = need(&model.dossier, &model.observe(), &model.rules, model.world.now);

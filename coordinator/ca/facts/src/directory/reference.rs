@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use warifu_api::ApiClient;
 use warifu_client::connection::Connection;
-use warifu_client::text::half_width;
+use warifu_pki::folding::half_width;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::{CredentialId, Name};
 

@@ -33,7 +33,7 @@ const ROWS_MAX: u32 = 200_000;
 
 #[derive(clap::Args, Debug)]
 #[command(mut_arg("card", |card| card.required_unless_present(clap::builder::Resettable::<clap::Id>::Reset)))]
-#[command(group(clap::ArgGroup::new("reader").required(true).multiple(true).args(["officer", "archive", "card", "pkcs11_module"])))]
+#[command(group(clap::ArgGroup::new("asker").required(true).multiple(true).args(["officer", "archive", "card", "pkcs11_module"])))]
 #[command(group(clap::ArgGroup::new("own").args(["card", "pkcs11_module"]).conflicts_with_all(["officer", "archive"])))]
 pub(crate) struct SearchArgs {
     /// Only events of this holder ID or registration number, with any credential that the holder has or had

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use warifu_api::HolderCredential;
-use warifu_client::card::open_card;
+use warifu_client::card::CardChoice;
 use warifu_client::terminal::show;
 use warifu_desk::directory::CredentialRef;
 use warifu_protocol::{CredentialId, Name};
@@ -31,7 +31,7 @@ pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Resul
     let client = args.connection.client()?;
     let found = match (&args.card, &args.holder) {
         (Some(card), _) => {
-            let shown = show(open_card(card, Some(prompt_pin))?.as_mut(), Vec::new())?;
+            let shown = show(CardChoice::named(card).open(Some(prompt_pin))?.as_mut(), Vec::new())?;
             client.credential_by_card(&shown).await?
         }
         (None, Some(holder)) => client.credential_of_holder(holder).await?,

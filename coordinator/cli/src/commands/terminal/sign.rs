@@ -10,6 +10,7 @@ use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::terminal::{Draft, Numbering, Prepared, SessionFile, SignedDocument, TerminalError, trust_anchors};
+use warifu_client::verify::{Concern, Objection, Verifier, VerifyOptions};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
 use warifu_pki::{Certificate, TrustAnchor};
@@ -132,6 +133,18 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     let is_unverified = kind == DocumentKind::Dispensing && args.accept_unverified_prescription;
     if is_unverified && let Err(problem) = check_prescription_inside(xml.as_bytes(), &[]) {
         console.print(format!("Accepted because of --accept-unverified-prescription: {}.", chain(&problem)));
+    }
+    if kind == DocumentKind::Dispensing {
+        let verifier = Verifier::new(VerifyOptions::default(), &file.secret.anchors);
+        let mut reports = [verifier.verify(xml.as_bytes())];
+        verifier.check_revocation_at(&client, &mut reports, now()).await;
+        match reports[0].before_dispensing(false) {
+            Ok(concerns) => concerns.iter().for_each(|concern| console.warn(concern.texts()[2])),
+            // Preparing the request refuses it, and names the fault.
+            Err(Objection { concern: Concern::Unverified, .. }) => {}
+            Err(Objection { detail, .. }) if is_unverified => console.warn(detail),
+            Err(Objection { detail, .. }) => return Err(CommandError::NotDispensed(detail)),
+        }
     }
     let draft = Draft { xml, kind, reference: args.reference.clone(), accept_unverified_prescription: is_unverified };
     let (prepared, signed) = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await?;

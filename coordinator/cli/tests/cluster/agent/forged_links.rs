@@ -42,13 +42,16 @@ fn a_foreign_return_address(hospital: &Hospital) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The link and its ticket, even in their own browser.
+/// The link and its ticket, which only their own browser may use again.
 fn a_second_use(hospital: &Hospital) -> anyhow::Result<()> {
     let (mut doctor, link) = (hospital.fresh.clone(), hospital.login_url("ehr", "sato")?);
     let page = doctor.open(&link, &[FROM_EHR])?;
     page.must_say("name=\"pin\"")?;
-    doctor.open(&link, &[FROM_EHR])?.must_refuse("ticket-refused")?;
-    doctor.open(&page.url.replace("/gateway/pin", "/gateway/login"), &[])?.must_refuse("ticket-refused")
+    for url in [link, page.url.replace("/gateway/pin", "/gateway/login")] {
+        hospital.fresh.clone().open(&url, &[FROM_EHR])?.must_refuse("ticket-refused")?;
+        doctor.open(&url, &[FROM_EHR])?.must_say("name=\"pin\"")?;
+    }
+    Ok(())
 }
 
 /// Somebody begins a login in his browser, and sends her the URL of each later step. She may have cookies of her own.

@@ -138,7 +138,8 @@ fn log_in_step_by_step(hospital: &Hospital, sato: &Holder) -> anyhow::Result<Str
     ensure!(browser.submit(&again, &pin)?.next()? == finish, "a double click leads on too");
     must_fail_with(&hospital.sign("ehr", "sato", "visit-1")?, "login-needed", "login")?;
     ensure!(browser.get(&finish)?.next()? == "https://ehr.example/day?x=1");
-    browser.get(&finish)?.must_refuse("ticket-refused")?;
+    ensure!(browser.get(&page.url)?.next()? == finish, "the Back button leads on");
+    ensure!(browser.get(&finish)?.next()? == "https://ehr.example/day?x=1");
     Ok(finish)
 }
 

@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::TcpListener;
 
+use rustix::process::{Pid, Signal, kill_process};
 use warifu_client::card::{Card as _, Pin, PinState, SoftwareCard};
 
 use super::web::{Browser, Page};
@@ -33,6 +34,18 @@ impl Served {
         BufReader::new(served.child.stdout.take().context("its output")?).read_line(&mut served.line)?;
         ensure!(!served.line.is_empty(), "{}", fs::read_to_string(log)?);
         Ok(served)
+    }
+
+    pub(super) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
+    }
+
+    /// Waits until a page of its plain HTTP listener has this status and text.
+    pub(super) fn shows(&self, path: &str, status: u16, text: &str) -> anyhow::Result<()> {
+        let (address, request) = (self.http()?.trim_start_matches("http://").parse()?, format!("GET {path}"));
+        let get = || http::send(address, &request, &["accept-language: en"], "");
+        let shown = wait_for(text, || get().ok().filter(|page| page.status == status && page.body.contains(text)));
+        shown.map(drop).with_context(|| format!("{path}: {:?}", get().map(|page| page.text())))
     }
 
     /// Returns the origin of its plain HTTP listener.
@@ -107,6 +120,34 @@ impl Hospital {
         Served::start("gateway", &self.directory.join("gateway.toml"))
     }
 
+    /// Changes the gateway's settings.
+    pub(super) fn edit(&self, edit: impl FnOnce(&mut Value)) -> anyhow::Result<()> {
+        let path = self.directory.join("gateway.toml");
+        let mut settings = toml::from_str(&fs::read_to_string(&path)?)?;
+        edit(&mut settings);
+        Ok(fs::write(path, toml::to_string(&settings)?)?)
+    }
+
+    /// Changes the gateway's settings, and waits until it has read them.
+    pub(super) fn reload(&self, gateway: &Served, edit: impl FnOnce(&mut Value)) -> anyhow::Result<()> {
+        let count = || {
+            let log = self.log();
+            log.matches("SIGHUP: reloaded the facilities").count() + log.matches("configuration is invalid").count()
+        };
+        let before = count();
+        self.edit(edit)?;
+        gateway.signal(Signal::HUP)?;
+        wait_for("the gateway reloads", || (count() > before).then_some(()))
+    }
+
+    pub(super) fn log(&self) -> String {
+        fs::read_to_string(self.directory.join("gateway.log")).unwrap_or_default()
+    }
+
+    pub(super) fn token(&self, application: &str) -> anyhow::Result<String> {
+        Ok(fs::read_to_string(self.directory.join(format!("state/tokens/{application}.token")))?)
+    }
+
     pub(super) fn start_machine(&self) -> anyhow::Result<Served> {
         Served::start("terminal", &self.directory.join("agent.toml"))
     }
@@ -145,13 +186,22 @@ impl Hospital {
         headers: &[&str],
         body: &Value,
     ) -> anyhow::Result<(u16, Value)> {
-        let token = fs::read_to_string(self.directory.join(format!("state/tokens/{application}.token")))?;
+        let page = self.send(&self.url, &self.token(application)?, request, headers, body)?;
+        Ok((page.status, serde_json::from_str(&page.body).unwrap_or_default()))
+    }
+
+    pub(super) fn send(
+        &self,
+        origin: &str,
+        token: &str,
+        request: &str,
+        headers: &[&str],
+        body: &Value,
+    ) -> anyhow::Result<Page> {
         let (token, (method, path)) =
             (format!("authorization: Bearer {token}"), request.split_once(' ').context("a path")?);
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        let page =
-            self.fresh.clone().send(method, &format!("{}{path}", self.url), &[headers, &[&token]].concat(), &body)?;
-        Ok((page.status, serde_json::from_str(&page.body).unwrap_or_default()))
+        self.fresh.clone().send(method, &format!("{origin}{path}"), &[headers, &[&token]].concat(), &body)
     }
 
     pub(crate) fn sign(&self, application: &str, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
@@ -177,6 +227,20 @@ impl Hospital {
         let finish = browser.submit(&page, &pin)?.next()?;
         browser.get(&finish)?.must_say("You are logged in.")
     }
+}
+
+/// Returns the text of all files below a path.
+pub(super) fn contents(path: &Path) -> String {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| contents(&entry.path())).collect(),
+        Err(_) => String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned(),
+    }
+}
+
+/// Returns true if a prescription or a session's key lies below a path.
+pub(super) fn has_secrets(path: &Path) -> bool {
+    let text = contents(path);
+    text.contains("<PrescriptionDocument") || text.contains("warifu-session-v1")
 }
 
 pub(super) fn wrong_pin(right: &str) -> &'static str {

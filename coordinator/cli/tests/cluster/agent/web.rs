@@ -59,8 +59,10 @@ impl Browser {
             http::send(address, &request, &headers, body)?
         };
         let page = Page { url: url.to_owned(), status, head, body };
-        if let Some(cookie) = page.header("set-cookie").and_then(|line| line.split(';').next()) {
-            self.cookies.insert(scheme.to_owned(), cookie.to_owned());
+        let cookies =
+            Vec::from_iter(page.head.lines().filter_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next()));
+        if !cookies.is_empty() {
+            self.cookies.insert(scheme.to_owned(), cookies.join("; "));
         }
         Ok(page)
     }
@@ -115,6 +117,13 @@ impl Page {
     pub(super) fn next(&self) -> anyhow::Result<String> {
         let next = self.header("location").or_else(|| quoted(&self.body, "id=\"next\" href="));
         Ok(next.with_context(|| format!("no next step: {self:?}"))?.replace("&amp;", "&"))
+    }
+
+    /// Returns the URL of the page's way back to the application.
+    pub(super) fn back(&self) -> anyhow::Result<String> {
+        Ok(quoted(&self.body, "id=\"back\" href=")
+            .with_context(|| format!("no way back: {self:?}"))?
+            .replace("&amp;", "&"))
     }
 
     pub(super) fn must_say(&self, text: &str) -> anyhow::Result<()> {

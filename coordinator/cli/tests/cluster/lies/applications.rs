@@ -398,7 +398,7 @@ async fn a_damaged_record_a_hidden_holder_and_a_released_desk_let_nobody_pass() 
     fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
     office
         .registrar_to_coordinator
-        .edit(|_, body| edit_at(body, "/holders/*/suspended_by_order", &|value| *value = true.into()));
+        .edit(|_, body| edit_at(body, "/holders/holders/*/suspended_by_order", &|value| *value = true.into()));
     let rows = eventually(async || Ok(office.true_registrar.licences("").await?.rows)).await?;
     ensure!(matches!(&rows[..], [row] if row.finding == LicenceFinding::Withdrawn), "{rows:?}");
     is_refused_to_released_desk(Verdict::Refuse { reason: "withdrawn".parse()? })

@@ -4,6 +4,6 @@ mod applications;
 mod desk;
 mod office;
 mod registrar;
-mod relay;
+pub(super) mod relay;
 mod tamper;
 mod workflows;

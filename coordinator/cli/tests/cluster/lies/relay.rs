@@ -38,7 +38,7 @@ pub(crate) struct Exchange {
 pub(crate) type Forward<'a> = &'a dyn Fn(&Request) -> Option<Answer>;
 type Behaviour = dyn Fn(&Request, Forward<'_>) -> Option<Answer> + Send + Sync;
 
-/// A running relay, which is honest at first. It connects as the CA's desk, and stops listening when it is dropped.
+/// A running relay, which is honest at first. It stops listening when it is dropped.
 pub(crate) struct Relay {
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -64,17 +64,21 @@ impl Request {
 }
 
 impl Relay {
-    /// Stands in front of the cluster's first coordinator.
+    /// Stands in front of the cluster's first coordinator, and connects as the CA's desk.
     pub(crate) fn of_coordinator(cluster: &LocalCluster) -> anyhow::Result<Self> {
+        Self::for_client(cluster, LocalCluster::CLIENT_CA)
+    }
+
+    pub(crate) fn for_client(cluster: &LocalCluster, client: &str) -> anyhow::Result<Self> {
         let directory = cluster.coordinator_directory(0).context("a coordinator")?;
-        Self::start(cluster, &cluster.urls()[0], directory, &cluster.ca_file())
+        Self::start(cluster, &cluster.urls()[0], directory, &cluster.ca_file(), client)
     }
 
     pub(crate) fn of_registrar(cluster: &LocalCluster, registrar: &TrialRegistrar) -> anyhow::Result<Self> {
-        Self::start(cluster, &registrar.url, &registrar.directory, &registrar.ca_file)
+        Self::start(cluster, &registrar.url, &registrar.directory, &registrar.ca_file, LocalCluster::CLIENT_CA)
     }
 
-    fn start(cluster: &LocalCluster, url: &str, directory: &Path, ca: &Path) -> anyhow::Result<Self> {
+    fn start(cluster: &LocalCluster, url: &str, directory: &Path, ca: &Path, client: &str) -> anyhow::Result<Self> {
         let chain = |path: &Path| CertificateDer::pem_file_iter(path)?.collect::<Result<Vec<_>, _>>();
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let key = PrivateKeyDer::from_pem_file(directory.join("https.key"))?;
@@ -82,12 +86,12 @@ impl Relay {
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
             .with_single_cert(chain(&directory.join("https.pem"))?, key)?;
-        let (mut roots, desk) = (RootCertStore::empty(), &cluster.identity(LocalCluster::CLIENT_CA).files);
+        let (mut roots, own) = (RootCertStore::empty(), &cluster.identity(client).files);
         roots.add_parsable_certificates(chain(ca)?);
         let client = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
-            .with_client_auth_cert(chain(&desk.certificate)?, PrivateKeyDer::from_pem_file(&desk.key)?)?;
+            .with_client_auth_cert(chain(&own.certificate)?, PrivateKeyDer::from_pem_file(&own.key)?)?;
         let shared = Arc::new(Shared {
             daemon: url.trim_start_matches("https://").parse()?,
             server: Arc::new(server),

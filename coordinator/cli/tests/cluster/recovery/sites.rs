@@ -6,6 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
+use warifu_node::admin::{AdminReply, AdminRequest, ask};
 use warifu_protocol::DocumentKind;
 use warifu_testkit::{eventually, http, metric_value, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
@@ -152,7 +153,15 @@ impl Running {
         let path = desk.path(&format!("{place}/config.toml"));
         fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", "[node]\nroster = '../../roster.json'\n"))?;
         self.cluster.start_node(node(site))?;
-        until("the site is repaired", async || Ok(self.admin(site, "work")?["work"]["shares_missing"] == 0)).await?;
+        // A repair is quick, so only close polling meets a count that falls too early.
+        let socket = self.cluster.admin_socket(node(site));
+        let repaired = async {
+            while !matches!(ask(&socket, &AdminRequest::Work).await, Ok(AdminReply::Work(work)) if work.shares_missing == 0)
+            {
+                tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            }
+        };
+        tokio::time::timeout(2 * READY, repaired).await.context("the site is not repaired")?;
         let page = http::get(self.cluster.node_http(node(site)).context("an address")?, "/metrics").await?.text();
         let stored = metric_value(&page, "warifu_node_shares_stored");
         ensure!(stored >= Some(1.0), "the site says that it misses no share, and has {stored:?}");

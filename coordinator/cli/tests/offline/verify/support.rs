@@ -21,7 +21,7 @@ const ECDSA: &str = "http://www.w3.org/2001/04/xmldsig-more#ecdsa-";
 
 /// A CA that issues like the HPKI does.
 pub(crate) struct Ca {
-    issuer: warifu_testkit::Ca,
+    pub(crate) issuer: warifu_testkit::Ca,
     pub(crate) der: Vec<u8>,
 }
 
@@ -49,14 +49,26 @@ impl Ca {
     }
 
     pub(crate) fn signer_with(&self, key: KeyPair, roles: &[&str], usages: &[KeyUsagePurpose]) -> Signer {
+        self.certify(key, roles, |params| params.key_usages = usages.to_vec())
+    }
+
+    /// Certifies an RSA key of a doctor with a name in Japanese.
+    pub(crate) fn rsa_doctor(&self, serial: u64, name: &str) -> Signer {
+        self.certify(KeyPair::try_from(warifu_testkit::trial_key_der(0)).unwrap(), &["Medical Doctor"], |params| {
+            (params.serial_number, params.key_usages) = (Some(serial.into()), vec![KeyUsagePurpose::ContentCommitment]);
+            params.custom_extensions.push(warifu_testkit::japanese_name(name));
+        })
+    }
+
+    fn certify(&self, key: KeyPair, roles: &[&str], edit: impl FnOnce(&mut CertificateParams)) -> Signer {
         let mut params = CertificateParams::default();
         name_and_date(&mut params, "Taro Shiken");
-        params.key_usages = usages.to_vec();
         params.use_authority_key_identifier_extension = true;
         params.custom_extensions = vec![policies(&[self.issuer.policy()], true)];
         if !roles.is_empty() {
             params.custom_extensions.push(hc_roles(encode_hc_roles(roles).unwrap()));
         }
+        edit(&mut params);
         let certificate = self.issuer.issue(&params, &key).0;
         Signer { key, certificate, signing_time: SIGNING_TIME }
     }

@@ -13,7 +13,7 @@ use tokio::task::block_in_place;
 use warifu_application::{
     Applicant, FieldError, Licence, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
 };
-use warifu_client::card::{CardError, Pin, kind_of_card, open_card, open_signature_card};
+use warifu_client::card::{CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
@@ -23,7 +23,6 @@ use zeroize::Zeroizing;
 
 use crate::agent::app::App;
 use crate::agent::pages::{PageQuery, home_address, label, notice};
-use crate::shared::cards::present;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{localized, page};
 use crate::shared::page_texts::Texts;
@@ -103,9 +102,9 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
         text!("「{field}」の入力内容を確認してください。", "Check the field “{field}”.").localize(language)
     };
     let unknown = || localized(language, &ErrorBody::new(Code::HolderUnknown));
-    let path = &match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
-        Some(holder) => app.agent.card_of(&holder).to_owned(),
-        None if app.agent.config.holders_by_card => block_in_place(|| present(&app.agent.config.cards)).to_owned(),
+    let choice = match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
+        Some(holder) => app.agent.cards(Some(&holder)).first(),
+        None if app.agent.config.holders_by_card => app.agent.cards(None).first(),
         None => return Err(unknown()),
     };
     let applicant = Applicant::new(
@@ -139,14 +138,14 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
         format!("{}: {}", field.localize(language), localized(language, &ErrorBody::from(error)))
     };
     let application = block_in_place(|| {
-        let mut card = open_card(path, None)?;
-        let kind = kind_of_card(path, card.as_ref());
+        let mut card = choice.open(None)?;
+        let kind = choice.kind(card.as_ref());
         applicant.fill_in(app.agent.cluster.cluster, credential, kind, card.as_mut(), &pin, now())
     });
     let mut application = application.map_err(|error| of_card(Label::Pin, &error))?;
     application.kana = kana;
     let file = application.to_bytes();
-    let signed = block_in_place(|| cms::sign(&file, open_signature_card(path, &password)?.as_mut(), &password));
+    let signed = block_in_place(|| cms::sign(&file, choice.open_for_signature(&password)?.as_mut(), &password));
     let submission =
         Submission { cms: Blob(signed.map_err(|error| of_card(Label::Password, &error))?), application: None, contact };
     registrar.submit(&submission).await.map_err(|error| failure(language, &error))
@@ -179,6 +178,7 @@ pub(crate) async fn standing(
                 "You need do nothing more. When it is ready, log in with the same card and sign.",
             ))) }
         }
+        p { (Texts::of(language).take_card) }
         p.quiet { (language.pick("受付番号 ", "Reference ")) code { (id) } }
         p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
@@ -235,6 +235,7 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             (input(Label::Contact, text!("任意。お知らせを受け取るメールアドレス", "Optional: an e-mail address for notices"), "contact", &fields.contact))
             (secret(Label::Pin, text!("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
             (secret(Label::Password, text!("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
+            p.quiet { (Texts::of(language).take_card) }
             button { (language.pick("署名して申請する", "Sign and apply")) }
         }
         p { a href=(home_address(language)) { (Texts::of(language).go_back) } }

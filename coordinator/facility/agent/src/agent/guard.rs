@@ -9,7 +9,8 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::header::{
-    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN, ORIGIN, VARY,
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ORIGIN, VARY,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use parking_lot::Mutex;
@@ -18,6 +19,7 @@ use warifu_pages::loopback::{OwnNames, protect_page, protect_response};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
+use crate::shared::api::WARNINGS_HEADER;
 use crate::shared::config::AgentConfig;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::tokens::{TOKENS_DIRECTORY, is_at, issue_token, token_digest};
@@ -109,7 +111,8 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
     if is_api {
         let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
-        set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type");
+        set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, warifu-api-version");
+        set(ACCESS_CONTROL_EXPOSE_HEADERS, WARNINGS_HEADER);
         set(VARY, "origin");
         if let Some(origin) = reader {
             if method == Method::OPTIONS {

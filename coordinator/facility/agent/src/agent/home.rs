@@ -14,6 +14,7 @@ use crate::agent::pages::{HOME, PageQuery, card_warning, certificate, clock_time
 use crate::agent::{apply, relay};
 use crate::shared::activity::Wait;
 use crate::shared::error_body::ErrorBody;
+use crate::shared::error_texts::DISK;
 use crate::shared::layout::{localized, page};
 use crate::shared::messages::StatusResponse;
 use crate::shared::page_texts::Texts;
@@ -21,7 +22,7 @@ use crate::shared::result_cache::Metadata;
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = Language::negotiate(query.lang.as_deref(), &headers);
-    let (status, signed) = (app.agent.status().await, app.agent.results.signed_today(now()));
+    let (status, signed) = (app.agent.status().await, app.agent.stores.results.signed_today(now()));
     let mut waiting = Vec::new();
     for (folder, state) in &app.agent.folders {
         let file = |(id, wait): &(Option<DocumentId>, Wait)| (&folder.holder, id.clone(), *wait);
@@ -47,7 +48,9 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
     let texts = Texts::of(language);
     let for_support = |detail: &str| html! { details { summary { (texts.for_support) } (detail) } };
     let mut problems = Vec::new();
-    if !status.cluster.reachable {
+    if let Some(failure) = app.agent.stores.disk.failure() {
+        problems.push(html! { (language.of_pair(DISK)) (for_support(&failure)) });
+    } else if !status.cluster.reachable {
         problems.push(html! { (texts.unreachable) });
     } else if !status.cluster.reasons.is_empty() {
         problems.push(html! { (texts.cluster_problem) (for_support(&status.cluster.reasons.join("; "))) });
@@ -107,7 +110,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                         }
                     }
                     (certificate(app, holder, language))
-                    (card_warning(language, *state.card_ends.lock()))
+                    (card_warning(language, state.signer.particulars().card_ends))
                 }
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {

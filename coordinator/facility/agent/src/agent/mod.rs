@@ -5,6 +5,7 @@
 
 pub(crate) mod app;
 pub(crate) mod apply;
+pub(crate) mod checkup;
 pub(crate) mod client;
 pub(crate) mod folder;
 pub(crate) mod guard;

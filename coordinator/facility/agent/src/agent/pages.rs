@@ -1,6 +1,5 @@
 //! The login and logout pages.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use axum::extract::{Form, Query, State};
@@ -10,7 +9,7 @@ use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
-use warifu_client::card::{PinEntry, PinState, open_card};
+use warifu_client::card::{CardChoice, PinEntry, PinState};
 use warifu_client::clock::now;
 use warifu_pages::Language;
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
@@ -18,10 +17,10 @@ use warifu_protocol::{AuthenticatorKind, Name, UnixMillis};
 use zeroize::Zeroizing;
 
 use crate::agent::app::App;
-use crate::shared::cards::card_end;
-use crate::shared::cards::typed_pin;
-use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::layout::{hidden, localized, page};
+use crate::shared::cards::{card_end, read_card, typed_pin};
+use crate::shared::error_body::{Code, ErrorBody, Retry};
+use crate::shared::error_texts::CARD_STOPPED;
+use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
 use crate::shared::server::run_to_completion;
 
@@ -57,13 +56,34 @@ pub(crate) async fn ask_for_pin(
         None if app.agent.config.holders_by_card => app.agent.holder_of_card().await,
         name => name.unwrap_or_default().parse().map_err(|_| ErrorBody::new(Code::HolderUnknown)),
     };
-    match holder {
-        Ok(holder) => {
-            let back = query.back.as_deref().filter(|url| app.guard.may_return_to(url));
-            pin_page(&app, &holder, back, language, None).into_response()
-        }
-        Err(failure) => error_page(language, &failure),
-    }
+    let back = query.back.as_deref().filter(|url| app.guard.may_return_to(url));
+    let obstacle = match holder {
+        Ok(holder) => match obstacle(&app, &holder).await {
+            None => return pin_page(&app, &holder, back, language, None).await.into_response(),
+            Some(failure) => failure,
+        },
+        Err(failure) => failure,
+    };
+    let content = html! {
+        (refusal(language, &obstacle))
+        p { a href=(back.unwrap_or(&home_address(language))) { (Texts::of(language).go_back) } }
+    };
+    (obstacle.status_code(), page(language, None, HOME, &content)).into_response()
+}
+
+/// Returns the reason why the PIN would not help, unless the PIN page itself tells it.
+async fn obstacle(app: &App, holder: &Name) -> Option<ErrorBody> {
+    let (agent, state) = (&app.agent, app.agent.holder(holder).ok()?);
+    let rehearsal = async {
+        let ahead_millis = agent.check_clock().await?;
+        agent.check_standing(&state).await?;
+        let (_, shown) = read_card(&agent.card_of(&state).await)?;
+        agent.offer(&state, 1, shown, ahead_millis).await
+    };
+    rehearsal
+        .await
+        .err()
+        .filter(|failure| failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.en == CARD_STOPPED.1)
 }
 
 /// The parts of a PIN page that depend on the card.
@@ -76,12 +96,12 @@ pub(crate) struct PinPrompt {
 }
 
 impl PinPrompt {
-    /// Looks at the card with this name or file, without using a try.
-    pub(crate) fn of(name: &Path, language: Language, failure: Option<&str>, is_required: bool) -> Self {
+    /// Looks at the card without using a try.
+    pub(crate) fn of(choice: &CardChoice, language: Language, failure: Option<&str>, is_required: bool) -> Self {
         let texts = Texts::of(language);
         let mut ends = None;
         let card = block_in_place(|| {
-            open_card(name, None).map(|mut card| {
+            choice.open(None).map(|mut card| {
                 ends = card.certificate().ok().and_then(|certificate| card_end(&certificate));
                 card.describe()
             })
@@ -90,7 +110,7 @@ impl PinPrompt {
             Ok(card) => (card.pin_entry == PinEntry::Reader, card.pin_state),
             Err(_) => (false, PinState::Unknown),
         };
-        let is_mnc = name.as_os_str() == "mnc"
+        let is_mnc = choice.name.as_os_str() == "mnc"
             || card.as_ref().is_ok_and(|card| card.kind == Some(AuthenticatorKind::MyNumberCard));
         let mut banners: Vec<String> = failure.map(str::to_owned).into_iter().collect();
         match pin_state {
@@ -106,6 +126,7 @@ impl PinPrompt {
                 label for="pin" { (texts.pin) }
                 input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[is_required] autofocus;
             }
+            p.quiet { (texts.take_card) }
         };
         let banners =
             html! { @for text in &banners { p.banner.bad role="alert" { (text) } } (card_warning(language, ends)) };
@@ -128,12 +149,13 @@ pub(crate) fn reload_button(language: Language, here: (&str, &[(&str, &str)]), t
     html! { form action=(here.0) { (hidden(here.1)) button name="lang" value=(language.code()) { (text) } } }
 }
 
-fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, failure: Option<&str>) -> Markup {
+async fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, failure: Option<&str>) -> Markup {
     let texts = Texts::of(language);
     let Ok(state) = app.agent.holder(holder) else {
         return notice(language, &localized(language, &ErrorBody::new(Code::HolderUnknown)));
     };
-    let prompt = PinPrompt::of(app.agent.card_of(&state), language, failure, state.config.trial_pin_file.is_none());
+    let prompt =
+        PinPrompt::of(&app.agent.card_of(&state).await, language, failure, state.config.trial_pin_file.is_none());
     let mut here = vec![("holder", holder.as_str())];
     here.extend(back.map(|back| ("return", back)));
     let content = html! {
@@ -174,16 +196,21 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
     let language = Language::negotiate(form.lang.as_deref(), &headers);
     let texts = Texts::of(language);
     let back = form.back.as_deref().filter(|url| app.guard.may_return_to(url));
-    let again =
-        |text: &str| (StatusCode::FORBIDDEN, pin_page(&app, &form.holder, back, language, Some(text))).into_response();
+    let again = async |text: String| {
+        (StatusCode::FORBIDDEN, pin_page(&app, &form.holder, back, language, Some(&text)).await).into_response()
+    };
     if !app.forms.take(&form.form) {
         // After a double click, the first one counts.
         let is_logged_in = app.agent.is_logged_in(&form.holder).await;
-        return if is_logged_in { logged_in(&app, &form.holder, language, back) } else { again(texts.form_used) };
+        return if is_logged_in {
+            logged_in(&app, &form.holder, language, back)
+        } else {
+            again(texts.form_used.to_owned()).await
+        };
     }
     let pin = match typed_pin(&form.pin) {
         Ok(pin) => pin,
-        Err(failure) => return again(&localized(language, &failure)),
+        Err(failure) => return again(localized(language, &failure)).await,
     };
     let (agent, holder) = (Arc::clone(&app.agent), form.holder.clone());
     match run_to_completion(async move {
@@ -192,7 +219,7 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
     .await
     {
         Ok(()) => logged_in(&app, &form.holder, language, back),
-        Err(failure) => again(&localized(language, &failure)),
+        Err(failure) => again(localized(language, &failure)).await,
     }
 }
 

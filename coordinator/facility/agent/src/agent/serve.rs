@@ -5,17 +5,23 @@ use std::sync::Arc;
 
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use warifu_client::cluster::{load_cluster, load_genesis};
-use warifu_client::keys::TerminalKey;
+use warifu_client::clock::now;
+use warifu_client::terminal::{clock_ahead, suite_refuses_clock};
+use warifu_protocol::ClusterRecord;
 
+use crate::agent::checkup::{Finding, Part, check_card, check_clock};
 use crate::agent::folder;
 use crate::agent::guard::Guard;
 use crate::agent::http::{card_router, router};
 use crate::agent::relay::Relay;
+use crate::shared::cards::Cards;
 use crate::shared::config::{AgentConfig, AnyAgentConfig, CardAgentConfig};
 use crate::shared::error::AgentError;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::OUTAGE;
+use crate::shared::obstacles::check_terminal;
 use crate::shared::server::{listen, serve};
-use crate::shared::sessions::Agent;
+use crate::shared::sessions::{Agent, Loaded, read_cluster};
 
 /// A running agent. Dropping it stops the agent.
 #[derive(Debug)]
@@ -56,28 +62,55 @@ pub async fn start_card_agent(config: CardAgentConfig) -> Result<CardAgent, Agen
 }
 
 fn card_relay(config: &CardAgentConfig) -> Result<Relay, AgentError> {
-    let cluster = load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?;
-    Relay::new(cluster, config.cards.clone(), config.gateways.clone())
+    let cluster = read_cluster(&config.genesis, config.roster.as_deref())?;
+    Relay::new(cluster, Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
+}
+
+fn terminal_relay(config: &AgentConfig, cluster: &ClusterRecord) -> Result<Relay, AgentError> {
+    Relay::new(cluster.clone(), Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
 }
 
 /// Reads the genesis, keys and certificates that the configuration names. It writes nothing, and opens no socket.
 pub fn check(config: &AnyAgentConfig) -> Result<(), AgentError> {
     match config {
         AnyAgentConfig::Card(config) => card_relay(config).map(drop),
-        AnyAgentConfig::Terminal(config) => {
-            let cluster = load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?;
-            TerminalKey::load(&config.terminal_key)?;
-            config.coordinators.client()?;
-            Relay::new(cluster, config.cards.clone(), config.gateways.clone()).map(drop)
-        }
+        AnyAgentConfig::Terminal(config) => terminal_relay(config, &Loaded::read(config.clone())?.cluster).map(drop),
     }
+}
+
+/// Checks the cards, the network and the clock of a machine, beside its agent or without one.
+pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, AgentError> {
+    let config = match config {
+        AnyAgentConfig::Card(config) => return Ok(card_relay(config)?.check().await),
+        AnyAgentConfig::Terminal(config) => config,
+    };
+    let Loaded { cluster, terminal, coordinators, .. } = Loaded::read(config.clone())?;
+    let others = config.cards.iter().filter(|_| config.holders_by_card || !config.gateways.is_empty());
+    let names = Vec::from_iter(config.holders.iter().map(|holder| &holder.card).chain(others).cloned());
+    let mut all = check_card(Cards::new(&names, config.reader.as_ref()).0).await;
+    let status = coordinators.status().await;
+    let ahead = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));
+    all.push(Part::Network.found(
+        match status.map(|status| [status.reasons, status.login_reasons.unwrap_or_default()].concat()) {
+            Err(error) => Err(ErrorBody::with_detail(Code::ClusterUnreachable, warifu_client::error::chain(&error))),
+            Ok(none) if none.is_empty() => {
+                check_terminal(&coordinators, &config.facility, &terminal).await.map(|()| coordinators.url().to_owned())
+            }
+            Ok(reasons) => {
+                Err(ErrorBody::with_detail(Code::ClusterUnreachable, reasons.join("; ")).with_message(OUTAGE))
+            }
+        },
+    ));
+    all.extend(terminal_relay(config, &cluster)?.check_gateways().await.0);
+    all.push(check_clock(ahead, |ahead| suite_refuses_clock(Some("rsa-2048"), ahead)));
+    Ok(all)
 }
 
 /// This function is not async, so the server is compiled in this crate and not again in each caller's.
 fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentError> {
     let address = config.listen;
     let agent = Arc::new(Agent::open(config)?);
-    let relay = Relay::new(agent.cluster.clone(), agent.config.cards.clone(), agent.config.gateways.clone())?;
+    let relay = terminal_relay(&agent.config, &agent.cluster)?;
     let mut tasks = serve(listener, router(Arc::clone(&agent), relay, Guard::open(&agent.config)?));
     for index in 0..agent.folders.len() {
         let agent = Arc::clone(&agent);
@@ -87,5 +120,7 @@ fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentErr
         });
     }
     tasks.spawn(Arc::clone(&agent).maintain());
+    let trust = Arc::clone(&agent.trust);
+    tasks.spawn(async move { trust.follow().await });
     Ok(Serving { address, agent, tasks })
 }

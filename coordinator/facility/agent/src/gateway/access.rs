@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 use http::HeaderMap;
 use http::header::REFERER;
 use tokio::sync::Semaphore;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Name, SpkiHash};
 
 use super::config::ApplicationConfig;
@@ -15,7 +15,7 @@ use crate::shared::config::inconsistent;
 use crate::shared::description::FACILITY_HEADER;
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::tokens::{is_at, issue_token, read_token, token_digest};
+use crate::shared::tokens::{is_at, issue_token, read_token, token_digest, token_path};
 
 /// An application that may call the gateway.
 pub(super) struct Application {
@@ -25,8 +25,8 @@ pub(super) struct Application {
     facilities: BTreeMap<Name, Semaphore>,
 }
 
-/// All applications, by the proof that they show.
-pub(super) struct Applications(BTreeMap<Proof, Application>);
+/// All applications, by the proofs that they show. A token has the number of its line, and a key has 0.
+pub(super) struct Applications(BTreeMap<Proof, (Arc<Application>, usize)>);
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Proof {
@@ -36,47 +36,66 @@ enum Proof {
 }
 
 impl Applications {
-    /// Reads the tokens, and generates those that have no file in `directory`. Without it, those are left out.
-    pub(super) fn open(configs: &[ApplicationConfig], directory: Option<&Path>) -> Result<Self, AgentError> {
+    /// Reads the tokens. If it `generates`, it writes those that `directory` lacks.
+    pub(super) fn open(configs: &[ApplicationConfig], directory: &Path, generates: bool) -> Result<Self, AgentError> {
         let mut all = BTreeMap::new();
         for ApplicationConfig { name, facilities, origins, token_file, spki } in configs {
-            let of_token = |token: String| match token.len() {
-                TOKEN_LENGTH_MIN.. => Ok(Proof::Token(sha256(token.as_bytes()))),
-                _ => Err(inconsistent(format!(
-                    "gives the application {name} a token of fewer than {TOKEN_LENGTH_MIN} characters; use a longer, random one"
-                ))),
+            let text = match token_file {
+                _ if spki.is_some() => String::new(),
+                Some(file) => read_token(file)?,
+                None if generates || token_path(directory, name).exists() => issue_token(directory, name)?,
+                None => continue,
             };
-            let proof = match (spki, token_file, directory) {
-                (Some(spki), _, _) => Proof::Key(*spki),
-                (None, Some(file), _) => of_token(read_token(file)?)?,
-                (None, None, Some(directory)) => of_token(issue_token(directory, name)?)?,
-                (None, None, None) => continue,
-            };
-            let facilities = facilities.iter().map(|id| (id.clone(), Semaphore::new(REQUESTS_MAX))).collect();
-            let application = Application { name: name.clone(), origins: origins.clone(), facilities };
-            if let Some(other) = all.insert(proof, application) {
-                let other = &other.name;
+            let mut proofs = Vec::from_iter(spki.map(|spki| (Proof::Key(spki), 0)));
+            for (token, line) in text.lines().map(str::trim).zip(1..).filter(|(token, _)| !token.is_empty()) {
+                // A note that somebody adds must not become a token.
+                let fault = if token.len() < TOKEN_LENGTH_MIN {
+                    format!("of fewer than {TOKEN_LENGTH_MIN} characters")
+                } else if text.contains('\n') && (token.starts_with('#') || token.contains(' ')) {
+                    "that looks like a comment".to_owned()
+                } else {
+                    proofs.push((Proof::Token(sha256(token.as_bytes())), line));
+                    continue;
+                };
                 return Err(inconsistent(format!(
-                    "gives {other} and {name} the same token or key; each needs its own"
+                    "gives the application {name} a token {fault}; each line of its file must be a long, random token"
                 )));
+            }
+            let facilities = facilities.iter().map(|id| (id.clone(), Semaphore::new(REQUESTS_MAX))).collect();
+            let application = Arc::new(Application { name: name.clone(), origins: origins.clone(), facilities });
+            for (proof, line) in proofs {
+                if let Some((other, _)) =
+                    all.insert(proof, (Arc::clone(&application), line)).filter(|(other, _)| other.name != *name)
+                {
+                    let other = &other.name;
+                    return Err(inconsistent(format!(
+                        "gives {other} and {name} the same token or key; each needs its own"
+                    )));
+                }
             }
         }
         Ok(Self(all))
     }
 
     /// Finds the caller by its client certificate's key or, if it showed none, by its token.
-    pub(super) fn caller(&self, key: Option<SpkiHash>, headers: &HeaderMap) -> Result<&Application, ErrorBody> {
+    pub(super) fn caller(
+        &self,
+        key: Option<SpkiHash>,
+        headers: &HeaderMap,
+    ) -> Result<&(Arc<Application>, usize), ErrorBody> {
         let proof = key.map(Proof::Key).or_else(|| token_digest(headers).map(Proof::Token));
         proof.and_then(|proof| self.0.get(&proof)).ok_or_else(|| ErrorBody::new(Code::ApplicationUnknown))
     }
 
     pub(super) fn named(&self, name: &Name) -> Option<&Application> {
-        self.0.values().find(|application| application.name == *name)
+        self.0.values().map(|(application, _)| &**application).find(|application| application.name == *name)
     }
-}
 
-impl KnownKeys for Applications {
-    fn knows(&self, spki: &SpkiHash) -> bool {
+    pub(super) fn have_page(&self, url: &str) -> bool {
+        self.0.values().any(|(application, _)| application.has_page(url))
+    }
+
+    pub(super) fn knows(&self, spki: &SpkiHash) -> bool {
         self.0.contains_key(&Proof::Key(*spki))
     }
 }
@@ -95,6 +114,10 @@ impl Application {
             }
         };
         found.ok_or_else(refused)
+    }
+
+    pub(super) fn serves(&self, facility: &Name) -> bool {
+        self.facilities.contains_key(facility)
     }
 
     pub(super) fn has_page(&self, url: &str) -> bool {
@@ -148,10 +171,12 @@ mod tests {
                 }
             };
             let configs: Vec<_> = tokens.iter().enumerate().map(config).collect();
-            Applications::open(&configs, None).map(drop).map_err(|error| error.to_string())
+            Applications::open(&configs, directory.path(), false).map(drop).map_err(|error| error.to_string())
         };
         let (one, two) = ("1".repeat(TOKEN_LENGTH_MIN), "2".repeat(TOKEN_LENGTH_MIN));
         assert_eq!(open(&[&one, &two]), Ok(()));
+        assert_eq!(open(&[&format!("\u{feff}{one}\r\n\r\n{two}\r\n")]), Ok(()));
+        assert!(open(&[&format!("# {one}\n{two}")]).is_err_and(|error| error.contains("a comment")));
         assert!(open(&[&one[1..]]).is_err_and(|error| error.contains("fewer than 32")));
         assert!(open(&[&one, &format!("{one}\r\n")]).is_err_and(|error| error.contains("the same token")));
     }

@@ -16,13 +16,14 @@ use warifu_client::clock::now;
 use warifu_protocol::{Blob, CardClosing, Name, Sha256, card_closing_message};
 
 use super::logins::Standing;
-use super::state::{Facility, Gateway};
+use super::state::Gateway;
+use super::tenants::Facility;
 use crate::shared::cards::card_hash;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::login::Offer;
 use crate::shared::login_steps::{
-    CLOSING, CardSession, FIELDS, Fields, FieldsRequest, Next, Nonce, SESSIONS, SIGNATURE, SessionsRequest,
-    SignatureRequest,
+    CLOSING, CardSession, FIELDS, Fields, FieldsRequest, GatewayStatus, Next, Nonce, SESSIONS, SIGNATURE, STATUS,
+    SessionsRequest, SignatureRequest,
 };
 use crate::shared::server::run_to_completion;
 
@@ -31,6 +32,12 @@ pub(super) fn routes() -> Router<Arc<Gateway>> {
         .route(FIELDS, route(fields))
         .route(SIGNATURE, route(|gateway, request| std::future::ready(signature(&gateway, request))))
         .route(SESSIONS, route(|gateway, request| std::future::ready(Ok(sessions(&gateway, &request)))))
+        .route(
+            STATUS,
+            route(|gateway, ()| {
+                std::future::ready(Ok(GatewayStatus { is_ready: gateway.reasons().is_empty(), now: now() }))
+            }),
+        )
         .route(CLOSING, route(|gateway, closing| run_to_completion(close(gateway, closing))))
 }
 
@@ -60,10 +67,8 @@ async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, E
         Standing::Signed(code) => return Ok(Next::Finish(code)),
         Standing::Offered(link, viewed) => (link, viewed),
         Standing::NewCard(link) => {
-            let offer = gateway.offer(&link.facility, &link.holder, link.hours, card_certificate).await?;
-            let viewed = view(&offer);
-            gateway.logins.lock().offer(ticket, offer, now())?;
-            (link, viewed)
+            let offer = gateway.offer(&link.facility, &link.holder, link.hours, card_certificate.clone()).await?;
+            (link, gateway.logins.lock().offer(ticket, offer, of_card, now())?)
         }
     };
     Ok(Next::Sign(Fields { statement, signer, application: link.application }))
@@ -78,7 +83,8 @@ fn signature(gateway: &Gateway, request: SignatureRequest) -> Result<Nonce, Erro
 }
 
 fn sessions(gateway: &Gateway, request: &SessionsRequest) -> Vec<CardSession> {
-    let asked = gateway.facilities.iter().filter(|(id, _)| request.facilities.contains(id));
+    let tenants = gateway.tenants();
+    let asked = tenants.facilities.iter().filter(|(id, _)| request.facilities.contains(id));
     asked.flat_map(|(_, facility)| opened_by(facility, request.card)).map(|(_, session)| session).collect()
 }
 
@@ -89,7 +95,7 @@ async fn close(gateway: Arc<Gateway>, closing: CardClosing) -> Result<(), ErrorB
         return Err(ErrorBody::with_detail(Code::CardRefused, "the card's signature does not verify"));
     }
     let card = card_hash(&card_certificate);
-    for facility in gateway.facilities.values() {
+    for facility in gateway.tenants().facilities.values() {
         if let Some((holder, _)) = opened_by(facility, card).into_iter().find(|(_, open)| open.session == session) {
             return facility.agent.log_out(&holder).instrument(facility.span.clone()).await;
         }

@@ -45,7 +45,10 @@ async fn forward(gateway: &Arc<Gateway>, request: Request) -> Result<Response, E
     if request.headers().contains_key(ORIGIN) {
         return Err(ErrorBody::with_detail(Code::PageRefused, "call a gateway from a server, not from a web page"));
     }
-    let application = gateway.applications.caller(client_key(&request), request.headers())?;
+    let tenants = gateway.tenants();
+    let (application, line) = tenants.applications.caller(client_key(&request), request.headers())?.clone();
+    drop(tenants);
+    gateway.metrics.count_request(&application.name, line);
     let (id, permits) = application.facility(request.headers())?;
     let busy = |_| ErrorBody::with_detail(Code::Busy, "this application has too many requests in progress");
     let _permit = permits.try_acquire().map_err(busy)?;
@@ -57,7 +60,13 @@ async fn forward(gateway: &Arc<Gateway>, request: Request) -> Result<Response, E
     head.extensions.insert::<Arc<dyn Tenant>>(Arc::new(caller));
     let (is_signing, start) = (head.uri.path().starts_with("/v1/sign"), Instant::now());
     let span = tracing::error_span!(parent: &facility.span, "application", name = %application.name);
-    let Ok(response) = facility.api.clone().oneshot(Request::from_parts(head, body)).instrument(span).await;
+    let may_wait = head.uri.path() == "/v1/sessions";
+    let Ok(response) = tokio::select! {
+        response = facility.api.oneshot(Request::from_parts(head, body)).instrument(span) => response,
+        () = gateway.stopping.cancelled(), if may_wait => {
+            return Err(ErrorBody::with_detail(Code::GatewayUnreachable, "the gateway is stopping"));
+        }
+    };
     if is_signing && response.status().is_success() {
         gateway.metrics.time_signing(id, start.elapsed());
     }

@@ -9,8 +9,8 @@ use warifu_daemon::LogSettings;
 use warifu_protocol::{CredentialId, Name, SpkiHash};
 
 use crate::shared::config::{
-    ALLOWED_WITHOUT_CARDS, AgentConfig, CoordinatorsConfig, HolderConfig, directory_of, gateway_url, inconsistent,
-    listen_default, origin_of, read,
+    ALLOWED_WITHOUT_CARDS, AgentConfig, CoordinatorsConfig, HolderConfig, TrustConfig, directory_of, gateway_url,
+    inconsistent, listen_default, origin_of, read,
 };
 use crate::shared::error::AgentError;
 
@@ -38,6 +38,8 @@ pub struct GatewayConfig {
     pub https: HttpsConfig,
     /// The connection to the cluster.
     pub coordinators: CoordinatorsConfig,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trust: Option<TrustConfig>,
     #[serde(default)]
     pub facilities: Vec<FacilityConfig>,
     #[serde(default)]
@@ -76,6 +78,9 @@ pub struct FacilityConfig {
     /// Narrows `holders_by_card` to these identifiers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowed_holders: Option<Vec<Name>>,
+    /// If true, a prescription that names another doctor or facility than its signer's is refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuse_mismatch: bool,
     /// The facility's own client certificate, which has its own limits at the coordinators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientConfig>,
@@ -112,7 +117,8 @@ pub struct ApplicationConfig {
     /// The origins of its web pages, on which its logins begin and end. A desktop program has none.
     #[serde(default)]
     pub origins: Vec<String>,
-    /// A file with its token. Default: one that the gateway generates in `tokens` under the state directory.
+    /// A file with its tokens, one on each line. Default: one that the gateway generates in `tokens` under the state
+    /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_file: Option<PathBuf>,
     /// The hash of its client certificate's key, instead of a token.
@@ -142,6 +148,7 @@ impl GatewayConfig {
             paths.extend(facility.client.iter_mut().flat_map(|client| [&mut client.certificate, &mut client.key]));
         }
         paths.extend(self.applications.iter_mut().filter_map(|application| application.token_file.as_mut()));
+        self.trust.iter_mut().for_each(|trust| trust.resolve_paths(directory));
         paths.into_iter().for_each(|path| *path = directory.join(&path));
     }
 
@@ -207,7 +214,7 @@ impl GatewayConfig {
         let applications = self.applications.iter().filter(|application| application.facilities.contains(&facility.id));
         AgentConfig {
             listen: self.https.listen,
-            state: self.state.join("facilities").join(format!("of-{}", facility.id)),
+            state: self.state.join(FACILITIES_DIRECTORY).join(format!("of-{}", facility.id)),
             facility: facility.id.clone(),
             terminal_key: facility.terminal_key.clone(),
             genesis: self.genesis.clone(),
@@ -224,6 +231,9 @@ impl GatewayConfig {
             cards: Vec::new(),
             gateways: Vec::new(),
             folders: Vec::new(),
+            reader: None,
+            refuse_mismatch: facility.refuse_mismatch,
+            trust: self.trust.clone(),
         }
     }
 }
@@ -235,6 +245,9 @@ fn unique<'a>(what: &str, mut names: impl Iterator<Item = &'a Name>) -> Result<B
         None => Ok(seen),
     }
 }
+
+/// Directory of the facilities' states, in the state directory.
+pub(super) const FACILITIES_DIRECTORY: &str = "facilities";
 
 fn metrics_default() -> SocketAddr {
     ([127, 0, 0, 1], 9401).into()

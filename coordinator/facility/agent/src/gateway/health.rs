@@ -1,48 +1,107 @@
-//! `/readyz`, `/healthz` and `/metrics`, which are served on a separate address.
+//! The readiness of the gateway and of each facility.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
-use axum::Router;
-use axum::routing::get;
+use futures::StreamExt as _;
 use parking_lot::Mutex;
-use warifu_api::ApiClient;
+use tokio::task::block_in_place;
+use warifu_api::{ApiClient, ProblemCode, TerminalShown, TerminalsBody};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{TerminalError, check_clock, clock_ahead, suite_refuses_clock};
-use warifu_daemon::health;
 use warifu_https::Validity;
-use warifu_protocol::UnixMillis;
+use warifu_protocol::directory::LOOKUP_KEYS_MAX;
+use warifu_protocol::{Name, UnixMillis};
 
-use super::state::Gateway;
+use super::tenants::Common;
+use crate::shared::disk::probe;
+
+/// What a coordinator says of a facility's terminal.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Standing {
+    Ready,
+    Refused(String),
+    Unknown(String),
+}
+
+impl Standing {
+    pub(super) fn problem(self, facility: &Name) -> Option<String> {
+        match self {
+            Self::Ready => None,
+            Self::Refused(problem) => Some(problem),
+            Self::Unknown(reason) => Some(format!("facility {facility} was not checked: {reason}")),
+        }
+    }
+}
 
 /// The gateway's readiness.
 pub(super) struct Health {
-    /// The reasons that the cluster's last status gave, or that the gateway is starting or stopping.
+    /// The reasons that the cluster's last status gave, or that the gateway is starting.
     cluster: Mutex<Vec<String>>,
     /// The chain of the HTTPS certificate.
     chain: Mutex<Vec<Validity>>,
+    disk: Mutex<Option<String>>,
+    facilities: Mutex<BTreeMap<Name, Standing>>,
 }
 
 impl Health {
     pub(super) fn new() -> Self {
         let cluster = Mutex::new(vec!["the gateway has not heard from a coordinator yet".to_owned()]);
-        Self { cluster, chain: Mutex::default() }
+        Self { cluster, chain: Mutex::default(), disk: Mutex::default(), facilities: Mutex::default() }
     }
 
     pub(super) fn set_chain(&self, chain: Vec<Validity>) {
         *self.chain.lock() = chain;
     }
 
-    /// Returns the reasons why the gateway cannot sign, of which there are none while it is ready.
-    fn reasons(&self, now: UnixMillis) -> Vec<String> {
+    pub(super) fn reasons(&self, now: UnixMillis) -> Vec<String> {
         let mut reasons = self.cluster.lock().clone();
         reasons.extend(self.chain.lock().iter().filter_map(|validity| validity.why_not_ready("gateway", now)));
+        reasons.extend(self.disk.lock().clone());
+        let facilities = self.facilities.lock();
+        if !facilities.is_empty() && facilities.values().all(|standing| matches!(standing, Standing::Refused(_))) {
+            reasons.push("the cluster refuses every facility".to_owned());
+        }
         reasons
     }
 
-    /// Asks the coordinators for the cluster's status, forever. Probes read the last answer, and so never wait.
-    pub(super) async fn follow(self: Arc<Self>, coordinators: ApiClient, skew_millis_max: u64) {
+    pub(super) fn problem_of(&self, facility: &Name) -> Option<String> {
+        let standing = self.facilities.lock().get(facility).cloned();
+        standing.unwrap_or_else(|| Standing::Unknown("no coordinator has answered yet".to_owned())).problem(facility)
+    }
+
+    /// Watches the cluster, the facilities and the disk, forever. Probes read the last results, and so never wait.
+    pub(super) async fn follow(&self, common: &Common, state: &Path) {
+        let facilities = async {
+            loop {
+                let found = check_facilities(common).await;
+                let before = std::mem::replace(&mut *self.facilities.lock(), found.clone());
+                for (facility, standing) in found.iter().filter(|(id, standing)| before.get(id) != Some(standing)) {
+                    if let Standing::Refused(problem) = standing {
+                        tracing::warn!(%facility, problem, "a facility is not ready");
+                    }
+                }
+                tokio::time::sleep(READY_PAUSE + CLIENT_PAUSE * common.terminals.len() as u32).await;
+            }
+        };
+        let disk = async {
+            loop {
+                let failure = block_in_place(|| probe(state, PROBE_BYTES)).err().map(|error| chain(&error));
+                let pause = if failure.is_none() { READY_PAUSE } else { UNREADY_PAUSE };
+                *self.disk.lock() = failure;
+                tokio::time::sleep(pause).await;
+            }
+        };
+        tokio::join!(
+            self.follow_cluster(&common.coordinators, common.cluster.policy.clock_skew_millis_max),
+            facilities,
+            disk
+        );
+    }
+
+    async fn follow_cluster(&self, coordinators: &ApiClient, skew_millis_max: u64) {
         loop {
             let reasons = match coordinators.status().await {
                 Ok(status) => {
@@ -66,23 +125,37 @@ impl Health {
             tokio::time::sleep(if is_ready { READY_PAUSE } else { UNREADY_PAUSE }).await;
         }
     }
+}
 
-    pub(super) fn stop(&self) {
-        *self.cluster.lock() = vec!["the gateway is stopping".to_owned()];
+pub(super) async fn check_facilities(common: &Common) -> BTreeMap<Name, Standing> {
+    let mut requests = Vec::new();
+    for (client, terminals) in &common.terminals {
+        for part in terminals.chunks(LOOKUP_KEYS_MAX) {
+            requests.push(check_terminals(client, part));
+        }
     }
+    futures::stream::iter(requests).buffer_unordered(CHECKS_MAX).concat().await.into_iter().collect()
 }
 
-pub(super) fn routes(gateway: Arc<Gateway>, health: Arc<Health>) -> Router {
-    let own = Arc::clone(&health);
-    let ready = move || std::future::ready(health::readiness(&own.reasons(now()), &[]));
-    let metrics = move || {
-        let is_ready = health.reasons(now()).is_empty();
-        let text = gateway.metrics.render(is_ready, gateway.facilities.values().map(|facility| &*facility.agent));
-        std::future::ready(health::metrics(text))
+async fn check_terminals(client: &ApiClient, terminals: &[TerminalShown]) -> Vec<(Name, Standing)> {
+    let answer = client.check_terminals(&TerminalsBody { terminals: terminals.to_vec() }).await;
+    let standing = |place: usize| match answer.as_ref().map(|answer| answer.problems.get(place)) {
+        Ok(Some(problem)) => problem.clone().map_or(Standing::Ready, Standing::Refused),
+        Ok(None) => Standing::Unknown("the coordinator left it out".to_owned()),
+        Err(error) if error.is(ProblemCode::NotFound) => {
+            Standing::Unknown("the coordinator is older than 0.4.0".to_owned())
+        }
+        Err(error) => Standing::Unknown(chain(error)),
     };
-    health::pages(get(ready), get(metrics))
+    terminals.iter().enumerate().map(|(place, shown)| (shown.facility.clone(), standing(place))).collect()
 }
 
+/// One block, since it is written every few seconds.
+const PROBE_BYTES: usize = 4096;
+/// Concurrent requests about facilities.
+const CHECKS_MAX: usize = 16;
+/// Each client certificate needs a request of its own, so a gateway with many asks less often.
+const CLIENT_PAUSE: Duration = Duration::from_millis(200);
 /// Interval of the status requests while the gateway is ready.
 const READY_PAUSE: Duration = Duration::from_secs(5);
 /// Their interval otherwise, so that a recovery shows soon.

@@ -13,6 +13,7 @@ pub(super) struct Logins<O>(BTreeMap<Sha256, Login<O>>);
 
 struct Login<O> {
     link: Link,
+    ticket: Nonce,
     /// The URL to return to.
     back: Option<String>,
     /// The hash of the cookie of the browser that began it.
@@ -34,6 +35,8 @@ enum Stage<O> {
         signature: Blob,
         code: Nonce,
     },
+    /// The code was used. Its browser may come again, after a double click or with the Back button.
+    Finished(Nonce),
     /// The login stays until its link has expired, so that the link cannot be used again.
     Over,
 }
@@ -51,8 +54,8 @@ pub(super) enum Standing<T> {
 pub(super) struct Finished<O> {
     pub(super) link: Link,
     pub(super) back: Option<String>,
-    pub(super) offer: O,
-    pub(super) signature: Blob,
+    /// The offer and the card's signature, unless an earlier visit has taken them.
+    pub(super) signed: Option<(O, Blob)>,
 }
 
 impl<O> Logins<O> {
@@ -60,7 +63,8 @@ impl<O> Logins<O> {
         Self(BTreeMap::new())
     }
 
-    /// Uses a link up, and binds `ticket` to it and to the browser.
+    /// Uses a link up, and binds `ticket` to it and to the browser. Returns the ticket, which is the earlier one if the
+    /// same browser comes again.
     pub(super) fn begin(
         &mut self,
         link: Link,
@@ -68,21 +72,27 @@ impl<O> Logins<O> {
         browser: Nonce,
         ticket: Nonce,
         now: UnixMillis,
-    ) -> Result<(), ErrorBody> {
+    ) -> Result<Nonce, ErrorBody> {
         self.0.retain(|_, login| now <= login.deadline);
-        if now > link.issued.plus(TICKET_MILLIS) || self.0.values().any(|login| login.link == link) {
+        if let Some(earlier) = self.0.values().find(|login| login.link == link) {
+            let may_repeat = earlier.browser == browser.digest() && !matches!(earlier.stage, Stage::Over);
+            return may_repeat.then_some(earlier.ticket).ok_or_else(refused);
+        }
+        if now > link.issued.plus(TICKET_MILLIS) {
             return Err(refused());
         }
         let is_of_tenant = |other: &&Link| (&other.application, &other.facility) == (&link.application, &link.facility);
-        let of_tenant = self.0.values().map(|login| &login.link).filter(is_of_tenant);
+        // A finished login took a card's signature, so it cannot be used to fill the memory.
+        let open = self.0.values().filter(|login| !matches!(login.stage, Stage::Finished(_)));
+        let of_tenant = open.map(|login| &login.link).filter(is_of_tenant);
         let of_holder = of_tenant.clone().filter(|other| other.holder == link.holder);
         if of_holder.count() >= HOLDER_LOGINS_MAX || of_tenant.count() >= TENANT_LOGINS_MAX {
             return Err(ErrorBody::with_detail(Code::Busy, "too many logins were begun in the last few minutes"));
         }
         let (browser, deadline) = (browser.digest(), link.issued.plus(TICKET_MILLIS));
-        let login = Login { link, back, browser, challenge: None, deadline, cards: 0, stage: Stage::Begun };
+        let login = Login { link, ticket, back, browser, challenge: None, deadline, cards: 0, stage: Stage::Begun };
         self.0.insert(ticket.digest(), login);
-        Ok(())
+        Ok(ticket)
     }
 
     /// Uses the ticket up. Returns its facility.
@@ -93,7 +103,11 @@ impl<O> Logins<O> {
         challenge: Sha256,
         now: UnixMillis,
     ) -> Result<Name, ErrorBody> {
-        let login = self.live(ticket, now).filter(|login| matches!(login.stage, Stage::Begun)).ok_or_else(refused)?;
+        let login = self.live(ticket, now).ok_or_else(refused)?;
+        if let Some(earlier) = login.challenge {
+            let is_repeated = earlier == challenge && login.is_of(browser);
+            return is_repeated.then(|| login.link.facility.clone()).ok_or_else(refused);
+        }
         login.check_browser(browser)?;
         (login.stage, login.challenge) = (Stage::Confirmed(None), Some(challenge));
         login.deadline = login.deadline.max(now.plus(PIN_MILLIS));
@@ -114,7 +128,7 @@ impl<O> Logins<O> {
             return Err(ErrorBody::new(Code::GatewayRefused));
         }
         match &login.stage {
-            Stage::Signed { code, .. } => Ok(Standing::Signed(*code)),
+            Stage::Signed { code, .. } | Stage::Finished(code) => Ok(Standing::Signed(*code)),
             Stage::Confirmed(offer) => match offer.as_ref().and_then(view) {
                 Some(viewed) => Ok(Standing::Offered(login.link.clone(), viewed)),
                 None if login.cards < CARDS_MAX => {
@@ -127,11 +141,19 @@ impl<O> Logins<O> {
         }
     }
 
-    /// Stores the offer for a new card, in the place of any earlier one.
-    pub(super) fn offer(&mut self, ticket: Nonce, offer: O, now: UnixMillis) -> Result<(), ErrorBody> {
-        let login = self.live(ticket, now).filter(|login| matches!(login.stage, Stage::Confirmed(_)));
-        login.ok_or_else(refused)?.stage = Stage::Confirmed(Some(offer));
-        Ok(())
+    /// Stores the offer for a new card, and returns its `view`. After a double click the card may have one already, which a
+    /// page may be showing.
+    pub(super) fn offer<T>(
+        &mut self,
+        ticket: Nonce,
+        offer: O,
+        view: impl Fn(&O) -> Option<T>,
+        now: UnixMillis,
+    ) -> Result<T, ErrorBody> {
+        let Stage::Confirmed(stored) = &mut self.live(ticket, now).ok_or_else(refused)?.stage else {
+            return Err(refused());
+        };
+        stored.as_ref().and_then(&view).or_else(|| view(stored.insert(offer))).ok_or_else(refused)
     }
 
     /// Stores the card's signature if it is valid for the offer, and binds `code` to it.
@@ -163,13 +185,20 @@ impl<O> Logins<O> {
     ) -> Result<Finished<O>, ErrorBody> {
         let login = self.live(ticket, now).ok_or_else(refused)?;
         login.check_browser(browser)?;
-        match std::mem::replace(&mut login.stage, Stage::Over) {
-            Stage::Signed { offer, signature, code } if code.digest() == given.digest() => {
-                login.deadline = login.link.issued.plus(TICKET_MILLIS);
-                Ok(Finished { link: login.link.clone(), back: login.back.take(), offer, signature })
-            }
-            _ => Err(refused()),
-        }
+        let signed = match std::mem::replace(&mut login.stage, Stage::Over) {
+            Stage::Signed { offer, signature, code } if code.digest() == given.digest() => Some((offer, signature)),
+            Stage::Finished(code) if code.digest() == given.digest() => None,
+            _ => return Err(refused()),
+        };
+        login.stage = Stage::Finished(given);
+        Ok(Finished { link: login.link.clone(), back: login.back.clone(), signed })
+    }
+
+    /// Ends a login for its own browser, and returns its return address.
+    pub(super) fn cancel(&mut self, ticket: Nonce, browser: Option<Nonce>, now: UnixMillis) -> Option<Option<String>> {
+        let login = self.live(ticket, now).filter(|login| login.is_of(browser))?;
+        login.stage = Stage::Over;
+        Some(login.back.clone())
     }
 
     fn live(&mut self, ticket: Nonce, now: UnixMillis) -> Option<&mut Login<O>> {
@@ -183,10 +212,14 @@ impl<O> Logins<O> {
 }
 
 impl<O> Login<O> {
+    fn is_of(&self, browser: Option<Nonce>) -> bool {
+        browser.map(Nonce::digest) == Some(self.browser)
+    }
+
     /// Ends the login if another browser has its ticket. Otherwise whoever forwarded it could ask for the URL at which
     /// that browser was refused, and go on from there.
     fn check_browser(&mut self, browser: Option<Nonce>) -> Result<(), ErrorBody> {
-        if browser.map(Nonce::digest) == Some(self.browser) {
+        if self.is_of(browser) {
             return Ok(());
         }
         self.stage = Stage::Over;
@@ -231,11 +264,11 @@ mod tests {
     fn step(logins: &mut Logins<()>, name: &str, link: &Link, values: &Values) -> Result<(), String> {
         let Values { ticket, browser, verifier, facility, is_signature_valid, code, now } = values.clone();
         let outcome = match name {
-            "begin" => logins.begin(link.clone(), None, browser.expect("a cookie"), ticket, now),
+            "begin" => logins.begin(link.clone(), None, browser.expect("a cookie"), ticket, now).map(drop),
             "confirm" => logins.confirm(ticket, browser, verifier.digest(), now).map(drop),
             "fields" => logins
                 .standing(ticket, verifier, &facility, |()| None::<()>, now)
-                .and_then(|_| logins.offer(ticket, (), now)),
+                .and_then(|_| logins.offer(ticket, (), |()| Some(()), now)),
             "sign" => logins.sign(ticket, verifier, Blob(Vec::new()), |(), _| is_signature_valid, code, now),
             _ => logins.finish(ticket, browser, code, now).map(drop),
         };
@@ -284,11 +317,12 @@ mod tests {
     }
 
     #[test]
-    fn no_step_can_be_skipped_and_only_the_fields_can_be_repeated() {
+    fn no_step_can_be_skipped_and_the_card_signs_once() {
         for due in STEPS.into_iter().skip(1).chain(["over"]) {
             for tried in STEPS {
                 let (mut logins, link, values) = before(due);
-                let is_allowed = tried == due || (tried, due) == ("fields", "sign");
+                let is_allowed = tried == due
+                    || matches!((tried, due), ("begin" | "confirm", _) | ("fields", "sign") | ("finish", "over"));
                 assert_eq!(step(&mut logins, tried, &link, &values).is_ok(), is_allowed, "{tried} for {due}");
             }
         }
@@ -314,5 +348,26 @@ mod tests {
         assert_eq!(begin("1", "dr-1", 0), Err("busy".to_owned()));
         assert_eq!([begin("1", "dr-2", 0), begin("2", "dr-1", 0)], [Ok(()), Ok(())]);
         assert_eq!((begin("1", "dr-1", PIN_MILLIS + 1), logins.0.len()), (Ok(()), 1));
+    }
+
+    #[test]
+    fn only_its_own_browser_repeats_or_cancels_a_login() {
+        let (mut logins, link, own) = before("fields");
+        let other = Values { browser: Some(Nonce::random()), ..own.clone() };
+        for (name, values) in
+            [("begin", &other), ("confirm", &other), ("confirm", &Values { verifier: Nonce::random(), ..own.clone() })]
+        {
+            assert_eq!(step(&mut logins, name, &link, values), Err("ticket-refused".to_owned()));
+        }
+        assert_eq!([&other, &own].map(|one| logins.cancel(one.ticket, one.browser, one.now)), [None, Some(None)]);
+        assert!(STEPS.iter().all(|name| step(&mut logins, name, &link, &own).is_err()));
+    }
+
+    #[test]
+    fn a_double_click_does_not_replace_the_statement_on_the_page() {
+        let (mut logins, Values { ticket, browser, verifier, now, .. }) = (Logins::new(), values());
+        logins.begin(link("1", "dr-1"), None, browser.expect("a cookie"), ticket, now).expect("begins");
+        logins.confirm(ticket, browser, verifier.digest(), now).expect("confirms");
+        assert_eq!([1, 2].map(|offer| logins.offer(ticket, offer, |offer| Some(*offer), now).ok()), [Some(1); 2]);
     }
 }

@@ -16,17 +16,21 @@ pub(super) struct Metrics {
     refused_requests: IntCounterVec,
     sign_seconds: HistogramVec,
     ready: IntGauge,
+    facility_ready: IntGaugeVec,
+    crl_problems: IntGauge,
+    reload_failed: IntGauge,
+    requests: IntCounterVec,
     sessions: IntGaugeVec,
     unconfirmed_logouts: IntGaugeVec,
     certificate_expiry: IntGaugeVec,
 }
 
 impl Metrics {
-    pub(super) fn new<'a>(facilities: impl Iterator<Item = &'a Name>) -> Self {
+    pub(super) fn new() -> Self {
         let registry = Registry::new("warifu_gateway");
         let by_outcome = |name, help| registry.counters(name, help, &["facility", "outcome"]);
         let of_facility = |name, help| registry.gauges(name, help, &["facility"]);
-        let metrics = Self {
+        Self {
             documents: by_outcome("documents_total", "Documents, as `signed` or by error code"),
             logins: by_outcome("logins_total", "Logins, as `opened` or by error code"),
             refused_requests: registry.counters(
@@ -41,6 +45,17 @@ impl Metrics {
                 &SIGN_BUCKETS,
             ),
             ready: registry.gauge("ready", "1 if /readyz reports ready"),
+            facility_ready: of_facility(
+                "facility_ready",
+                "1 if a coordinator has confirmed that the facility's terminal can log holders in",
+            ),
+            crl_problems: registry.gauge("crl_problems", "Sources in `[trust]` that have not given a fresh CRL"),
+            reload_failed: registry.gauge("reload_failed", "1 if the last reload failed"),
+            requests: registry.counters(
+                "requests_total",
+                "Requests, by the line of the token in its file, or 0 for a client certificate",
+                &["application", "token"],
+            ),
             sessions: of_facility("sessions", "Holders who are logged in"),
             unconfirmed_logouts: of_facility("unconfirmed_logouts", "Logouts that the cluster has not confirmed"),
             certificate_expiry: registry.gauges(
@@ -49,16 +64,26 @@ impl Metrics {
                 &[],
             ),
             registry,
-        };
-        // A series that begins at 0 shows its first increase.
+        }
+    }
+
+    /// A series that begins at 0 shows its first increase.
+    pub(super) fn add_facilities<'a>(&self, facilities: impl Iterator<Item = &'a Name>) {
         for facility in facilities.map(Name::as_str) {
             for outcome in ["signed", "outcome-unknown", "cluster-unreachable", "busy"] {
-                metrics.documents.with_label_values(&[facility, outcome]);
+                self.documents.with_label_values(&[facility, outcome]);
             }
-            metrics.logins.with_label_values(&[facility, "opened"]);
-            metrics.sign_seconds.with_label_values(&[facility]);
+            self.logins.with_label_values(&[facility, "opened"]);
+            self.sign_seconds.with_label_values(&[facility]);
         }
-        metrics
+    }
+
+    pub(super) fn count_request(&self, application: &Name, line: usize) {
+        self.requests.with_label_values(&[application.as_str(), &line.to_string()]).inc();
+    }
+
+    pub(super) fn set_reload_failed(&self, has_failed: bool) {
+        self.reload_failed.set(has_failed.into());
     }
 
     pub(super) fn count_document(&self, facility: &Name, outcome: &str) {
@@ -84,14 +109,25 @@ impl Metrics {
         }
     }
 
-    pub(super) fn render<'a>(&self, is_ready: bool, facilities: impl Iterator<Item = &'a Agent>) -> String {
+    pub(super) fn render<'a>(
+        &self,
+        is_ready: bool,
+        crl_problems: usize,
+        facilities: impl Iterator<Item = (&'a Agent, bool)>,
+    ) -> String {
         self.registry.render(|| {
             self.ready.set(i64::from(is_ready));
-            for agent in facilities {
+            self.crl_problems.set(whole(crl_problems));
+            // A facility that has left must not keep an alert firing.
+            for gauges in [&self.facility_ready, &self.sessions, &self.unconfirmed_logouts] {
+                gauges.reset();
+            }
+            for (agent, is_ready) in facilities {
                 let label = [agent.config.facility.as_str()];
                 let sessions = agent.holders().filter(|state| state.session().is_some()).count();
+                self.facility_ready.with_label_values(&label).set(is_ready.into());
                 self.sessions.with_label_values(&label).set(whole(sessions));
-                self.unconfirmed_logouts.with_label_values(&label).set(whole(agent.closings.count()));
+                self.unconfirmed_logouts.with_label_values(&label).set(whole(agent.stores.closings.count()));
             }
         })
     }
@@ -106,6 +142,6 @@ mod tests {
 
     #[test]
     fn the_guide_has_every_metric() {
-        warifu_testkit::must_list_metrics("warifu_gateway_", &Metrics::new(std::iter::empty()).registry.table_rows());
+        warifu_testkit::must_list_metrics("warifu_gateway_", &Metrics::new().registry.table_rows());
     }
 }

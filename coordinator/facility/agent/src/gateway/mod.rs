@@ -1,7 +1,8 @@
 //! The gateway: an [`Agent`](crate::Agent) for each of many facilities, behind one HTTPS server.
 //!
 //! Read the modules in this order: `config`, `access` (applications), `links` and `logins` (a login's state, without
-//! I/O), `metrics`, `state`, `applications` (the API), `browsers` and `agents` (the login's steps), `health`, `serve`.
+//! I/O), `metrics`, `tenants` (what a reload replaces), `health`, `state`,
+//! `applications` (the API), `browsers` and `agents` (the login's steps), `probes`, `serve`.
 
 mod access;
 mod agents;
@@ -12,8 +13,10 @@ mod health;
 mod links;
 mod logins;
 mod metrics;
+mod probes;
 mod serve;
 mod state;
+mod tenants;
 
 pub use config::{ApplicationConfig, ClientConfig, FacilityConfig, GatewayConfig, HttpsConfig, ListedHolder};
-pub use serve::{Running, check, start};
+pub use serve::{Running, check, check_online, start};

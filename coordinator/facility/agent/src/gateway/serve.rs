@@ -1,8 +1,7 @@
-//! Starts and stops the gateway.
+//! Starts, reloads and stops the gateway.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,40 +11,42 @@ use axum::response::Response;
 use axum::routing::any;
 use axum_server::Handle;
 use axum_server::tls_rustls::RustlsConfig;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use tokio::net::TcpListener;
+use tokio::sync::Notify;
 use tokio::task::{JoinSet, block_in_place};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 use warifu_client::card::{Card, CardError, Pin};
-use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
-use warifu_client::keys::TerminalKey;
 use warifu_daemon::{Process, ReloadError, Reloaded};
 use warifu_https::limits::CLIENT_HEAD_DEADLINE;
-use warifu_https::{Validity, log_renewal, tls_config};
+use warifu_https::{Validity, log_renewal, names_host, tls_config};
 use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_protocol::transport::KnownKeys;
-use warifu_protocol::{Blob, ClusterRecord, Name};
+use warifu_protocol::{Blob, Name};
 
-use super::access::Applications;
 use super::config::GatewayConfig;
-use super::health::{self, Health};
+use super::health::{Health, check_facilities};
 use super::links::LinkKey;
 use super::logins::Logins;
 use super::metrics::Metrics;
-use super::state::{Facility, Gateway};
-use super::{agents, applications, browsers};
+use super::state::Gateway;
+use super::tenants::{self, Facility, Tenants};
+use super::{agents, applications, browsers, probes};
 use crate::shared::api::with_fallbacks;
 use crate::shared::body::Bodies;
+use crate::shared::closings::Closings;
 use crate::shared::config::inconsistent;
 use crate::shared::description::{self, OPENAPI_PATH};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::ErrorBody;
 use crate::shared::messages::HOURS_DEFAULT;
 use crate::shared::server::{listen, serve};
-use crate::shared::sessions::{Agent, lock_state};
-use crate::shared::tokens::TOKENS_DIRECTORY;
+use crate::shared::sessions::lock_state;
+use crate::shared::trust::NOT_FETCHED;
+use crate::shared::upkeep::CLOSING_PAUSE;
 
 /// A running gateway. Dropping it stops the gateway at once.
 pub struct Running {
@@ -56,13 +57,13 @@ pub struct Running {
     /// The address of the metrics and health endpoints.
     pub metrics: SocketAddr,
     gateway: Arc<Gateway>,
-    health: Arc<Health>,
+    /// Restarts the background work after a reload.
+    reloaded: Arc<Notify>,
+    /// The settings of the start.
     config: GatewayConfig,
     listeners: Vec<Listener>,
     servers: JoinSet<()>,
-    /// The other tasks. The one that follows the cluster's status is apart, because a stop ends it first.
     tasks: JoinSet<()>,
-    follower: JoinSet<()>,
     _lock: files::FileLock,
 }
 
@@ -73,27 +74,36 @@ struct Listener {
     handle: Handle<SocketAddr>,
 }
 
-/// Reads every file that the configuration names. It writes nothing, and sends no request.
-pub fn check(config: &GatewayConfig) -> Result<(), AgentError> {
+/// Reads every file that the configuration names, and returns warnings. It writes nothing, and sends no request.
+pub fn check(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
     config.log.parse_filter().map_err(|error| inconsistent(format!("is refused: {error}")))?;
-    read_cluster(config)?;
     tls_config(&config.https.certificate, &config.https.key, None)?;
-    Applications::open(&config.applications, None)?;
-    config.coordinators.client()?;
-    let mut terminals = BTreeMap::new();
-    for facility in &config.facilities {
-        config.terminal(facility).coordinators.client()?;
-        if let Some(other) = terminals.insert(TerminalKey::load(&facility.terminal_key)?.terminal, &facility.id) {
-            let id = &facility.id;
-            return Err(inconsistent(format!("gives {other} and {id} the same terminal key; each needs its own")));
-        }
-    }
-    Ok(())
+    let mut warnings = tenants::read(config, None)?.0.trust.problems();
+    warnings.retain(|problem| !problem.ends_with(NOT_FETCHED));
+    let url = config.url.parse::<http::Uri>().unwrap_or_default();
+    let other_host = url.host().filter(|host| !names_host(&config.https.certificate, host));
+    let warn = |host| {
+        format!("the HTTPS certificate does not name {host}: clients refuse it, unless a proxy shows them another")
+    };
+    Ok(other_host.map(warn).into_iter().chain(warnings).collect())
+}
+
+/// Asks the coordinators about each facility, and fetches the CRLs. Returns the problems.
+pub async fn check_online(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
+    let (common, _) = tenants::read(config, None)?;
+    let (facilities, ()) = tokio::join!(check_facilities(&common), common.trust.refresh(false));
+    Ok(facilities
+        .into_iter()
+        .filter_map(|(id, standing)| standing.problem(&id))
+        .chain(common.trust.problems())
+        .collect())
 }
 
 /// Starts the gateway on the current runtime, which must be multi-threaded. The cluster need not be reachable yet.
 pub async fn start(config: GatewayConfig) -> Result<Running, AgentError> {
-    block_in_place(|| check(&config))?;
+    for warning in block_in_place(|| check(&config))? {
+        tracing::warn!("{warning}");
+    }
     let lock = lock_state(&config.state, "gateway")?.ok_or(AgentError::GatewayRunning)?;
     let public = listen(config.https.listen).await?;
     let mutual = match config.https.mutual_listen {
@@ -114,50 +124,44 @@ fn spawn(
     mutual: Option<Bound>,
     metrics: Bound,
 ) -> Result<Running, AgentError> {
-    let cluster = read_cluster(config)?;
-    let (gateway, health) = (Arc::new(open(config, &cluster)?), Arc::new(Health::new()));
+    let gateway = Arc::new(open(config)?);
     let mut running = Running {
         address: public.1,
         mutual_address: mutual.as_ref().map(|(_, address)| *address),
         metrics: metrics.1,
         gateway: Arc::clone(&gateway),
-        health: Arc::clone(&health),
+        reloaded: Arc::default(),
         config: config.clone(),
         listeners: Vec::new(),
         servers: JoinSet::new(),
-        tasks: serve(metrics.0, health::routes(Arc::clone(&gateway), Arc::clone(&health))),
-        follower: JoinSet::new(),
+        tasks: serve(metrics.0, probes::routes(Arc::clone(&gateway))),
         _lock: lock,
     };
-    running.follower.spawn(health.follow(config.coordinators.client()?, cluster.policy.clock_skew_millis_max));
-    for Facility { agent, span, .. } in gateway.facilities.values() {
-        running.tasks.spawn(Arc::clone(agent).maintain().instrument(span.clone()));
-    }
+    running.tasks.spawn(maintain(Arc::clone(&gateway), Arc::clone(&running.reloaded), config.state.clone()));
     let api = Router::new()
         .route("/v1/{*path}", any(applications::dispatch))
         .route(OPENAPI_PATH, description::route(&config.url, true).with_state(()));
     running.listen(public.0, None, api.clone().merge(browsers::routes()).merge(agents::routes()))?;
     if let Some((listener, _)) = mutual {
-        running.listen(listener, Some(Arc::clone(&gateway.applications) as _), api)?;
+        running.listen(listener, Some(gateway), api)?;
     }
     Ok(running)
 }
 
 /// Resumes each facility's sessions.
-fn open(config: &GatewayConfig, cluster: &ClusterRecord) -> Result<Gateway, AgentError> {
-    let tokens = config.state.join(TOKENS_DIRECTORY);
-    files::make_directory(&tokens)?;
-    let mut facilities = BTreeMap::new();
-    for facility in &config.facilities {
-        let agent = Agent::open_in(cluster.clone(), config.terminal(facility), true)?;
-        facilities.insert(facility.id.clone(), Facility::new(agent));
-    }
+fn open(config: &GatewayConfig) -> Result<Gateway, AgentError> {
+    let (tenants, closings, metrics) =
+        (Tenants::open(config, None)?, Closings::open(config.state.join("logouts"))?, Metrics::new());
+    tenants.erase_departed(&config.state, &closings)?;
+    metrics.add_facilities(tenants.facilities.keys());
     Ok(Gateway {
         url: config.url.clone(),
         agent_url: format!("http://127.0.0.1:{}", config.agent_port),
-        applications: Arc::new(Applications::open(&config.applications, Some(&tokens))?),
-        metrics: Metrics::new(facilities.keys()),
-        facilities,
+        tenants: RwLock::new(Arc::new(tenants)),
+        closings,
+        health: Health::new(),
+        stopping: CancellationToken::new(),
+        metrics,
         link_key: LinkKey::generate(),
         logins: Mutex::new(Logins::new()),
         bodies: Bodies::new(),
@@ -165,8 +169,29 @@ fn open(config: &GatewayConfig, cluster: &ClusterRecord) -> Result<Gateway, Agen
     })
 }
 
-fn read_cluster(config: &GatewayConfig) -> Result<ClusterRecord, AgentError> {
-    Ok(load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?)
+/// Runs the background work of the tenants in force. It returns only if a task has failed.
+async fn maintain(gateway: Arc<Gateway>, reloaded: Arc<Notify>, state: PathBuf) {
+    loop {
+        let (tenants, mut tasks) = (gateway.tenants(), JoinSet::new());
+        for Facility { agent, span, .. } in tenants.facilities.values() {
+            tasks.spawn(Arc::clone(agent).maintain().instrument(span.clone()));
+        }
+        let trust = Arc::clone(&tenants.common.trust);
+        tasks.spawn(async move { trust.follow().await });
+        let closings = async {
+            loop {
+                // A facility that has just left tries with its own client first.
+                tokio::time::sleep(CLOSING_PAUSE).await;
+                gateway.closings.send(&tenants.common.coordinators).await;
+            }
+        };
+        let common = futures::future::join(gateway.health.follow(&tenants.common, &state), closings);
+        tokio::select! {
+            _ = tasks.join_next() => return,
+            _ = common => return,
+            () = reloaded.notified() => {}
+        }
+    }
 }
 
 impl Running {
@@ -200,7 +225,7 @@ impl Running {
 
     fn set_chain(&self, chain: Vec<Validity>) {
         self.gateway.metrics.set_chain(&chain);
-        self.health.set_chain(chain);
+        self.gateway.health.set_chain(chain);
     }
 
     /// Reads the HTTPS certificate and its key again, for new connections.
@@ -235,35 +260,62 @@ impl Running {
         self.gateway.accept(facility, holder, offer, Blob(signature)).await
     }
 
-    /// Runs until the process is told to stop, and then stops. SIGHUP reloads the HTTPS certificate, and the log filter
-    /// from `file`. Returns false if a task of the gateway has ended, which happens only after a fault.
+    /// Runs until the process is told to stop, and then stops. SIGHUP reloads `file`. Returns false if
+    /// a task of the gateway has ended, which happens only after a fault.
     pub async fn run(mut self, process: Process, file: &Path) -> bool {
-        let [mut servers, mut tasks, mut follower] =
-            [&mut self.servers, &mut self.tasks, &mut self.follower].map(std::mem::take);
+        let [mut servers, mut tasks] = [&mut self.servers, &mut self.tasks].map(std::mem::take);
         tokio::select! {
             _ = servers.join_next() => return false,
             _ = tasks.join_next() => return false,
-            _ = follower.join_next() => return false,
             () = process.until_stopped(|| self.reload(file)) => {}
         }
-        (self.servers, self.tasks, self.follower) = (servers, tasks, follower);
+        (self.servers, self.tasks) = (servers, tasks);
         self.stop().await;
         true
     }
 
     fn reload(&self, file: &Path) -> Result<Reloaded, ReloadError> {
         log_renewal(self.renew_certificate());
-        let mut config = GatewayConfig::load(file)?;
+        self.gateway.metrics.set_reload_failed(true);
+        let config = GatewayConfig::load(file)?;
         let filter = config.log.parse_filter()?;
-        config.log.filter.clone_from(&self.config.log.filter);
-        let needs_restart = serde_json::to_value(config)? != serde_json::to_value(&self.config)?;
-        Ok(Reloaded { applied: "the log filter", filter, needs_restart })
+        let fixed = |one: &GatewayConfig| {
+            serde_json::json!([one.url, one.state, one.metrics, one.agent_port, one.log.format, one.https])
+        };
+        let needs_restart = fixed(&config) != fixed(&self.config);
+        block_in_place(|| self.replace_tenants(config))?;
+        Ok(Reloaded {
+            applied: "the facilities, applications, tokens, trusted CAs and log filter",
+            filter,
+            needs_restart,
+        })
     }
 
-    /// Reports not ready, refuses new connections, and lets running requests finish.
+    /// Puts other facilities and applications in force. Requests and logins that are under way go on.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be used. The previous settings then stay in force.
+    pub fn replace_tenants(&self, config: GatewayConfig) -> Result<(), AgentError> {
+        let (gateway, config) = (&self.gateway, GatewayConfig { state: self.config.state.clone(), ..config });
+        let tenants = Arc::new(Tenants::open(&config, Some(&gateway.tenants()))?);
+        gateway.metrics.add_facilities(tenants.facilities.keys());
+        let earlier = std::mem::replace(&mut *gateway.tenants.write(), Arc::clone(&tenants));
+        self.reloaded.notify_one();
+        let logged_out = tenants.take_over(&earlier);
+        let cleared = tenants.erase_departed(&config.state, &gateway.closings).and(logged_out);
+        gateway.metrics.set_reload_failed(cleared.is_err());
+        if let Err(error) = cleared {
+            tracing::error!(
+                error = warifu_client::error::chain(&error),
+                "the new settings are in force, but the disk has failed; repair it, and reload again"
+            );
+        }
+        Ok(())
+    }
+
+    /// Reports not ready, refuses new connections, ends the waits for logins, and lets other requests finish.
     pub async fn stop(mut self) {
-        self.follower.shutdown().await;
-        self.health.stop();
+        self.gateway.stopping.cancel();
         self.listeners.iter().for_each(|listener| listener.handle.graceful_shutdown(Some(SHUTDOWN_DEADLINE)));
         while self.servers.join_next().await.is_some() {}
         self.tasks.shutdown().await;

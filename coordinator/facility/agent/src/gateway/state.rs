@@ -1,33 +1,36 @@
 //! The state that the gateway's handlers share.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::Router;
-use parking_lot::Mutex;
-use tracing::{Instrument as _, Span};
+use parking_lot::{Mutex, RwLock};
+use tokio_util::sync::CancellationToken;
+use tracing::Instrument as _;
 use warifu_client::clock::now;
-use warifu_protocol::{Blob, Challenge, Name};
+use warifu_protocol::transport::KnownKeys;
+use warifu_protocol::{Blob, Challenge, Name, SpkiHash};
 
-use super::access::Applications;
+use super::health::Health;
 use super::links::{Link, LinkKey};
 use super::logins::Logins;
 use super::metrics::Metrics;
-use crate::shared::api::{self, with_fallbacks};
+use super::tenants::{Facility, Tenants};
 use crate::shared::body::Bodies;
+use crate::shared::closings::Closings;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::login::Offer;
 use crate::shared::login_steps::{BEGIN, url};
-use crate::shared::sessions::Agent;
 
 /// A gateway.
 pub(super) struct Gateway {
     pub(super) url: String,
     /// The origin of the agent on a holder's machine.
     pub(super) agent_url: String,
-    pub(super) applications: Arc<Applications>,
-    pub(super) facilities: BTreeMap<Name, Facility>,
+    pub(super) tenants: RwLock<Arc<Tenants>>,
+    /// The logouts of facilities that have left.
+    pub(super) closings: Closings,
+    pub(super) health: Health,
+    pub(super) stopping: CancellationToken,
     pub(super) link_key: LinkKey,
     pub(super) logins: Mutex<Logins<Offer>>,
     pub(super) metrics: Metrics,
@@ -37,24 +40,25 @@ pub(super) struct Gateway {
     pub(super) logged: Mutex<Option<Instant>>,
 }
 
-/// One facility's terminal. It shares no state with any other.
-pub(super) struct Facility {
-    pub(super) agent: Arc<Agent>,
-    pub(super) api: Router,
-    /// Names the facility in the log.
-    pub(super) span: Span,
-}
-
-impl Facility {
-    pub(super) fn new(agent: Agent) -> Self {
-        let (span, agent) = (tracing::error_span!("facility", id = %agent.config.facility), Arc::new(agent));
-        Self { api: with_fallbacks(api::routes(Arc::clone(&agent))), agent, span }
+impl KnownKeys for Gateway {
+    fn knows(&self, spki: &SpkiHash) -> bool {
+        self.tenants().applications.knows(spki)
     }
 }
 
 impl Gateway {
-    pub(super) fn facility(&self, id: &Name) -> Result<&Facility, ErrorBody> {
-        self.facilities.get(id).ok_or_else(|| ErrorBody::new(Code::FacilityRefused))
+    pub(super) fn tenants(&self) -> Arc<Tenants> {
+        Arc::clone(&self.tenants.read())
+    }
+
+    /// Returns the reasons why the gateway cannot sign, of which there are none while it is ready.
+    pub(super) fn reasons(&self) -> Vec<String> {
+        let stopping = self.stopping.is_cancelled().then(|| "the gateway is stopping".to_owned());
+        stopping.into_iter().chain(self.health.reasons(now())).chain(self.tenants().disk_failure()).collect()
+    }
+
+    pub(super) fn facility(&self, id: &Name) -> Result<Facility, ErrorBody> {
+        self.tenants().facilities.get(id).cloned().ok_or_else(|| ErrorBody::new(Code::FacilityRefused))
     }
 
     pub(super) fn login_url(&self, application: &Name, facility: &Name, holder: &Name, hours: u64) -> String {
@@ -65,7 +69,7 @@ impl Gateway {
 
     /// Checks that a card is the holder's, and returns the statement that it is to sign.
     pub(super) async fn offer(&self, id: &Name, holder: &Name, hours: u64, card: Blob) -> Result<Offer, ErrorBody> {
-        let Facility { agent, span, .. } = self.facility(id)?;
+        let Facility { agent, span, .. } = &self.facility(id)?;
         let card = warifu_api::CardShown { card_certificate: card, intermediates: Vec::new() };
         let offer = async { agent.offer(&*agent.holder(holder)?, hours, card, agent.check_clock().await?).await };
         offer.await.inspect_err(|failure| {
@@ -82,7 +86,7 @@ impl Gateway {
         offer: Offer,
         signature: Blob,
     ) -> Result<(), ErrorBody> {
-        let Facility { agent, span, .. } = self.facility(id)?;
+        let Facility { agent, span, .. } = &self.facility(id)?;
         let outcome = agent.accept(holder, offer, signature).instrument(span.clone()).await;
         self.metrics.count_login(id, outcome.as_ref().err().map_or("opened", |failure| &failure.code));
         outcome

@@ -1,6 +1,6 @@
 //! The HTTP API for applications, which an agent and each facility of a gateway serve alike.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,16 +10,16 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
-use http::StatusCode;
+use http::{HeaderMap, StatusCode};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::block_in_place;
 use tower::limit::GlobalConcurrencyLimitLayer;
 use utoipa::ToSchema;
+use warifu_api::{API_VERSION_HEADER, InterfaceVersion};
 use warifu_client::clock::now;
-use warifu_client::verify::{Report, VerifyOptions, verify};
-use warifu_pki::Certificate;
-use warifu_protocol::{AnchorKind, Name};
+use warifu_client::verify::Report;
+use warifu_protocol::Name;
 
 use crate::shared::body::{BODY_BYTES_MAX, Bodies, Received, SMALL_BYTES_MAX};
 use crate::shared::error_body::{Code, ErrorBody};
@@ -173,7 +173,8 @@ async fn status(State(api): State<Arc<Api>>) -> Json<StatusResponse> {
 #[utoipa::path(post, path = "/v1/sessions", request_body = SessionRequest,
     responses((status = 200, description = "The holder is logged in.", body = SessionResponse)))]
 async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Result<Json<SessionResponse>, ErrorBody> {
-    let SessionRequest { holder, hours, wait_seconds } = api.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
+    let SessionRequest { holder, hours, wait_seconds, renew } =
+        api.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
     // A gateway cannot open a page, so its application needs the URL before it can wait.
     let wait_seconds = wait_seconds.unwrap_or(if api.agent.at_gateway { 0 } else { WAIT_SECONDS_DEFAULT });
     let busy = |_| ErrorBody::with_detail(Code::Busy, "too many requests are waiting for a login");
@@ -182,7 +183,7 @@ async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Resu
         _ => Some((api.admit(&holder, PLACES_OF_WAIT)?, api.waits.try_acquire().map_err(busy)?)),
     };
     let (hours, wait) = (hours.unwrap_or(HOURS_DEFAULT), Duration::from_secs(wait_seconds.min(WAIT_SECONDS_MAX)));
-    report(api.agent.wait_for_login(&holder, hours, wait).await, &caller, &holder, hours)
+    report(api.agent.wait_for_login(&holder, hours, wait, renew).await, &caller, &holder, hours)
 }
 
 fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody> {
@@ -198,6 +199,7 @@ async fn session(
     holder: Result<Path<Name>, PathRejection>,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
     let holder = holder_of(holder)?;
+    api.agent.check_standing(&*api.agent.holder(&holder)?).await?;
     report(api.agent.session(&holder), &caller, &holder, HOURS_DEFAULT)
 }
 
@@ -217,28 +219,63 @@ async fn log_out(
 /// The same `id` with the same content returns the same signed document, so a retry is safe.
 #[utoipa::path(post, path = "/v1/sign", request_body = DocumentRequest,
     responses((status = 200, description = "The document is signed.", body = SignedResponse)))]
-async fn sign(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Result<Json<SignedResponse>, ErrorBody> {
+async fn sign(
+    State(api): State<Arc<Api>>,
+    caller: Caller,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<(HeaderMap, Json<SignedResponse>), ErrorBody> {
     let (body, document) = api.read(body, Received::json).await?;
-    SigningOutcome::only(api.sign(caller, body, vec![Ok(document)]).await?).map(Json)
+    let mut outcomes = api.sign(caller, body, vec![Ok(document)]).await?;
+    Ok((fit_to_client(&mut outcomes, &headers), Json(SigningOutcome::only(outcomes)?)))
 }
 
 /// Signs several documents, each of which succeeds or fails on its own.
 #[utoipa::path(post, path = "/v1/sign-batch", request_body = BatchRequest,
     responses((status = 200, description = "The outcome of each document.", body = BatchResponse)))]
-async fn sign_batch(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Result<Json<BatchResponse>, ErrorBody> {
+async fn sign_batch(
+    State(api): State<Arc<Api>>,
+    caller: Caller,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<(HeaderMap, Json<BatchResponse>), ErrorBody> {
     let (body, documents) = api.read(body, Received::batch).await?;
-    Ok(Json(BatchResponse { results: api.sign(caller, body, documents).await? }))
+    let mut results = api.sign(caller, body, documents).await?;
+    Ok((fit_to_client(&mut results, &headers), Json(BatchResponse { results })))
 }
 
-/// Verifies the signatures of a document against the CAs that the cluster pins.
+fn asks_for_new_fields(request: &HeaderMap) -> bool {
+    request.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for) >= Some(InterfaceVersion::V4)
+}
+
+/// Removes the fields that the client did not ask for. Returns the header from which any client learns of warnings.
+fn fit_to_client(outcomes: &mut [SigningOutcome], request: &HeaderMap) -> HeaderMap {
+    let (mut codes, mut headers) = (BTreeSet::new(), HeaderMap::new());
+    for outcome in outcomes {
+        let SigningOutcome::Signed(signed) = outcome else { continue };
+        codes.extend(signed.warnings.iter().flatten().map(|warning| warning.code.clone()));
+        if !asks_for_new_fields(request) {
+            (signed.warnings, signed.renew) = (None, None);
+        }
+    }
+    if !codes.is_empty() {
+        headers.insert(WARNINGS_HEADER, Vec::from_iter(codes).join(", ").try_into().expect("codes are ASCII"));
+    }
+    headers
+}
+
+/// Verifies the signatures of a document against the trusted CAs and their CRLs.
 #[utoipa::path(post, path = "/v1/verify", request_body = VerifyRequest,
     responses((status = 200, description = "The verdict, which may be that the document is invalid.", body = Report)))]
-async fn verify_document(State(api): State<Arc<Api>>, body: Body) -> Result<Json<Report>, ErrorBody> {
+async fn verify_document(
+    State(api): State<Arc<Api>>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Report>, ErrorBody> {
     let mut body = api.bodies.receive(body, BODY_BYTES_MAX).await?;
     let VerifyRequest { xml } = body.json()?;
-    let pinned = api.agent.cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
-    let anchors = pinned.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()).collect();
-    Ok(Json(block_in_place(|| verify(xml.as_slice(), &VerifyOptions { anchors, at: None }))))
+    let report = api.agent.verify(&[xml.as_slice()]).await.swap_remove(0);
+    Ok(Json(if asks_for_new_fields(&headers) { report.with_checks() } else { report }))
 }
 
 /// Diagnostics for a vendor's support staff. They contain no PINs, tokens or patient data.
@@ -267,9 +304,9 @@ async fn diagnostics(State(api): State<Arc<Api>>) -> Json<Diagnostics> {
         coordinators: config.coordinators.urls.clone(),
         applications: config.applications.clone(),
         folders: config.folders.len(),
-        signed_today: agent.results.signed_today(now()).len(),
+        signed_today: agent.stores.results.signed_today(now()).len(),
         not_signed_today: agent.refusals.today(now()).len(),
-        unconfirmed_logouts: agent.closings.count(),
+        unconfirmed_logouts: agent.stores.closings.count(),
     })
 }
 
@@ -281,6 +318,8 @@ async fn diagnostics(State(api): State<Arc<Api>>) -> Json<Diagnostics> {
 )]
 pub(crate) struct Operations;
 
+/// The header with the codes of a response's warnings.
+pub(crate) const WARNINGS_HEADER: &str = "warifu-warnings";
 /// Concurrent requests per group at an agent; further ones wait. A large clinic has some twenty rooms.
 pub(crate) const REQUESTS_MAX: usize = 64;
 /// Requests that may wait for a login, such as one for each document of a batch; further ones get `busy`.

@@ -1,37 +1,69 @@
 //! The card on this machine's reader, and its PIN.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use tokio::task::block_in_place;
 use warifu_api::CardShown;
-use warifu_client::card::{Card, CardError, Pin, PinEntry, PinError, open_card};
+use warifu_client::card::{Card, CardChoice, CardError, Pin, PinEntry, PinError};
 use warifu_client::terminal::show;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, Sha256};
 
 use crate::shared::error_body::{Code, ErrorBody};
 
-/// Returns the first of these cards that is present. Without one, it prefers a card whose software is installed, so
-/// that the error asks for the card and not for other software.
-pub(crate) fn present(cards: &[PathBuf]) -> &Path {
-    if let [only] = cards {
-        return only;
+/// The cards that a machine looks for, in order.
+#[derive(Clone, Debug)]
+pub(crate) struct Cards(pub(crate) Vec<CardChoice>);
+
+impl Cards {
+    pub(crate) fn new(names: &[PathBuf], reader: Option<&String>) -> Self {
+        Self(names.iter().map(|name| CardChoice { name: name.clone(), reader: reader.cloned() }).collect())
     }
-    let mut installed = None;
-    for card in cards {
-        match open_card(card, None) {
-            Ok(_) => return card,
-            Err(CardError::NoModule { .. }) => {}
-            Err(_) => installed = installed.or(Some(card)),
+
+    /// Returns the first card that is present. Without one, it prefers a card whose software is installed, so that the
+    /// error asks for the card and not for other software.
+    pub(crate) fn first(&self) -> CardChoice {
+        if let [only] = &self.0[..] {
+            return only.clone();
         }
+        let mut installed = None;
+        for card in &self.0 {
+            match block_in_place(|| card.open(None)) {
+                Ok(_) => return card.clone(),
+                Err(CardError::NoModule { .. }) => {}
+                Err(_) => installed = installed.or(Some(card)),
+            }
+        }
+        installed.or_else(|| self.0.first()).cloned().unwrap_or_default()
     }
-    installed.or_else(|| cards.first()).map_or_else(|| Path::new(""), PathBuf::as_path)
+
+    /// Returns every card that is present, each once. Without one, it returns [`Self::first`], which then tells why.
+    pub(crate) fn each(&self) -> Vec<CardChoice> {
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        block_in_place(|| {
+            for card in &self.0 {
+                let on_reader = |reader| CardChoice { reader: Some(reader), ..card.clone() };
+                let places = match card.open(None) {
+                    Err(CardError::SeveralTokens { .. }) => {
+                        card.readers().unwrap_or_default().into_iter().map(on_reader).collect()
+                    }
+                    _ => vec![card.clone()],
+                };
+                let is_new = |one: &CardChoice| {
+                    one.open(None).and_then(|mut card| card.certificate()).is_ok_and(|der| seen.insert(der))
+                };
+                found.extend(places.into_iter().filter(is_new));
+            }
+        });
+        if found.is_empty() { vec![self.first()] } else { found }
+    }
 }
 
 /// Opens a card and reads its certificate, without a PIN.
-pub(crate) fn read_card(name: &Path) -> Result<(Box<dyn Card>, CardShown), ErrorBody> {
+pub(crate) fn read_card(choice: &CardChoice) -> Result<(Box<dyn Card>, CardShown), ErrorBody> {
     let read = block_in_place(|| {
-        let mut card = open_card(name, None)?;
+        let mut card = choice.open(None)?;
         let shown = show(card.as_mut(), Vec::new())?;
         Ok((card, shown))
     });

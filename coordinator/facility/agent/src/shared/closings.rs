@@ -5,11 +5,15 @@ use std::path::PathBuf;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use warifu_api::ApiClient;
+use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError, MODE_SECRET};
-use warifu_client::terminal::close;
+use warifu_client::terminal::{check_ended, close};
 use warifu_protocol::{SessionClosing, SessionId, UnixMillis};
 
+use crate::shared::disk::Disk;
+use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::session_state::Session;
 
 /// Signed requests to close sessions, which the cluster has not confirmed. They survive a restart, and hold no key.
@@ -39,21 +43,39 @@ impl Closings {
         Ok(Self { directory, pending: Mutex::new(pending) })
     }
 
-    /// Stores the request to close a session, then removes the session's key. Either step alone prevents the next start
-    /// from resuming the session, so this fails only if both fail.
-    pub(crate) fn end(&self, session: &Session) -> Result<(), FileError> {
-        let request = close(session.id, &session.file.lock().secret.key);
-        let stored = request.map_err(|error| chain(&error)).and_then(|request| {
-            let closing = Closing { request, not_after: session.statement.not_after };
-            let written = files::replace(&self.path(session.id), &files::json_bytes(&closing), MODE_SECRET);
-            self.pending.lock().insert(session.id, closing);
-            written.map_err(|error| chain(&error))
-        });
-        let removed = session.remove();
-        stored.or_else(|error| {
-            tracing::warn!(error, "cannot store a pending logout");
-            removed
-        })
+    /// Stores the request to close a session, and erases the session's key.
+    pub(crate) fn end(&self, session: &Session, disk: &Disk) {
+        match close(session.id, &session.file.lock().secret.key) {
+            Ok(request) => self.add(Closing { request, not_after: session.statement.not_after }),
+            Err(error) => tracing::warn!(error = chain(&error), "cannot sign a logout"),
+        }
+        session.erase(disk);
+    }
+
+    /// A logout that cannot be stored is still sent, unless the process ends first.
+    pub(crate) fn add(&self, closing: Closing) {
+        let session = closing.request.session;
+        if let Err(error) = files::replace(&self.path(session), &files::json_bytes(&closing), MODE_SECRET) {
+            tracing::warn!(error = chain(&error), "cannot store a pending logout");
+        }
+        self.pending.lock().insert(session, closing);
+    }
+
+    /// Sends the cluster the logouts that it has not confirmed.
+    pub(crate) async fn send(&self, coordinators: &ApiClient) {
+        for Closing { request, not_after } in &self.pending() {
+            let send = coordinators.close_session(request);
+            let is_closed = *not_after < now()
+                || match send.await {
+                    Ok(answer) => check_ended(request.session, &answer).is_ok(),
+                    // The cluster has no such open session.
+                    Err(error) => ErrorBody::from(&error).is(Code::LoginNeeded),
+                };
+            if is_closed {
+                self.settle(request.session);
+                tracing::info!(session = %request.session, "the session is closed in the cluster");
+            }
+        }
     }
 
     pub(crate) fn has(&self, session: SessionId) -> bool {
@@ -68,7 +90,7 @@ impl Closings {
         self.pending.lock().values().cloned().collect()
     }
 
-    pub(crate) fn settle(&self, session: SessionId) {
+    fn settle(&self, session: SessionId) {
         // A file that remains is sent again after the next start, which is harmless.
         let _ = files::remove(&self.path(session));
         self.pending.lock().remove(&session);

@@ -60,12 +60,42 @@ pub struct AgentConfig {
     /// The cards to look for, in this order, for holders who are not listed and for gateways.
     #[serde(default = "cards_default")]
     pub cards: Vec<PathBuf>,
+    /// The name of the only card reader to use, or a part of it. Default: all readers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reader: Option<String>,
     /// The gateways at which holders may log in from this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gateways: Vec<GatewayEntry>,
     /// Folders whose files are signed.
     #[serde(default)]
     pub folders: Vec<FolderConfig>,
+    /// If true, a prescription that names another doctor or facility than its signer's is refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuse_mismatch: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trust: Option<TrustConfig>,
+}
+
+/// The CAs whose prescriptions are dispensed, besides those that the cluster pins. With it, any other is refused.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TrustConfig {
+    /// Files or directories with the CAs' certificates.
+    pub anchors: Vec<PathBuf>,
+    /// URLs, files or directories with their CRLs.
+    pub crls: Vec<String>,
+    /// The HTTP proxy that leads to those URLs, or `none`. Default: the environment's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<String>,
+}
+
+impl TrustConfig {
+    pub(crate) fn resolve_paths(&mut self, directory: &Path) {
+        self.anchors.iter_mut().for_each(|path| *path = directory.join(&path));
+        for source in self.crls.iter_mut().filter(|source| !source.contains("://")) {
+            *source = directory.join(&source).display().to_string();
+        }
+    }
 }
 
 /// The coordinators, and the client certificate of this clinic or pharmacy.
@@ -107,7 +137,7 @@ pub struct HolderConfig {
     /// Their credential. Default: that of the first login under this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credential: Option<CredentialId>,
-    /// `mnc`, `hpki`, or a trial card's file.
+    /// `mnc`, `hpki`, a PKCS#11 module, or a trial card's file.
     pub card: PathBuf,
     /// A file with a trial card's PIN, for unattended trials. A real card's PIN must be typed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -158,6 +188,7 @@ impl AgentConfig {
         {
             *path = directory.join(&path);
         }
+        self.trust.iter_mut().for_each(|trust| trust.resolve_paths(directory));
         if let Some(registrar) = &mut self.registrar {
             registrar.ca = directory.join(&registrar.ca);
         }
@@ -333,8 +364,8 @@ pub(crate) const ALLOWED_WITHOUT_CARDS: &str =
 /// Largest PEM file; a chain of real certificates has under 10 KiB.
 pub(crate) const PEM_BYTES_MAX: usize = 256 * 1024;
 const WHAT: &str = "agent's configuration";
-/// Far more than the holders of a hospital need.
-const CONFIG_BYTES_MAX: usize = 1024 * 1024;
+/// Enough for a gateway with 20,000 facilities.
+const CONFIG_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[cfg(test)]
 mod tests {

@@ -182,6 +182,10 @@ impl From<&Problem> for ErrorBody {
     fn from(problem: &Problem) -> Self {
         let code = match problem.known_code() {
             Some(ProblemCode::SigningTimeSkew | ProblemCode::StatementTimes) => Code::ClockWrong,
+            // Only the CA can end this, so a retry would keep the patient waiting for nothing.
+            Some(ProblemCode::CrlStale | ProblemCode::CrlMissing) => {
+                return Self::with_detail(Code::Refused, problem.detail.clone()).with_message(error_texts::OUTAGE);
+            }
             Some(ProblemCode::RoleMissing) => Code::WrongRole,
             Some(
                 ProblemCode::SessionUnknown
@@ -234,12 +238,6 @@ impl From<&TerminalError> for ErrorBody {
             _ => Code::Internal,
         };
         Self::with_detail(code, chain(error))
-    }
-}
-
-impl From<FileError> for ErrorBody {
-    fn from(error: FileError) -> Self {
-        Self::with_detail(Code::Internal, chain(&error))
     }
 }
 
@@ -319,6 +317,7 @@ mod tests {
             (problem(409, "stopped", Fault::Request), "refused", Retry::Paper),
             (problem(403, "card-unbound", Fault::Card), "card-refused", Retry::Login),
             (problem(503, "signers-unavailable", Fault::Cluster), "outcome-unknown", Retry::Same),
+            (problem(503, "crl-stale", Fault::Cluster), "refused", Retry::Paper),
             (problem(400, "already-signed", Fault::Request), "document-refused", Retry::No),
         ];
         for (failure, code, retry) in rows {

@@ -20,6 +20,41 @@ pub(crate) const GATEWAY_CLOCK: Message = (
     "The gateway's clock is wrong. Contact your administrator.",
 );
 
+pub(crate) const DISK: Message = (
+    "このパソコンのディスクに書き込めません。管理者に連絡し、復旧までは紙の処方箋を使ってください。",
+    "This computer cannot write to its disk. Contact your administrator, and use paper prescriptions meanwhile.",
+);
+
+pub(crate) const GATEWAY_DISK: Message = (
+    "ゲートウェイのディスクに書き込めません。別のゲートウェイか、紙の処方箋を使ってください。",
+    "The gateway cannot write to its disk. Use the other gateway, or paper prescriptions.",
+);
+
+pub(crate) const LOGOUT_UNFINISHED: Message = (
+    "ディスクの障害のため、ログアウトを完了できません。もう一度ログアウトし、管理者に連絡してください。",
+    "The logout is unfinished, because the disk has failed. Log out again, and contact your administrator.",
+);
+
+pub(crate) const OUTAGE: Message = (
+    "署名サービスは現在利用できません。紙の処方箋に切り替えてください。",
+    "The signing service cannot sign at present. Use paper prescriptions instead.",
+);
+
+pub(crate) const TERMINAL_REFUSED: Message = (
+    "この施設の端末は、署名サービスに正しく登録されていません。管理者に連絡し、紙の処方箋を使ってください。",
+    "This facility is not set up at the signing service. Contact your administrator, and use paper prescriptions.",
+);
+
+pub(crate) const HOLDER_STOPPED: Message = (
+    "この方の署名用の鍵は、現在利用できません。認証局に連絡し、紙の処方箋を使ってください。",
+    "This signer's key cannot be used at present. Contact the certification authority, and use paper prescriptions.",
+);
+
+pub(crate) const CARD_STOPPED: Message = (
+    "このカードは、現在利用できません。別の登録済みカードを使うか、認証局に連絡してください。",
+    "This card cannot be used at present. Use another registered card, or contact the certification authority.",
+);
+
 pub(crate) const fn of_card(error: &CardError) -> Option<Message> {
     Some(match error {
         CardError::NoModule { .. } => (

@@ -8,10 +8,9 @@ use parking_lot::Mutex;
 use warifu_client::files::{self, FileError};
 use warifu_protocol::{ClusterRecord, Name};
 
-use crate::shared::closings::Closings;
 use crate::shared::config::{AgentConfig, HolderConfig};
-use crate::shared::holder_state::{HolderState, SIGNERS_DIRECTORY};
-use crate::shared::result_cache::ResultCache;
+use crate::shared::holder_state::{HolderState, SESSIONS_DIRECTORY, SIGNERS_DIRECTORY, Stores};
+use crate::shared::session_state::{erase_drafts, erase_session, read_sessions};
 
 /// The states of a terminal's holders.
 #[derive(Debug, Default)]
@@ -25,26 +24,46 @@ struct Table {
 }
 
 impl Holders {
-    /// Resumes the listed holders, and those who have logged in by their card and still may.
-    pub(crate) fn open(
+    /// Resumes the holders whom the configuration admits, and ends the sessions of all others. It runs at the start and at
+    /// each reload.
+    pub(crate) fn apply(
+        &self,
         config: &AgentConfig,
         cluster: &ClusterRecord,
-        results: &ResultCache,
-        closings: &Closings,
-    ) -> Result<Self, FileError> {
-        let signers = config.state.join(SIGNERS_DIRECTORY);
-        files::make_directory(&signers)?;
-        let name_of = |path: PathBuf| path.file_stem()?.to_str()?.strip_prefix("of-")?.parse::<Name>().ok();
-        let known = files::files_in(&signers, &["json"])?.into_iter().filter_map(name_of);
-        let by_card = known.filter(|name| config.admits_by_card(name)).map(|name| (unlisted(name), true));
-        let mut states = BTreeMap::new();
-        for (holder, by_card) in config.holders.iter().map(|holder| (holder.clone(), false)).chain(by_card) {
-            if !states.contains_key(&holder.name) {
-                let state = HolderState::open(holder, by_card, &config.state, cluster, results, closings)?;
-                states.insert(state.config.name.clone(), Arc::new(state));
+        stores: &Stores,
+    ) -> Result<(), FileError> {
+        let listed = BTreeMap::from_iter(config.holders.iter().map(|holder| (&holder.name, holder)));
+        let stays = |state: &HolderState| {
+            let (name, signer) = (&state.config.name, state.signer.current());
+            let is_same_person = match listed.get(name) {
+                Some(holder) => holder.credential == signer.map(|signer| signer.credential),
+                None => config.admits_by_card(name) && signer.is_none_or(|signer| signer.holder.as_ref() == Some(name)),
+            };
+            if is_same_person {
+                state.set_by_card(!listed.contains_key(name));
+            }
+            is_same_person
+        };
+        let states = &mut self.0.lock().states;
+        for (holder, state) in states.extract_if(.., |_, state| !stays(state)) {
+            tracing::info!(%holder, "logging out a holder whose settings have changed");
+            state.end(stores);
+        }
+        files::make_directory(&config.state.join(SIGNERS_DIRECTORY))?;
+        let known = directories_of(&config.state.join(SESSIONS_DIRECTORY))?;
+        let others = known.keys().filter(|name| !listed.contains_key(name)).map(|name| (unlisted(name.clone()), true));
+        // One holder's damaged file must not keep the others out.
+        let mut outcome = Ok(());
+        for (holder, by_card) in config.holders.iter().map(|holder| (holder.clone(), false)).chain(others) {
+            if by_card && !config.admits_by_card(&holder.name) {
+                outcome = dismiss(&holder.name, &known[&holder.name], cluster, stores).and(outcome);
+            } else if !states.contains_key(&holder.name) {
+                let state = HolderState::open(holder, by_card, &config.state, cluster, stores);
+                outcome =
+                    state.map(|state| drop(states.insert(state.config.name.clone(), Arc::new(state)))).and(outcome);
             }
         }
-        Ok(Self(Mutex::new(Table { states, added: 0 })))
+        stores.disk.erase_leftovers().and(outcome)
     }
 
     pub(crate) fn find(&self, name: &Name) -> Option<Arc<HolderState>> {
@@ -57,7 +76,9 @@ impl Holders {
         let mut table = self.0.lock();
         table.added += 1;
         if table.added > UNUSED_NAMES_MAX {
-            table.states.retain(|_, one| !one.by_card || one.signer.current().is_some() || Arc::strong_count(one) > 1);
+            table
+                .states
+                .retain(|_, one| !one.by_card() || one.signer.current().is_some() || Arc::strong_count(one) > 1);
             table.added = 1;
         }
         let new = || Arc::new(HolderState::new(unlisted(name.clone()), state));
@@ -67,9 +88,38 @@ impl Holders {
     /// Returns the listed holders, and the others who have a session.
     pub(crate) fn present(&self) -> Vec<Arc<HolderState>> {
         let mut states: Vec<_> = self.0.lock().states.values().cloned().collect();
-        states.retain(|state| !state.by_card || !state.sessions.lock().is_empty());
+        states.retain(|state| !state.by_card() || !state.sessions.lock().is_empty());
         states
     }
+}
+
+/// Ends the stored sessions of a holder who is no longer admitted, and erases her documents.
+pub(crate) fn dismiss(
+    holder: &Name,
+    directory: &Path,
+    cluster: &ClusterRecord,
+    stores: &Stores,
+) -> Result<(), FileError> {
+    let (sessions, unusable) = read_sessions(directory, cluster)?;
+    for session in sessions {
+        tracing::info!(%holder, "logging out a holder who is no longer in the settings");
+        stores.closings.end(&session, &stores.disk);
+    }
+    unusable.iter().for_each(|path| erase_session(path, &stores.disk));
+    erase_drafts(directory, &stores.disk);
+    stores.results.remove_except(holder, &[]);
+    Ok(())
+}
+
+/// Returns the entries `of-NAME` of a directory, which need not exist.
+pub(crate) fn directories_of(directory: &Path) -> Result<BTreeMap<Name, PathBuf>, FileError> {
+    let entries = match std::fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+        entries => entries.map_err(|source| files::system("list", directory, source))?,
+    };
+    let named =
+        |entry: std::fs::DirEntry| Some((entry.file_name().to_str()?.strip_prefix("of-")?.parse().ok()?, entry.path()));
+    Ok(entries.into_iter().filter_map(named).collect())
 }
 
 fn unlisted(name: Name) -> HolderConfig {

@@ -7,24 +7,27 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use warifu_api::{CardShown, HolderCredential, ProblemCode};
-use warifu_client::card::Pin;
+use warifu_client::card::{CardChoice, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{
-    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
+    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, close, countersign, open_session,
 };
 use warifu_protocol::{Blob, CredentialId, Name, SessionOpening, Statement};
 
-use crate::shared::cards::card_end;
-use crate::shared::cards::{card_hash, pin_for, present, read_card};
+use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
+use crate::shared::closings::Closing;
 use crate::shared::config::HolderConfig;
-use crate::shared::error_body::ErrorBody;
+use crate::shared::disk::{ROOM_BYTES, probe};
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::CARD_STOPPED;
 use crate::shared::holder_state::{HolderState, has_logged_out};
 use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
-use crate::shared::session_state::{Session, card_path};
+use crate::shared::obstacles::{answer, check_credential};
+use crate::shared::session_state::{Session, card_path, erase_session};
 use crate::shared::sessions::Agent;
-use crate::shared::signer::Signer;
+use crate::shared::signer::{Particulars, Signer};
 
 impl Agent {
     /// Opens a session with the holder's card, replacing any open one. Each call uses at most one PIN try, and another
@@ -88,7 +91,7 @@ impl Agent {
     /// Checks the clock and the card's owner, and only then signs the login statement with the card.
     async fn prepare_login(&self, state: &HolderState, hours: u64, pin: Option<Pin>) -> Result<Login, ErrorBody> {
         let ahead_millis = self.check_clock().await?;
-        let (mut card, shown) = read_card(self.card_of(state))?;
+        let (mut card, shown) = read_card(&self.card_of(state).await)?;
         let offer = self.offer(state, hours, shown, ahead_millis).await?;
         let signature = block_in_place(|| {
             let pin = pin_for(card.as_ref(), pin, state.config.trial_pin_file.as_deref())?;
@@ -97,21 +100,51 @@ impl Agent {
         self.countersign(offer, Blob(signature.map_err(|error| ErrorBody::from(&error))?))
     }
 
+    /// Returns the holder's own card, if several lie on the readers.
+    pub(crate) async fn card_of(&self, state: &HolderState) -> CardChoice {
+        let cards = self.cards(Some(state));
+        // Any card would fit a name that is not tied to a credential yet.
+        if !state.by_card() && state.signer.current().is_none() {
+            return cards.first();
+        }
+        let mut each = cards.each();
+        if each.len() > 1 {
+            for card in &each {
+                if let Ok((_, shown)) = read_card(card)
+                    && self.identify(state, &shown).await.is_ok()
+                {
+                    return card.clone();
+                }
+            }
+        }
+        each.swap_remove(0)
+    }
+
     /// Returns the CA's identifier of the holder whose card is on the reader.
     pub(crate) async fn holder_of_card(&self) -> Result<Name, ErrorBody> {
-        let (_, shown) = read_card(block_in_place(|| present(&self.config.cards)))?;
+        let (_, shown) = read_card(&self.cards(None).first())?;
         let shown = &shown;
         let found = self.coordinators.credential_by_card(shown).await;
         Ok(found.map_err(|error| ErrorBody::from(&error))?.holder)
     }
 
-    /// Refuses a clock that the policy does not allow. Returns the milliseconds by which it is ahead of the nodes'.
+    /// Refuses a cluster that takes no logins, and a clock that the policy does not allow. Returns the milliseconds by which
+    /// that is ahead of the nodes'.
     pub(crate) async fn check_clock(&self) -> Result<i64, ErrorBody> {
         let status = self.coordinators.status();
         let status = status.await.map_err(|error| ErrorBody::from(&error))?;
         check_clock(&status, now(), self.cluster.policy.clock_skew_millis_max)
             .map_err(|error| self.name_clock(ErrorBody::from(&error)))?;
-        Ok(clock_ahead(&status, now()).unwrap_or(0))
+        let (ahead_millis, start) = (clock_ahead(&status, now()).unwrap_or(0), Instant::now());
+        while status.login_reasons.as_ref().is_some_and(|reasons| !reasons.is_empty())
+            && let Some(outage) = self.outage(|status| status.login_reasons.unwrap_or_default()).await
+        {
+            if start.elapsed() > ELECTION_WAIT || self.is_in_outage.load(Ordering::Relaxed) {
+                return Err(outage);
+            }
+            tokio::time::sleep(ELECTION_WAIT / 16).await;
+        }
+        Ok(ahead_millis)
     }
 
     /// Checks the card's owner, and generates a session key and the statement that the card is to sign.
@@ -122,7 +155,22 @@ impl Agent {
         card: CardShown,
         ahead_millis: i64,
     ) -> Result<Offer, ErrorBody> {
-        let (signer, found) = self.identify(state, &card).await?;
+        let (identified, terminal, checked) = tokio::join!(
+            self.identify(state, &card),
+            self.check_terminal(),
+            answer(self.coordinators.check_card(&card))
+        );
+        let ((signer, found), checked) = (terminal.and(identified)?, checked.unwrap_or_default());
+        if let Some(problem) = checked.problem {
+            return Err(ErrorBody::with_detail(Code::CardRefused, problem).with_message(CARD_STOPPED));
+        }
+        found.as_ref().map_or(Ok(()), check_credential)?;
+        block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
+        let particulars = Particulars {
+            certificate_ends: found.and_then(|found| found.certificate_ends),
+            card_ends: card_end(card.card_certificate.as_slice()),
+            name: checked.name,
+        };
         if signer.refuses_clock(ahead_millis) {
             *state.refused_for_clock.lock() = Some(signer);
             return Err(self.name_clock(ErrorBody::from(&TerminalError::Clock { ahead_millis })));
@@ -136,14 +184,14 @@ impl Agent {
             max_signatures: self.cluster.policy.session_signatures_max,
         };
         let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
-        Ok(Offer { statement: terms.statement(&self.terminal, &key), signer, card, found, key })
+        Ok(Offer { statement: terms.statement(&self.terminal, &key), signer, card, particulars, key })
     }
 
     fn countersign(&self, offer: Offer, card_signature: Blob) -> Result<Login, ErrorBody> {
-        let Offer { statement, signer, card, found, key } = offer;
+        let Offer { statement, signer, card, particulars, key } = offer;
         let opening = countersign(statement.clone(), card, card_signature, &self.terminal, &key)
             .map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
-        Ok(Login { signer, found, secret: SessionSecret::new(statement, key, &self.cluster), opening })
+        Ok(Login { signer, particulars, secret: SessionSecret::new(statement, key, &self.cluster), opening })
     }
 
     /// Opens the session of an offer that a card on another machine has signed.
@@ -152,6 +200,15 @@ impl Agent {
         let state = self.holder(holder)?;
         let logout = state.logouts.subscribe();
         let _one = state.login.lock().await;
+        // A reload may have given the name to somebody else since the offer.
+        let is_hers = if state.by_card() {
+            offer.signer.holder.as_ref() == Some(holder)
+        } else {
+            state.signer.current().is_some_and(|own| own.credential == offer.signer.credential)
+        };
+        if !is_hers {
+            return Err(ErrorBody::with_detail(Code::CardRefused, "the name now belongs to another credential"));
+        }
         self.complete(&state, self.countersign(offer, card_signature), logout).await
     }
 
@@ -163,17 +220,17 @@ impl Agent {
     ) -> Result<(Signer, Option<HolderCredential>), ErrorBody> {
         let found = self.coordinators.credential_by_card(card).await;
         // A name that is the CA's identifier follows the holder to a new credential.
-        let (signer, found) = match (state.signer.current().filter(|_| !state.by_card), found) {
+        let (signer, found) = match (state.signer.current().filter(|_| !state.by_card()), found) {
             // A coordinator of the first release cannot look up cards. The nodes still refuse a card of another
             // credential.
             (Some(own), Err(error)) if error.is(ProblemCode::NotFound) => {
                 return Ok((own, None));
             }
             (_, Err(error)) => return Err(ErrorBody::from(&error)),
-            (_, Ok(found)) if state.by_card && found.holder == state.config.name => {
+            (_, Ok(found)) if state.by_card() && found.holder == state.config.name => {
                 (Signer::new(found.credential), found)
             }
-            (_, Ok(found)) if state.by_card => {
+            (_, Ok(found)) if state.by_card() => {
                 let detail = format!("the card belongs to {}, not to {}", found.holder, state.config.name);
                 return Err(ErrorBody::card_of_another(detail));
             }
@@ -201,7 +258,7 @@ impl Agent {
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
     async fn activate(&self, state: &HolderState, login: Login, logout: watch::Receiver<()>) -> Result<(), ErrorBody> {
-        let Login { signer, found, secret, opening } = login;
+        let Login { signer, particulars, secret, opening } = login;
         // The new session ends the old one, so documents that are being signed must finish first.
         let _alone = state.signing.write().await;
         let earlier = state.sessions.lock().clone();
@@ -209,37 +266,50 @@ impl Agent {
             self.finish_unanswered(state, session, &logout).await;
         }
         let (path, opening) = (state.directory.join(format!("{}.json", secret.session())), &opening);
-        files::make_directory(&state.directory)?;
+        files::make_directory(&state.directory).map_err(|error| self.disk_failed(&error))?;
         if self.at_gateway {
             let card = files::json_bytes(&card_hash(&opening.card_certificate));
-            block_in_place(|| files::replace(&card_path(&path), &card, MODE_SECRET))?;
+            block_in_place(|| files::replace(&card_path(&path), &card, MODE_SECRET))
+                .map_err(|error| self.disk_failed(&error))?;
         }
         let call = self.coordinators.open_session(opening);
-        let outcome = open_session(&secret, &path, call).await.map_err(|error| ErrorBody::from(&error));
-        if !path.exists() {
-            let _ = files::remove(&card_path(&path));
+        let outcome = open_session(&secret, &path, call).await;
+        let is_unopened = !path.exists() || matches!(outcome, Err(TerminalError::File(_)));
+        let outcome = outcome.map_err(|error| self.session_failed(&error));
+        if is_unopened {
+            erase_session(&path, &self.stores.disk);
             return outcome.map(drop);
         }
-        let session = Session::open(path, &self.cluster).map_err(|error| ErrorBody::from(&error))?;
         if state.signer.current().is_none_or(|own| own.credential != signer.credential) {
             // Documents under this name, such as those that release 0.1 left, may be another credential's.
-            self.results.remove_except(&state.config.name, &[]);
+            self.stores.results.remove_except(&state.config.name, &[]);
         }
-        state.remember(signer);
-        *state.certificate_ends.lock() = found.and_then(|found| found.certificate_ends);
-        *state.card_ends.lock() = card_end(opening.card_certificate.as_slice());
+        let stored = self.stores.disk.erase_leftovers().and_then(|()| state.signer.store(signer, particulars));
+        let session = stored.map_err(TerminalError::File).and_then(|()| Session::open(path.clone(), &self.cluster));
+        let mut session = session.map_err(|error| {
+            // No logout would find this session, and the next start would resume it.
+            if let Ok(request) = close(secret.session(), &secret.key) {
+                self.stores.closings.add(Closing { request, not_after: secret.statement.not_after });
+            }
+            erase_session(&path, &self.stores.disk);
+            self.session_failed(&error)
+        })?;
         let mut sessions = state.sessions.lock();
         if has_logged_out(&logout) {
             drop(sessions);
-            self.closings.end(&session)?;
+            self.stores.closings.end(&session, &self.stores.disk);
             return Err(self.logged_out(&state.config.name));
         }
         if outcome.is_ok() {
-            sessions.drain(..).for_each(|earlier| earlier.discard());
+            sessions.drain(..).for_each(|earlier| earlier.erase(&self.stores.disk));
         }
+        session.is_confirmed = outcome.is_ok();
         sessions.push(Arc::new(session));
         drop(sessions);
         outcome?;
+        if let Ok(mut standing) = state.standing.try_lock() {
+            *standing = None;
+        }
         state.requests.lock().clear_hours();
         state.was_asked.store(false, Ordering::Relaxed);
         state.logins.send_replace(());
@@ -272,18 +342,25 @@ impl Agent {
         holder: &Name,
         hours: u64,
         wait: Duration,
+        renew: bool,
     ) -> Result<SessionResponse, ErrorBody> {
         let state = self.holder(holder)?;
         let mut login = state.logins.subscribe();
+        self.check_standing(&state).await?;
+        let before = state.session().map(|session| session.id);
         if state.config.trial_pin_file.is_some() {
-            self.log_in_unattended(&state, hours).await?;
-        } else if state.report().is_none_or(|session| session.renew) {
+            if renew { self.log_in(holder, hours, None).await? } else { self.log_in_unattended(&state, hours).await? }
+        } else if renew || state.report().is_none_or(|session| session.renew) {
             state.requests.lock().add(hours, wait, Instant::now());
             self.open_pin_page(&state);
             // After a timeout, the response carries the URL of the PIN page.
             let _ = tokio::time::timeout(wait, login.changed()).await;
         }
-        self.session(holder)
+        let mut session = self.session(holder)?;
+        if renew && state.session().map(|session| session.id) == before {
+            (session.renew, session.login_url) = (true, Some(self.login_url(holder)));
+        }
+        Ok(session)
     }
 
     /// Opens the PIN page in this machine's browser. If that fails, the response still carries the URL.
@@ -300,14 +377,14 @@ pub(crate) struct Offer {
     pub(crate) statement: Statement,
     pub(crate) signer: Signer,
     pub(crate) card: CardShown,
-    found: Option<HolderCredential>,
+    particulars: Particulars,
     key: LocalKey,
 }
 
 /// A login that the card has signed.
 struct Login {
     signer: Signer,
-    found: Option<HolderCredential>,
+    particulars: Particulars,
     secret: SessionSecret,
     opening: SessionOpening,
 }
@@ -323,7 +400,7 @@ fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
 /// the other's name. One person may have two names: with the same label, for two kinds of card, or with a trial card's
 /// file.
 fn are_colleagues(one: &HolderConfig, other: &HolderConfig) -> bool {
-    let share_a_reader = one.card == other.card && !one.card.exists();
+    let share_a_reader = one.card == other.card && CardChoice::named(&one.card).module().is_some();
     share_a_reader && (one.label.is_none() || one.label != other.label)
 }
 
@@ -331,6 +408,8 @@ fn hours_of(statement: &Statement) -> u64 {
     statement.not_after.distance(statement.not_before).div_ceil(HOUR_MILLIS)
 }
 
+/// A login waits this long for a cluster that takes none, so that nobody notices the election of a leader.
+const ELECTION_WAIT: Duration = Duration::from_secs(8);
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 
 #[cfg(test)]

@@ -9,7 +9,7 @@
 //! | 5 | the gateway's [`FINISH`] | its cookie and the code; opens the session |
 //!
 //! Steps 2 and 3 prove, before the card signs, that the browser at the card is the one that began the login. A URL of
-//! any step is useless in another browser.
+//! any step is useless in another browser, and its own browser may repeat it.
 
 use std::fmt;
 
@@ -28,6 +28,8 @@ pub(crate) const ARRIVE: &str = "/gateway/login";
 pub(crate) const CONFIRM: &str = "/login/confirm";
 pub(crate) const PIN: &str = "/gateway/pin";
 pub(crate) const FINISH: &str = "/login/finish";
+/// Ends a login, and leads back to the application.
+pub(crate) const CANCEL: &str = "/login/cancel";
 
 // An agent posts to these paths. The response is a `Result` with status 200, whose error is an `ErrorBody`.
 /// Takes a [`FieldsRequest`], and returns a [`Next`].
@@ -38,6 +40,8 @@ pub(crate) const SIGNATURE: &str = "/agent/signature";
 pub(crate) const SESSIONS: &str = "/agent/sessions";
 /// Takes a `CardClosing`.
 pub(crate) const CLOSING: &str = "/agent/closing";
+/// Takes `null`, and returns a [`GatewayStatus`].
+pub(crate) const STATUS: &str = "/agent/status";
 
 /// A value that nobody can guess: a ticket, a code, a verifier or a browser's cookie.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -59,9 +63,7 @@ impl Nonce {
     }
 
     pub(crate) fn of_cookie(headers: &HeaderMap, name: &str) -> Option<Self> {
-        let lines = headers.get_all(COOKIE).into_iter().filter_map(|line| str::from_utf8(line.as_bytes()).ok());
-        let mut cookies = lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
-        cookies.find(|(own, _)| *own == name)?.1.parse().ok().map(Self)
+        cookie(headers, name)?.parse().ok().map(Self)
     }
 
     /// Returns the value of a `Set-Cookie` header. `Lax` lets the cookie follow a redirect from another site.
@@ -76,6 +78,12 @@ impl fmt::Debug for Nonce {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("<redacted>")
     }
+}
+
+pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let lines = headers.get_all(COOKIE).into_iter().filter_map(|line| str::from_utf8(line.as_bytes()).ok());
+    let mut cookies = lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
+    Some(cookies.find(|(own, _)| *own == name)?.1)
 }
 
 /// Returns the URL of a path with a query.
@@ -133,4 +141,11 @@ pub(crate) struct CardSession {
     pub(crate) session: SessionId,
     pub(crate) facility: Name,
     pub(crate) not_after: UnixMillis,
+}
+
+/// What a gateway tells anybody who checks a machine.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GatewayStatus {
+    pub(crate) is_ready: bool,
+    pub(crate) now: UnixMillis,
 }

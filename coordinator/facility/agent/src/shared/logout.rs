@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use tokio::task::block_in_place;
-use warifu_client::clock::now;
-use warifu_client::terminal::check_ended;
 use warifu_protocol::Name;
 
-use crate::shared::closings::Closing;
-use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_body::ErrorBody;
+use crate::shared::error_texts::LOGOUT_UNFINISHED;
 use crate::shared::sessions::Agent;
 
 impl Agent {
@@ -17,31 +15,13 @@ impl Agent {
     pub(crate) async fn log_out(&self, holder: &Name) -> Result<(), ErrorBody> {
         let state = self.holder(holder)?;
         let ended = block_in_place(|| {
-            let mut sessions = state.sessions.lock();
-            state.logouts.send_replace(());
-            self.results.remove_except(holder, &[]);
-            sessions.drain(..).map(|session| self.closings.end(&session)).collect::<Vec<_>>()
+            state.end(&self.stores);
+            self.stores.disk.erase_leftovers()
         });
-        let _ = tokio::time::timeout(CONFIRMATION_WAIT, self.send_closings()).await;
-        tracing::info!(%holder, unconfirmed_logouts = self.closings.count(), "logged out");
-        Ok(ended.into_iter().collect::<Result<(), _>>()?)
-    }
-
-    /// Sends the cluster the logouts that it has not confirmed.
-    pub(crate) async fn send_closings(&self) {
-        for Closing { request, not_after } in &self.closings.pending() {
-            let send = self.coordinators.close_session(request);
-            let is_closed = *not_after < now()
-                || match send.await {
-                    Ok(answer) => check_ended(request.session, &answer).is_ok(),
-                    // The cluster has no such open session.
-                    Err(error) => ErrorBody::from(&error).is(Code::LoginNeeded),
-                };
-            if is_closed {
-                self.closings.settle(request.session);
-                tracing::info!(session = %request.session, "the session is closed in the cluster");
-            }
-        }
+        let _ = tokio::time::timeout(CONFIRMATION_WAIT, self.stores.closings.send(&self.coordinators)).await;
+        ended.map_err(|error| self.disk_failed(&error).with_message(LOGOUT_UNFINISHED))?;
+        tracing::info!(%holder, unconfirmed_logouts = self.stores.closings.count(), "logged out");
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
+use warifu_client::verify::Warning;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
@@ -54,6 +55,12 @@ pub struct SignedResponse {
     /// The credential that signed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<Signer>,
+    /// As a session's `renew`. Only a client that asks for interface version 4 gets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renew: Option<bool>,
+    /// What the user should know about the document. As `renew`, only on request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warnings: Option<Vec<Warning>>,
 }
 
 /// The outcome of one document in a batch.
@@ -104,6 +111,10 @@ pub(crate) struct SessionRequest {
     /// and 0 at a gateway.
     #[serde(default, deserialize_with = "whole_number")]
     pub(crate) wait_seconds: Option<u64>,
+    /// Asks for a new login although the session is not due for renewal. The session signs until then.
+    #[serde(default, deserialize_with = "flag")]
+    #[schema(value_type = Option<bool>)]
+    pub(crate) renew: bool,
 }
 
 /// An open session.
@@ -120,7 +131,8 @@ pub(crate) struct SessionResponse {
     /// The credential that signs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) signer: Option<Signer>,
-    /// The URL at which the holder renews the session. Only a gateway gives it, while `renew` is true.
+    /// The URL at which the holder renews the session. A gateway gives it while `renew` is true, and an agent
+    /// only to a request with `renew`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) login_url: Option<String>,
 }

@@ -2,10 +2,10 @@
 //!
 //! 1. Configuration and formats: `error` (startup errors), `config`, `error_texts`, `error_body` (request errors),
 //!    `signer`, `messages`, `login_steps` (a login at a gateway).
-//! 2. Building blocks: `keyed_lock`, `cards`, `coordinators`, `result_cache` (signed documents), `activity`.
+//! 2. Building blocks: `keyed_lock`, `cards`, `coordinators`, `trust`, `disk`, `result_cache` (signed documents), `activity`.
 //! 3. State: `session_state`, `closings`, `login_requests`, `holder_state`, `holders`, and `sessions`, which defines
 //!    [`Agent`](crate::Agent).
-//! 4. Operations: `signing`, `login`, `logout`, `upkeep`.
+//! 4. Operations: `obstacles`, `review`, `signing`, `login`, `logout`, `upkeep`.
 //! 5. HTTP: `server`, `body`, `tokens`, `api`, `description` (OpenAPI), `page_texts`, `layout`.
 
 pub(crate) mod activity;
@@ -16,6 +16,7 @@ pub(crate) mod closings;
 pub(crate) mod config;
 pub(crate) mod coordinators;
 pub(crate) mod description;
+pub(crate) mod disk;
 pub(crate) mod error;
 pub(crate) mod error_body;
 pub(crate) mod error_texts;
@@ -28,12 +29,15 @@ pub(crate) mod login_requests;
 pub(crate) mod login_steps;
 pub(crate) mod logout;
 pub(crate) mod messages;
+pub(crate) mod obstacles;
 pub(crate) mod page_texts;
 pub(crate) mod result_cache;
+pub(crate) mod review;
 pub(crate) mod server;
 pub(crate) mod session_state;
 pub(crate) mod sessions;
 pub(crate) mod signer;
 pub(crate) mod signing;
 pub(crate) mod tokens;
+pub(crate) mod trust;
 pub(crate) mod upkeep;

@@ -41,6 +41,8 @@ pub(crate) struct Texts {
     /// A My Number Card has four secrets.
     pub(crate) pin_help_mnc: &'static str,
     pub(crate) pin_on_reader: &'static str,
+    /// A card may stay unlocked while it lies on the reader.
+    pub(crate) take_card: &'static str,
     pub(crate) last_try: &'static str,
     pub(crate) other_card: &'static str,
     pub(crate) logged_in: &'static str,
@@ -93,6 +95,7 @@ const JAPANESE: Texts = Texts {
     pin_help: "カードをリーダーに置いて、暗証番号を入力してください。",
     pin_help_mnc: "マイナンバーカードをリーダーに置いて、利用者証明用の暗証番号（数字4桁）を入力してください。",
     pin_on_reader: "カードをリーダーに置き、ボタンを押してから、リーダーで暗証番号を入力してください。",
+    take_card: "終わったら、カードをリーダーから外してください。置いたままだと、他のプログラムが暗証番号なしで使えることがあります。",
     last_try: "あと1回間違えるとカードがロックされます。",
     other_card: "別のカードでログイン",
     logged_in: "ログインしました。",
@@ -142,6 +145,7 @@ const ENGLISH: Texts = Texts {
     pin_help: "Put the card on the reader and type its PIN.",
     pin_help_mnc: "Put the My Number Card on the reader and type its 4-digit user authentication PIN.",
     pin_on_reader: "Put the card on the reader, press the button, and type the PIN on the reader.",
+    take_card: "When you are done, take the card off the reader. Until then, other programs may use it without its PIN.",
     last_try: "One more wrong PIN locks the card.",
     other_card: "Log in with another card",
     logged_in: "You are logged in.",

@@ -6,14 +6,17 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{DocumentId, DocumentKind, Name, SessionId, UnixMillis};
+
+use crate::shared::disk::Disk;
 
 /// The key by which an application identifies a document.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -50,6 +53,7 @@ struct Line {
 pub(crate) struct ResultCache {
     directory: PathBuf,
     index: Mutex<Index>,
+    disk: Arc<Disk>,
 }
 
 #[derive(Debug, Default)]
@@ -58,6 +62,8 @@ struct Index {
     sessions: BTreeMap<SessionId, SessionLog>,
     /// The documents that were signed today, including those of holders who have logged out.
     today: Vec<Metadata>,
+    /// Signed documents that the disk did not take. They wait here, so that they are not signed again.
+    unwritten: Vec<(Metadata, String)>,
 }
 
 /// The position of a document in its session's file.
@@ -80,28 +86,24 @@ struct SessionLog {
 }
 
 impl ResultCache {
-    /// Loads the cache. Unreadable documents are skipped, and signed again on request.
-    pub(crate) fn open(directory: PathBuf, now: UnixMillis) -> Result<Self, FileError> {
+    /// Loads the cache. A document that a power cut has damaged is dropped, and signed again on request.
+    pub(crate) fn open(directory: PathBuf, disk: Arc<Disk>, now: UnixMillis) -> Result<Self, FileError> {
         files::make_directory(&directory)?;
         let mut index = Index::default();
-        let entries = fs::read_dir(&directory).map_err(|source| files::system("read", &directory, source))?;
-        let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
-        for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION)) {
+        for path in files::files_in(&directory, &[EXTENSION])? {
             match SessionLog::open(&path) {
                 Ok(Some((session, log, locations))) => {
                     index.sessions.insert(session, log);
                     locations.into_iter().for_each(|location| index.insert(location));
                 }
                 // The file has no metadata, so its holder and expiry are unknown.
-                Ok(None) => _ = fs::remove_file(&path),
-                Err(error) => {
-                    tracing::warn!(%error, path = %path.display(), "cannot read cached signed documents");
-                }
+                Ok(None) => disk.erase(&path),
+                Err(source) => return Err(files::system("read", &path, source)),
             }
         }
         let documents = index.documents.values().map(|location| &location.metadata);
         index.today = documents.filter(|metadata| is_same_day(metadata.signing_time, now)).cloned().collect();
-        let cache = Self { directory, index: Mutex::new(index) };
+        let cache = Self { directory, index: Mutex::new(index), disk };
         cache.remove_expired(now);
         Ok(cache)
     }
@@ -118,9 +120,24 @@ impl ResultCache {
         read.map_err(|source| files::system("read", &self.path(metadata.session), source))
     }
 
+    /// Writes a document. If that fails, it stays in memory for [`Self::flush`].
     pub(crate) fn store(&self, metadata: Metadata, xml: &str) -> Result<(), FileError> {
-        let path = self.path(metadata.session);
         let mut index = self.index.lock();
+        self.write(&mut index, metadata.clone(), xml).inspect_err(|_| index.unwritten.push((metadata, xml.to_owned())))
+    }
+
+    /// Writes the documents that the disk did not take before.
+    pub(crate) fn flush(&self) -> Result<(), FileError> {
+        let mut index = self.index.lock();
+        while let Some((metadata, xml)) = index.unwritten.last().cloned() {
+            self.write(&mut index, metadata, &xml)?;
+            index.unwritten.pop();
+        }
+        Ok(())
+    }
+
+    fn write(&self, index: &mut Index, metadata: Metadata, xml: &str) -> Result<(), FileError> {
+        let path = self.path(metadata.session);
         let log = match index.sessions.entry(metadata.session) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(SessionLog::create(path.clone(), &metadata)?),
@@ -138,26 +155,26 @@ impl ResultCache {
 
     /// Removes the holder's documents, including those of renewed sessions, except those signed in `sessions`.
     pub(crate) fn remove_except(&self, holder: &Name, sessions: &[SessionId]) {
-        self.remove(|session, log| log.holder == *holder && !sessions.contains(session));
+        self.remove(|session, whose, _| whose == holder && !sessions.contains(session));
     }
 
     /// Removes the documents of expired sessions.
     pub(crate) fn remove_expired(&self, now: UnixMillis) {
-        self.remove(|_, log| log.not_after < now);
+        self.remove(|_, _, not_after| not_after < now);
     }
 
-    fn remove(&self, is_over: impl Fn(&SessionId, &SessionLog) -> bool) {
+    fn remove(&self, is_over: impl Fn(&SessionId, &Name, UnixMillis) -> bool) {
         let mut index = self.index.lock();
+        index.unwritten.retain(|(one, _)| !is_over(&one.session, &one.reference.holder, one.not_after));
         let over: BTreeMap<SessionId, SessionLog> =
-            index.sessions.extract_if(.., |session, log| is_over(session, log)).collect();
+            index.sessions.extract_if(.., |session, log| is_over(session, &log.holder, log.not_after)).collect();
         if !over.is_empty() {
             index.documents.retain(|_, location| !over.contains_key(&location.metadata.session));
         }
         drop(index);
         for SessionLog { path, file, .. } in over.into_values() {
             drop(file);
-            // A file that cannot be removed now is found again at the next start.
-            let _ = fs::remove_file(path);
+            self.disk.erase(&path);
         }
     }
 
@@ -191,7 +208,7 @@ impl Index {
 impl SessionLog {
     /// Starts the file of the session that this document was signed in.
     fn create(path: PathBuf, first: &Metadata) -> Result<Self, FileError> {
-        files::write_new(&path, b"", MODE_SECRET)?;
+        files::replace(&path, b"", MODE_SECRET)?;
         let file = open(&path).map_err(|source| files::system("open", &path, source))?;
         Ok(Self { path, file, end: 0, holder: first.reference.holder.clone(), not_after: first.not_after })
     }
@@ -218,7 +235,9 @@ impl SessionLog {
         else {
             return Ok(None);
         };
-        file.set_len(end)?;
+        if end < size {
+            file.set_len(end)?;
+        }
         Ok(Some((session, Self { path: path.to_owned(), file, end, holder: reference.holder, not_after }, locations)))
     }
 
@@ -264,6 +283,8 @@ const METADATA_BYTES_MAX: u64 = 4 * 1024;
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn metadata(id: &str, session: u8, signing_time: u64) -> Metadata {
@@ -280,7 +301,9 @@ mod tests {
     #[test]
     fn documents_are_there_after_a_restart_until_their_session_ends() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let open = |now| ResultCache::open(directory.path().join("documents"), UnixMillis(now)).expect("opens");
+        let open = |now| {
+            ResultCache::open(directory.path().join("documents"), Arc::default(), UnixMillis(now)).expect("opens")
+        };
         let cache = open(0);
         let (one, mut two) = (metadata("one", 1, 5), metadata("two", 2, 6));
         two.reference.holder = "dr-2".parse().expect("a name");
@@ -304,7 +327,7 @@ mod tests {
     #[test]
     fn a_document_that_a_power_cut_left_half_is_not_there_and_those_before_it_are() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let open = || ResultCache::open(directory.path().to_owned(), UnixMillis(0)).expect("opens");
+        let open = || ResultCache::open(directory.path().to_owned(), Arc::default(), UnixMillis(0)).expect("opens");
         let documents = ["one", "two", "three"].map(|id| metadata(id, 1, 5));
         let path = open().path(documents[0].session);
         let ends = documents.clone().map(|metadata| {
@@ -327,7 +350,8 @@ mod tests {
     #[test]
     fn at_midnight_the_days_list_begins_anew_and_no_document_goes() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let cache = ResultCache::open(directory.path().join("documents"), UnixMillis(0)).expect("opens");
+        let cache =
+            ResultCache::open(directory.path().join("documents"), Arc::default(), UnixMillis(0)).expect("opens");
         // 2026-12-31T15:00Z is the new year in Japan.
         let midnight = 1_798_729_200_000;
         let [before, after] = [midnight - 1, midnight].map(|at| {

@@ -1,7 +1,6 @@
 //! One open session: its key, its file, and the requests whose outcome is unknown.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
@@ -11,6 +10,7 @@ use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
 
+use crate::shared::disk::Disk;
 use crate::shared::result_cache::Reference;
 
 /// An open session.
@@ -19,6 +19,8 @@ pub(crate) struct Session {
     path: PathBuf,
     pub(crate) id: SessionId,
     pub(crate) statement: Statement,
+    /// True if this process has seen the cluster open it. A file may be left of a login that never got there.
+    pub(crate) is_confirmed: bool,
     /// The hash of the certificate of the card that opened it, and can end it. Only a gateway records it.
     #[cfg(feature = "gateway")]
     pub(crate) card: Option<warifu_protocol::Sha256>,
@@ -48,6 +50,7 @@ impl Session {
             card: files::read_json(&card_path(&path), "hash of a card's certificate", CARD_BYTES_MAX).ok(),
             path,
             id: file.secret.session(),
+            is_confirmed: false,
             statement: file.secret.statement.clone(),
             anchors: trust_anchors(&file.secret.anchors)?,
             file: Mutex::new(file),
@@ -69,20 +72,30 @@ impl Session {
         self.remaining() <= self.statement.max_signatures / RENEW_AT_ONE_IN
     }
 
-    /// Removes its key from the disk.
-    pub(crate) fn remove(&self) -> Result<(), FileError> {
-        files::remove(&self.path)?;
-        // None of these holds a secret.
-        let _ = files::remove(&card_path(&self.path));
-        let _ = files::remove(&journal_path(&self.path));
-        let _ = files::remove(&self.path.with_file_name(format!(".{}.json.lock", self.id)));
-        Ok(())
+    /// Erases its key from the disk.
+    pub(crate) fn erase(&self, disk: &Disk) {
+        erase_session(&self.path, disk);
     }
+}
 
-    /// Removes an ended session. Errors are ignored, because its key can no longer sign.
-    pub(crate) fn discard(&self) {
-        let _ = self.remove();
+/// Erases the files of the session at `path`.
+pub(crate) fn erase_session(path: &Path, disk: &Disk) {
+    disk.erase(path);
+    // The rest holds no secret. A key that stays needs its journal, or it would use its numbers again.
+    if !path.exists() {
+        let lock = path.with_file_name(format!(".{}.lock", path.file_name().unwrap_or_default().display()));
+        for file in [card_path(path), journal_path(path), lock] {
+            let _ = files::remove(&file);
+        }
     }
+}
+
+/// Erases the copies of keys that a crash or a failed write has left in a directory of sessions.
+pub(crate) fn erase_drafts(directory: &Path, disk: &Disk) {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries
+        .filter(|entry| entry.file_name().as_encoded_bytes().starts_with(b".tmp"))
+        .for_each(|entry| disk.erase(&entry.path()));
 }
 
 /// Returns the path of the file that names the card of the session at `path`.
@@ -90,21 +103,25 @@ pub(crate) fn card_path(path: &Path) -> PathBuf {
     path.with_extension("card")
 }
 
-/// The sessions in a directory, the newest last.
-pub(crate) fn read_sessions(directory: &Path, cluster: &ClusterRecord) -> Vec<Session> {
-    let mut sessions = Vec::new();
-    let paths = fs::read_dir(directory).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
+/// Returns the sessions in a directory, the newest last, and the files that cannot be used now.
+pub(crate) fn read_sessions(
+    directory: &Path,
+    cluster: &ClusterRecord,
+) -> Result<(Vec<Session>, Vec<PathBuf>), FileError> {
+    let (mut sessions, mut unusable) = (Vec::new(), Vec::new());
+    let is_absent = matches!(directory.try_exists(), Ok(false));
+    for path in if is_absent { Vec::new() } else { files::files_in(directory, &["json"])? } {
         match Session::open(path.clone(), cluster) {
             Ok(session) => sessions.push(session),
             Err(error) => {
                 let error = warifu_client::error::chain(&error);
                 tracing::warn!(path = %path.display(), error, "skipping an unreadable session file");
+                unusable.push(path);
             }
         }
     }
     sessions.sort_by_key(|session| session.statement.not_before);
-    sessions
+    Ok((sessions, unusable))
 }
 
 /// One hash.

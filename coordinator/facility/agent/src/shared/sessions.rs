@@ -2,31 +2,33 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 use warifu_api::ApiClient;
-use warifu_client::card::{CardDescription, CardError, open_card, readers_for};
+use warifu_client::card::{CardDescription, CardError};
 use warifu_client::clock::now;
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::keys::TerminalKey;
-use warifu_client::terminal::{clock_ahead, trust_anchors};
+use warifu_client::terminal::{TerminalError, clock_ahead, trust_anchors};
 use warifu_protocol::{ClusterRecord, Name};
 
 use crate::shared::activity::{FolderState, Refusals};
-use crate::shared::cards::present;
-use crate::shared::closings::Closings;
+use crate::shared::cards::Cards;
 use crate::shared::config::{AgentConfig, FolderConfig};
+use crate::shared::disk::{ROOM_BYTES, probe};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::GATEWAY_CLOCK;
-use crate::shared::holder_state::HolderState;
+use crate::shared::error_texts::{DISK, GATEWAY_CLOCK, GATEWAY_DISK};
+use crate::shared::holder_state::{HolderState, Stores};
 use crate::shared::holders::Holders;
 use crate::shared::keyed_lock::KeyedLock;
 use crate::shared::messages::{CardReport, ClusterReport, FolderReport, SessionResponse, StatusResponse};
-use crate::shared::result_cache::{Reference, ResultCache};
+use crate::shared::result_cache::Reference;
+use crate::shared::trust::Trust;
 
 /// The signing agent. It needs a multi-threaded runtime, because it blocks in place on cards and files.
 #[derive(Debug)]
@@ -37,55 +39,108 @@ pub struct Agent {
     pub(crate) cluster: ClusterRecord,
     pub(crate) terminal: TerminalKey,
     pub(crate) coordinators: ApiClient,
-    pub(crate) results: ResultCache,
-    /// Locks on the documents that are being signed.
-    pub(crate) in_flight: KeyedLock<Reference>,
-    pub(crate) closings: Closings,
-    pub(crate) refusals: Refusals,
+    pub(crate) trust: Arc<Trust>,
+    /// True from a document that failed in an outage until the cluster can sign again.
+    pub(crate) is_in_outage: AtomicBool,
     pub(crate) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
-    holders: Holders,
+    // An agent with reloaded settings shares the following with the one that it succeeds.
+    pub(crate) stores: Arc<Stores>,
+    /// Locks on the documents that are being signed.
+    pub(crate) in_flight: Arc<KeyedLock<Reference>>,
+    pub(crate) refusals: Arc<Refusals>,
+    holders: Arc<Holders>,
     /// Held as long as the agent lives.
-    _lock: files::FileLock,
+    lock: Arc<files::FileLock>,
+}
+
+/// A configuration with the files that it names.
+pub(crate) struct Loaded {
+    pub(crate) config: AgentConfig,
+    pub(crate) cluster: ClusterRecord,
+    pub(crate) terminal: TerminalKey,
+    pub(crate) coordinators: ApiClient,
+    pub(crate) trust: Arc<Trust>,
+}
+
+impl Loaded {
+    /// Reads the files. It writes nothing, and sends no request.
+    pub(crate) fn read(config: AgentConfig) -> Result<Self, AgentError> {
+        let cluster = read_cluster(&config.genesis, config.roster.as_deref())?;
+        let trust = Arc::new(Trust::open(config.trust.as_ref(), &cluster, &config.state, None)?);
+        let (terminal, coordinators) = (TerminalKey::load(&config.terminal_key)?, config.coordinators.client()?);
+        Ok(Self { config, cluster, terminal, coordinators, trust })
+    }
+}
+
+pub(crate) fn read_cluster(genesis: &Path, roster: Option<&Path>) -> Result<ClusterRecord, AgentError> {
+    let cluster = load_cluster(&load_genesis(genesis)?, roster)?;
+    trust_anchors(&cluster.anchors).map_err(|_| AgentError::Inconsistent {
+        problem: "refers to a genesis with an unreadable CA certificate".to_owned(),
+    })?;
+    Ok(cluster)
 }
 
 impl Agent {
     /// Loads all files and resumes the sessions that are still open. It sends no requests.
     pub fn open(config: AgentConfig) -> Result<Self, AgentError> {
-        let cluster = load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?;
-        Self::open_in(cluster, config, false)
+        let agent = Self::new(Loaded::read(config)?, false, None)?;
+        agent.admit_holders()?;
+        Ok(agent)
     }
 
-    pub(crate) fn open_in(cluster: ClusterRecord, config: AgentConfig, at_gateway: bool) -> Result<Self, AgentError> {
-        trust_anchors(&cluster.anchors).map_err(|_| AgentError::Inconsistent {
-            problem: "refers to a genesis with an unreadable CA certificate".to_owned(),
-        })?;
-        let terminal = TerminalKey::load(&config.terminal_key)?;
-        let coordinators = config.coordinators.client()?;
-        let lock = lock_state(&config.state, "agent")?.ok_or(AgentError::Running)?;
-        let results = ResultCache::open(config.state.join("documents"), now())?;
-        let closings = Closings::open(config.state.join("logouts"))?;
-        let holders = Holders::open(&config, &cluster, &results, &closings)?;
-        let folders = config.folders.iter().map(|folder| (folder.clone(), Mutex::default())).collect();
-        let (in_flight, refusals) = (KeyedLock::new(), Refusals::default());
+    /// Opens the state directory, or shares that of an `earlier` agent. No session changes before
+    /// [`Self::admit_holders`].
+    pub(crate) fn new(loaded: Loaded, at_gateway: bool, earlier: Option<&Self>) -> Result<Self, AgentError> {
+        let Loaded { config, cluster, terminal, coordinators, trust } = loaded;
+        let (lock, stores) = match earlier {
+            Some(earlier) => (Arc::clone(&earlier.lock), Arc::clone(&earlier.stores)),
+            None => (
+                Arc::new(lock_state(&config.state, "agent")?.ok_or(AgentError::Running)?),
+                Arc::new(Stores::open(&config.state)?),
+            ),
+        };
         Ok(Self {
+            folders: config.folders.iter().map(|folder| (folder.clone(), Mutex::default())).collect(),
+            is_in_outage: AtomicBool::new(false),
+            in_flight: earlier.map_or_else(|| Arc::new(KeyedLock::new()), |earlier| Arc::clone(&earlier.in_flight)),
+            refusals: earlier.map(|earlier| Arc::clone(&earlier.refusals)).unwrap_or_default(),
+            holders: earlier.map(|earlier| Arc::clone(&earlier.holders)).unwrap_or_default(),
             config,
             at_gateway,
             cluster,
             terminal,
             coordinators,
-            results,
-            in_flight,
-            closings,
-            refusals,
-            folders,
-            holders,
-            _lock: lock,
+            trust,
+            stores,
+            lock,
         })
     }
 
+    pub(crate) fn admit_holders(&self) -> Result<(), files::FileError> {
+        self.holders.apply(&self.config, &self.cluster, &self.stores)
+    }
+
     pub(crate) fn holder(&self, holder: &Name) -> Result<Arc<HolderState>, ErrorBody> {
-        let by_card = || self.config.admits_by_card(holder).then(|| self.holders.add(holder, &self.config.state));
-        self.holders.find(holder).or_else(by_card).ok_or_else(|| ErrorBody::new(Code::HolderUnknown))
+        let found = match self.holders.find(holder) {
+            Some(listed) if !listed.by_card() => Some(listed),
+            _ if !self.config.admits_by_card(holder) => None,
+            None if self.config.holders.iter().any(|listed| listed.name == *holder) => None,
+            known => known.or_else(|| Some(self.holders.add(holder, &self.config.state))),
+        };
+        found.ok_or_else(|| ErrorBody::new(Code::HolderUnknown))
+    }
+
+    /// Records a failure of the state directory, and returns its error. A gateway's sends the client to the other one.
+    pub(crate) fn disk_failed(&self, error: &files::FileError) -> ErrorBody {
+        self.stores.disk.note(error);
+        let (code, message) =
+            if self.at_gateway { (Code::GatewayUnreachable, GATEWAY_DISK) } else { (Code::Internal, DISK) };
+        ErrorBody::with_detail(code, warifu_client::error::chain(error)).with_message(message)
+    }
+
+    /// Returns the error for an operation on a session's file.
+    pub(crate) fn session_failed(&self, error: &TerminalError) -> ErrorBody {
+        if let TerminalError::File(error) = error { self.disk_failed(error) } else { ErrorBody::from(error) }
     }
 
     /// Returns the listed holders, and the others who have a session.
@@ -131,14 +186,15 @@ impl Agent {
         CardReport { holder: state.config.name.clone(), present: failure.is_none(), detail, failure }
     }
 
-    /// Returns the name or file of the card with which the holder logs in.
-    pub(crate) fn card_of<'a>(&'a self, state: &'a HolderState) -> &'a Path {
-        if state.by_card { block_in_place(|| present(&self.config.cards)) } else { &state.config.card }
+    /// Returns the cards with which a holder can log in, or else anybody who is not listed.
+    pub(crate) fn cards(&self, state: Option<&HolderState>) -> Cards {
+        let own = state.filter(|state| !state.by_card()).map(|state| std::slice::from_ref(&state.config.card));
+        Cards::new(own.unwrap_or(&self.config.cards), self.config.reader.as_ref())
     }
 
     fn describe_card(&self, state: &HolderState) -> Result<CardDescription, CardError> {
-        let card = self.card_of(state);
-        block_in_place(|| open_card(card, None).map(|card| card.describe()))
+        let cards = self.cards(Some(state)).each();
+        block_in_place(|| cards[0].open(None).map(|card| card.describe()))
     }
 
     /// Reports the state of the cluster, clock, readers, cards, sessions and folders.
@@ -149,19 +205,27 @@ impl Agent {
             Err(_) => Err(format!("no coordinator responded within {STATUS_WAIT:?}")),
         };
         let ahead_millis = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));
-        let cluster = match status {
+        let mut cluster = match status {
             Ok(status) => ClusterReport {
                 reachable: true,
                 reasons: [status.reasons, status.login_reasons.unwrap_or_default()].concat(),
             },
             Err(reason) => ClusterReport { reachable: false, reasons: vec![reason] },
         };
+        // A gateway probes its disk all the time.
+        if !self.at_gateway
+            && let Err(error) = block_in_place(|| probe(&self.config.state, ROOM_BYTES))
+        {
+            self.stores.disk.note(&error);
+        }
+        cluster.reasons.extend(self.stores.disk.failure());
         let sessions = self.holders().filter_map(|state| self.session(&state.config.name).ok()).collect();
-        let listed: Vec<_> = self.holders().filter(|state| !state.by_card && !self.at_gateway).collect();
+        let listed: Vec<_> = self.holders().filter(|state| !state.by_card() && !self.at_gateway).collect();
         let cards = listed.iter().map(|state| self.card(state)).collect();
-        let of_others = self.config.cards.iter().filter(|_| self.config.holders_by_card);
-        let all_cards = listed.iter().map(|state| &state.config.card).chain(of_others);
-        let readers = block_in_place(|| all_cards.flat_map(|card| readers_for(card)).collect());
+        let of_others = self.config.holders_by_card.then_some(None);
+        let all_cards =
+            listed.iter().map(|state| Some(&**state)).chain(of_others).flat_map(|state| self.cards(state).0);
+        let readers = block_in_place(|| all_cards.flat_map(|card| card.readers().unwrap_or_default()).collect());
         let folder = |(folder, state): &(FolderConfig, Mutex<FolderState>)| {
             let (path, state) = (folder.path.display().to_string(), state.lock());
             FolderReport { path, holder: folder.holder.clone(), problem: state.problem(), waiting: state.waiting.len() }

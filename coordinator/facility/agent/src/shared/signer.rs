@@ -12,7 +12,7 @@ use warifu_api::HolderCredential;
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_client::terminal::suite_refuses_clock;
 use warifu_pki::Certificate;
-use warifu_protocol::{CredentialId, Name};
+use warifu_protocol::{CredentialId, Name, UnixMillis};
 
 /// The credential that signs under a name. Its details are absent until a login or a signed document gives them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -63,11 +63,28 @@ impl Signer {
     }
 }
 
+/// What the last login told about a signer.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Particulars {
+    pub(crate) certificate_ends: Option<UnixMillis>,
+    pub(crate) card_ends: Option<UnixMillis>,
+    /// The name in Japanese.
+    pub(crate) name: Option<String>,
+}
+
+#[derive(PartialEq, Debug, Serialize, Deserialize)]
+struct Record {
+    #[serde(flatten)]
+    signer: Signer,
+    #[serde(flatten)]
+    particulars: Particulars,
+}
+
 /// The signer of one name, in memory and in the state directory.
 #[derive(Debug)]
 pub(crate) struct SignerFile {
     path: PathBuf,
-    signer: Mutex<Option<Signer>>,
+    signer: Mutex<Option<Record>>,
 }
 
 impl SignerFile {
@@ -88,16 +105,21 @@ impl SignerFile {
     }
 
     pub(crate) fn current(&self) -> Option<Signer> {
-        self.signer.lock().clone()
+        self.signer.lock().as_ref().map(|record| record.signer.clone())
     }
 
-    /// Stores the signer if it has changed. If the write fails, the new value still applies until the agent exits.
-    pub(crate) fn store(&self, signer: Signer) -> Result<(), FileError> {
-        let mut current = self.signer.lock();
-        if current.as_ref() == Some(&signer) {
-            return Ok(());
+    pub(crate) fn particulars(&self) -> Particulars {
+        self.signer.lock().as_ref().map(|record| record.particulars.clone()).unwrap_or_default()
+    }
+
+    /// Stores the signer if it has changed.
+    pub(crate) fn store(&self, signer: Signer, particulars: Particulars) -> Result<(), FileError> {
+        let (mut current, record) = (self.signer.lock(), Some(Record { signer, particulars }));
+        if *current != record {
+            files::replace(&self.path, &files::json_bytes(&record), MODE_SECRET)?;
+            *current = record;
         }
-        files::replace(&self.path, &files::json_bytes(current.insert(signer)), MODE_SECRET)
+        Ok(())
     }
 }
 
@@ -123,7 +145,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = || SignerFile::open(directory.path().join("of-dr-1.json"));
         let signer = Signer::new(CredentialId::new([1; 16]));
-        open().expect("no file yet").store(signer.clone()).expect("stores");
+        open().expect("no file yet").store(signer.clone(), Particulars::default()).expect("stores");
         assert_eq!(open().expect("reads").current(), Some(signer));
         std::fs::write(directory.path().join("of-dr-1.json"), "{").expect("writes");
         assert!(matches!(open(), Err(FileError::Malformed { .. })));

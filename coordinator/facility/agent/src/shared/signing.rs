@@ -1,15 +1,17 @@
 //! Signing, from the application's request to the signed document.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use warifu_api::ApiError;
+use warifu_api::{ApiError, StatusAnswer};
 use warifu_client::clock::now;
 use warifu_client::terminal::{Draft, Numbering, Prepared, SignedDocument, TerminalError, sign_all};
+use warifu_client::verify::Warning;
 use warifu_document::{check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
@@ -141,32 +143,93 @@ impl Agent {
 
     /// Signs the documents of one holder.
     async fn sign_for_one(&self, documents: Vec<Job>) -> Vec<(usize, Outcome)> {
-        let (mut outcomes, mut new) = (Vec::new(), Vec::new());
-        for document in documents {
-            match self.results.find(&document.reference) {
-                Some(metadata) if metadata.content != document.content => {
-                    outcomes.push((document.index, Err(ErrorBody::new(Code::IdInUse))))
-                }
-                Some(metadata) => match self.results.read(&metadata) {
-                    Ok(xml) => outcomes.push((document.index, Ok(self.answer(&metadata, xml)))),
-                    // The cached copy was lost in a power cut or deleted. Its request is still pending, or it is signed
-                    // again.
-                    Err(_) => new.push(document),
-                },
+        let state = match self.holder(&documents[0].reference.holder) {
+            Ok(state) => state,
+            Err(failure) => return documents.iter().map(|document| (document.index, Err(failure.clone()))).collect(),
+        };
+        let reviews = self.review(&state, &Vec::from_iter(documents.iter().map(|document| &document.draft))).await;
+        let (mut outcomes, mut new, mut concerns) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let unwritable = self.stores.results.flush().err().map(|error| self.disk_failed(&error));
+        for (document, review) in documents.into_iter().zip(reviews) {
+            concerns.insert(document.index, review.concerns);
+            match self.signed_before(&document).or_else(|| unwritable.clone().or(review.refusal).map(Err)) {
+                Some(outcome) => outcomes.push((document.index, outcome)),
                 None => new.push(document),
             }
         }
-        let Some(holder) = new.first().map(|document| document.reference.holder.clone()) else { return outcomes };
-        let signed = match self.holder(&holder) {
-            Ok(state) if self.at_gateway => self.sign_in_turn(&state, &new).await,
-            Ok(state) => self.sign_new(&state, &new).await,
-            Err(failure) => Err(failure),
-        };
+        let signed = if new.is_empty() { Ok(Vec::new()) } else { self.sign_or_explain(&state, &new).await };
         match signed {
             Ok(signed) => outcomes.extend(new.iter().map(|document| document.index).zip(signed)),
             Err(failure) => outcomes.extend(new.iter().map(|document| (document.index, Err(failure.clone())))),
         }
+        for (index, outcome) in &mut outcomes {
+            let Ok(answer) = outcome else { continue };
+            let warnings = Vec::from_iter(concerns[index].iter().copied().map(Warning::from));
+            for Warning { code, .. } in &warnings {
+                tracing::warn!(holder = %state.config.name, id = %answer.id, code, "a document was signed with a warning");
+            }
+            (answer.warnings, answer.renew) =
+                (Some(warnings), Some(state.report().is_none_or(|session| session.renew)));
+        }
         outcomes
+    }
+
+    fn signed_before(&self, document: &Job) -> Option<Outcome> {
+        let metadata = self.stores.results.find(&document.reference)?;
+        if metadata.content != document.content {
+            return Some(Err(ErrorBody::new(Code::IdInUse)));
+        }
+        match self.stores.results.read(&metadata) {
+            Ok(xml) => Some(Ok(self.answer(&metadata, xml))),
+            // A logout may have erased it just now.
+            Err(error) => self.stores.results.find(&document.reference).map(|_| Err(self.disk_failed(&error))),
+        }
+    }
+
+    /// Signs, or tells the holder why neither a login nor a retry would help.
+    async fn sign_or_explain(&self, state: &HolderState, documents: &[Job]) -> Result<Vec<Outcome>, ErrorBody> {
+        let suite = state.signer.current().and_then(|signer| signer.suite).unwrap_or_default();
+        let reasons = |status: StatusAnswer| {
+            let own = status.suites.into_iter().flatten().find(|report| suite.starts_with(&report.suite));
+            own.map_or(status.reasons, |own| own.reasons)
+        };
+        if self.is_in_outage.load(Ordering::Relaxed) {
+            self.outage(reasons).await.map_or(Ok(()), Err)?;
+            self.is_in_outage.store(false, Ordering::Relaxed);
+        }
+        let signing = async {
+            if self.at_gateway {
+                self.sign_in_turn(state, documents).await
+            } else {
+                self.sign_new(state, documents).await
+            }
+        };
+        // It is asked beside the retries, because any time after them is lost for repeating the same request.
+        let mut outage = None;
+        let watch = async {
+            loop {
+                sleep(DELIVERY_TIME / 6).await;
+                outage = self.outage(reasons).await;
+            }
+        };
+        let signed = tokio::select! {
+            signed = signing => signed,
+            never = watch => never,
+        };
+        let mut outcomes = signed.unwrap_or_else(|failure| vec![Err(failure); documents.len()]);
+        for code in [Code::LoginNeeded, Code::OutcomeUnknown] {
+            let failures = outcomes.iter_mut().filter_map(|outcome| outcome.as_mut().err());
+            let vague = Vec::from_iter(failures.filter(|failure| failure.is(code)));
+            let cause = match code {
+                _ if vague.is_empty() => None,
+                Code::LoginNeeded => self.check_standing(state).await.err(),
+                _ => outage.take().inspect(|_| self.is_in_outage.store(true, Ordering::Relaxed)),
+            };
+            if let Some(cause) = cause {
+                vague.into_iter().for_each(|failure| failure.clone_from(&cause));
+            }
+        }
+        Ok(outcomes)
     }
 
     /// Builds the response for a cached document.
@@ -174,7 +237,15 @@ impl Agent {
         let Reference { holder, id, .. } = &metadata.reference;
         let remaining = self.session(holder).map_or(0, |session| session.remaining);
         let signer = self.holder(holder).ok().and_then(|state| state.signer.current());
-        SignedResponse { id: id.clone(), xml: Blob(xml), signing_time: metadata.signing_time, remaining, signer }
+        SignedResponse {
+            id: id.clone(),
+            xml: Blob(xml),
+            signing_time: metadata.signing_time,
+            remaining,
+            signer,
+            renew: None,
+            warnings: None,
+        }
     }
 
     /// Signs one request of a holder at a time. All holders of a gateway share its limits at the coordinators, which one
@@ -217,12 +288,21 @@ impl Agent {
     ) -> Result<(Vec<Outcome>, Vec<usize>), ErrorBody> {
         let holder = &state.config.name;
         let logout = state.logouts.subscribe();
-        let _signing = state.signing.read().await;
+        let signing = state.signing.read().await;
         let session = &*state.session().ok_or_else(|| self.login_needed(holder))?;
+        // A login that this waited for may have completed one of the documents.
+        self.stores.results.flush().map_err(|error| self.disk_failed(&error))?;
+        if documents.iter().any(|document| self.stores.results.find(&document.reference).is_some()) {
+            return Err(ErrorBody::new(Code::Busy));
+        }
         let together = documents.len() > 1 && self.accepts_tree_signatures(session).await;
         let drafts = documents.iter().map(|document| document.draft.clone());
-        let prepared = block_in_place(|| session.file.lock().prepare_all(drafts, now(), together))
-            .map_err(|error| ErrorBody::from(&error))?;
+        let prepared = block_in_place(|| {
+            let mut file = session.file.lock();
+            // A write after a logout could bring the session's file back.
+            (!has_logged_out(&logout)).then(|| file.prepare_all(drafts, now(), together))
+        });
+        let prepared = prepared.ok_or_else(|| self.logged_out(holder))?.map_err(|error| self.session_failed(&error))?;
         let mut outcomes: Vec<Result<SignedDocument, ErrorBody>> = Vec::with_capacity(prepared.len());
         let (mut sent, mut repeated) = (Vec::new(), BTreeSet::new());
         for (index, prepared) in prepared.into_iter().enumerate() {
@@ -243,18 +323,70 @@ impl Agent {
                 outcomes[*index] = outcome;
             }
         }
-        let mut too_old = Vec::new();
+        self.settle((state, session, &logout), documents, &sent, &mut outcomes)?;
+        // For some keys, the nodes accept a request for a shorter time than the policy allows.
+        let is_too_old = |index: &usize| matches!(&outcomes[*index], Err(failure) if failure.is(Code::ClockWrong));
+        let too_old = repeated.into_iter().filter(is_too_old).collect();
+        let remaining = session.remaining();
+        let is_over = outcomes.iter().any(|outcome| matches!(outcome, Err(failure) if failure.is(Code::LoginNeeded)));
+        if let Some((signer, signed)) = state.signer.current().zip(outcomes.iter().flatten().next()) {
+            state.remember(signer.with_certificate(&signed.certificate));
+        }
+        drop(signing);
+        if is_over && remaining > 0 {
+            *state.standing.lock().await = None;
+            // A coordinator that has lost the facility from its list denies the session too, which is still open.
+            if self.check_terminal().await.is_ok() {
+                tracing::warn!(%holder, "the cluster has ended the session");
+                state.discard(&self.stores.disk, |other| other.id == session.id);
+            }
+        }
+        let sent: BTreeMap<usize, Prepared> = sent.into_iter().collect();
+        let answers =
+            outcomes.into_iter().zip(documents).enumerate().map(|(index, (outcome, document))| match outcome {
+                Ok(signed) => Ok(SignedResponse {
+                    id: document.reference.id.clone(),
+                    xml: Blob(signed.xml.into_bytes()),
+                    signing_time: sent[&index].request.request.signing_time,
+                    remaining,
+                    signer: state.signer.current(),
+                    renew: None,
+                    warnings: None,
+                }),
+                Err(failure) if failure.is(Code::LoginNeeded) => {
+                    Err(ErrorBody { detail: failure.detail, ..self.login_needed(holder) })
+                }
+                Err(failure) => Err(failure),
+            });
+        Ok((answers.collect(), too_old))
+    }
+
+    /// Caches the signed documents, and remembers the requests whose outcome is unknown.
+    fn settle(
+        &self,
+        (state, session, logout): (&HolderState, &Session, &watch::Receiver<()>),
+        documents: &[&Job],
+        sent: &[(usize, Prepared)],
+        outcomes: &mut [Result<SignedDocument, ErrorBody>],
+    ) -> Result<(), ErrorBody> {
         // Held so that no logout comes between the check and the caching.
         let sessions = state.sessions.lock();
-        if has_logged_out(&logout) {
+        if has_logged_out(logout) {
             drop(sessions);
-            return Err(self.logged_out(holder));
+            return Err(self.logged_out(&state.config.name));
         }
         let mut file = session.file.lock();
-        for (index, prepared) in &sent {
+        for (index, prepared) in sent {
             let Job { reference, content, .. } = &documents[*index];
             let is_settled = match &outcomes[*index] {
-                Ok(signed) => self.store(session, (reference, content), prepared, signed),
+                Ok(signed) => {
+                    if let Err(failure) = self.store(session, (reference, content), prepared, signed) {
+                        outcomes[*index] = Err(failure);
+                        session.unanswered.lock().remove(reference);
+                        continue;
+                    }
+                    true
+                }
                 Err(failure) => !failure.is(Code::OutcomeUnknown) && !failure.is(Code::ClusterUnreachable),
             };
             let mut unanswered = session.unanswered.lock();
@@ -268,38 +400,8 @@ impl Agent {
                 let one = Unanswered { content: content.clone(), prepared: prepared.clone() };
                 unanswered.insert(reference.clone(), one);
             }
-            drop(unanswered);
-            // For some keys, the nodes accept a request for a shorter time than the policy allows.
-            if repeated.contains(index) && matches!(&outcomes[*index], Err(failure) if failure.is(Code::ClockWrong)) {
-                too_old.push(*index);
-            }
         }
-        drop((file, sessions));
-        let remaining = session.remaining();
-        let is_over = outcomes.iter().any(|outcome| matches!(outcome, Err(failure) if failure.is(Code::LoginNeeded)));
-        if is_over && remaining > 0 {
-            tracing::warn!(%holder, "the cluster has ended the session");
-            state.discard(|other| other.id == session.id);
-        }
-        if let Some((signer, signed)) = state.signer.current().zip(outcomes.iter().flatten().next()) {
-            state.remember(signer.with_certificate(&signed.certificate));
-        }
-        let sent: BTreeMap<usize, Prepared> = sent.into_iter().collect();
-        let answers =
-            outcomes.into_iter().zip(documents).enumerate().map(|(index, (outcome, document))| match outcome {
-                Ok(signed) => Ok(SignedResponse {
-                    id: document.reference.id.clone(),
-                    xml: Blob(signed.xml.into_bytes()),
-                    signing_time: sent[&index].request.request.signing_time,
-                    remaining,
-                    signer: state.signer.current(),
-                }),
-                Err(failure) if failure.is(Code::LoginNeeded) => {
-                    Err(ErrorBody { detail: failure.detail, ..self.login_needed(holder) })
-                }
-                Err(failure) => Err(failure),
-            });
-        Ok((answers.collect(), too_old))
+        Ok(())
     }
 
     /// Asks once per session if the nodes accept tree signatures. Without a response, each request is signed on its
@@ -331,7 +433,7 @@ impl Agent {
                 let (reference, content) = &documents[*index];
                 match outcome {
                     Ok(signed) => {
-                        if self.store(session, (reference, content), prepared, &signed) {
+                        if self.store(session, (reference, content), prepared, &signed).is_ok() {
                             session.file.lock().forget(&prepared.request);
                         }
                     }
@@ -347,14 +449,15 @@ impl Agent {
         }
     }
 
-    /// Caches a signed document. If that fails, the document is still returned and its request stays pending.
+    /// Caches a signed document. If that fails, it must not be returned: a restart would forget it, and the same id
+    /// would get a second signature.
     fn store(
         &self,
         session: &Session,
         (reference, content): (&Reference, &str),
         prepared: &Prepared,
         signed: &SignedDocument,
-    ) -> bool {
+    ) -> Result<(), ErrorBody> {
         let metadata = Metadata {
             reference: reference.clone(),
             content: content.to_owned(),
@@ -364,11 +467,7 @@ impl Agent {
         };
         let Reference { holder, kind, id } = reference;
         tracing::info!(%holder, %kind, %id, seq = prepared.request.request.seq, "signed");
-        let stored = self.results.store(metadata, &signed.xml);
-        if let Err(error) = &stored {
-            tracing::warn!(error = warifu_client::error::chain(error), "cannot cache a signed document");
-        }
-        stored.is_ok()
+        self.stores.results.store(metadata, &signed.xml).map_err(|error| self.disk_failed(&error))
     }
 
     /// Like [`Self::deliver`], but returns `None` as soon as the holder logs out.

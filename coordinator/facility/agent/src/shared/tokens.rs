@@ -1,6 +1,6 @@
 //! Applications' tokens and origins.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
@@ -19,9 +19,13 @@ pub(crate) fn token_digest(headers: &HeaderMap) -> Option<[u8; 32]> {
     scheme.eq_ignore_ascii_case("bearer").then(|| sha256(token.trim().as_bytes()))
 }
 
+pub(crate) fn token_path(directory: &Path, application: &Name) -> PathBuf {
+    directory.join(format!("{application}.token"))
+}
+
 /// Reads an application's token in `directory`, and generates it if it is missing.
 pub(crate) fn issue_token(directory: &Path, application: &Name) -> Result<String, FileError> {
-    let path = directory.join(format!("{application}.token"));
+    let path = token_path(directory, application);
     if !path.exists() {
         files::write_new(&path, hex::encode(rand::random::<[u8; 32]>()).as_bytes(), MODE_SECRET)?;
     }
@@ -30,14 +34,14 @@ pub(crate) fn issue_token(directory: &Path, application: &Name) -> Result<String
 
 /// Reads an application's token.
 pub(crate) fn read_token(path: &Path) -> Result<String, FileError> {
-    let token = files::read_secret(path, "application token", TOKEN_BYTES_MAX)?;
+    let token = files::read_secret_text(path, "application token", TOKEN_BYTES_MAX)?;
     let text =
         std::str::from_utf8(&token).map_err(|_| files::malformed(path, "application token", "it is not text"))?;
     match text.trim() {
         "" => Err(files::malformed(
             path,
             "application token",
-            "it is empty; delete it and restart the agent to generate a new one",
+            "it is empty; write a token into it, or delete it if it was generated",
         )),
         text => Ok(text.to_owned()),
     }

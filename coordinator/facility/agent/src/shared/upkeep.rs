@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::task::block_in_place;
 use warifu_client::clock::now;
 
+use crate::shared::holder_state::Stores;
 use crate::shared::sessions::Agent;
 
 impl Agent {
-    /// Resends unconfirmed logouts and runs the upkeep, forever.
+    /// Resends unconfirmed logouts, retries a failed disk and runs the upkeep, forever.
     pub(crate) async fn maintain(self: Arc<Self>) {
         let closings = async {
             loop {
-                self.send_closings().await;
+                self.stores.closings.send(&self.coordinators).await;
                 tokio::time::sleep(CLOSING_PAUSE).await;
             }
         };
@@ -23,16 +25,29 @@ impl Agent {
                 tokio::time::sleep(UPKEEP_PAUSE).await;
             }
         };
-        tokio::join!(closings, upkeep);
+        let disk = async {
+            loop {
+                tokio::time::sleep(RECOVERY_PAUSE).await;
+                let Stores { disk, results, .. } = &*self.stores;
+                if disk.failure().is_some()
+                    && let Err(error) = block_in_place(|| {
+                        disk.erase_leftovers().and_then(|()| results.flush()).and_then(|()| disk.recover())
+                    })
+                {
+                    disk.note(&error);
+                }
+            }
+        };
+        tokio::join!(closings, upkeep, disk);
     }
 
     /// Removes expired sessions and documents, and prompts holders to renew sessions that are due.
     async fn run_upkeep(&self) {
         let now = now();
-        self.results.remove_expired(now);
+        self.stores.results.remove_expired(now);
         for state in self.holders() {
             let state = &*state;
-            state.discard(|session| session.is_expired(now));
+            state.discard(&self.stores.disk, |session| session.is_expired(now));
             let is_due = || !self.at_gateway && state.report().is_some_and(|session| session.renew);
             // Checked again after the card, because reading it takes long enough for a logout.
             if !is_due() || state.was_asked.load(Ordering::Relaxed) || !self.card(state).present || !is_due() {
@@ -51,7 +66,9 @@ impl Agent {
 }
 
 /// Interval at which unconfirmed logouts are resent.
-const CLOSING_PAUSE: Duration = Duration::from_secs(3);
+pub(crate) const CLOSING_PAUSE: Duration = Duration::from_secs(3);
 
 /// Interval of [`Agent::run_upkeep`].
 const UPKEEP_PAUSE: Duration = Duration::from_secs(30);
+/// Interval at which a disk that has failed is tried again.
+const RECOVERY_PAUSE: Duration = Duration::from_secs(1);

@@ -48,7 +48,7 @@ pub struct CardDescription {
     pub location: String,
     /// True for a software card, which is for trials only.
     pub trial: bool,
-    /// The kind of card, if it reports one. A PKCS#11 token does not.
+    /// The kind of card, if its file or its certificate shows it.
     pub kind: Option<AuthenticatorKind>,
     pub pin_state: PinState,
     pub pin_entry: PinEntry,

@@ -1,47 +1,87 @@
 //! Opening a card by its name. A new kind of card gets its name here, beside an implementation of [`Card`].
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use warifu_protocol::AuthenticatorKind;
 
 use super::error::CardError;
 use super::interface::Card;
 use super::pin::{Pin, PinPrompt, PinShape};
-use super::pkcs11::{Pkcs11Card, Pkcs11Options, readers};
+use super::pkcs11::{Pkcs11Card, Pkcs11Options, TokenSelector, readers};
 use super::software::SoftwareCard;
 
-/// Opens `mnc`, `hpki` or a trial card's file. `prompt` asks for the PIN if entry on the reader's keypad fails.
-pub fn open_card(card: &Path, prompt: Option<PinPrompt>) -> Result<Box<dyn Card>, CardError> {
-    match kind_of(card) {
-        Some(kind) => Ok(Box::new(Pkcs11Card::open(&Pkcs11Options::of_kind(kind))?.with_prompt(prompt))),
-        None => Ok(Box::new(SoftwareCard::open(card)?)),
+/// A card as settings and options name it.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct CardChoice {
+    /// `mnc`, `hpki`, a PKCS#11 module, or a trial card's file.
+    pub name: PathBuf,
+    /// The name of its reader, or a part of it. The default is any reader.
+    pub reader: Option<String>,
+}
+
+impl CardChoice {
+    /// Chooses the card of this name on any reader.
+    #[must_use]
+    pub fn named(name: &Path) -> Self {
+        Self { name: name.to_owned(), reader: None }
     }
-}
 
-/// Opens the signature key of the card that [`open_card`] opens. A My Number Card shows that certificate only after
-/// its password, so this may use a try.
-pub fn open_signature_card(card: &Path, pin: &Pin) -> Result<Box<dyn Card>, CardError> {
-    let Some(kind) = kind_of(card) else {
-        return Ok(Box::new(SoftwareCard::open(&SoftwareCard::signature_path(card))?));
-    };
-    if kind == AuthenticatorKind::MyNumberCard {
-        PinShape::SignaturePassword.check(pin)?;
+    /// Opens the card. `prompt` asks for the PIN if entry on the reader's keypad fails.
+    pub fn open(&self, prompt: Option<PinPrompt>) -> Result<Box<dyn Card>, CardError> {
+        match self.module() {
+            Some(module) => Ok(Box::new(Pkcs11Card::open(&self.options(module))?.with_prompt(prompt))),
+            None => Ok(Box::new(SoftwareCard::open(&self.name)?)),
+        }
     }
-    Ok(Box::new(Pkcs11Card::open_for_signature(&Pkcs11Options::for_signature(kind), pin)?))
-}
 
-/// Returns the kind of the card that [`open_card`] opened by this name.
-#[must_use]
-pub fn kind_of_card(name: &Path, card: &dyn Card) -> AuthenticatorKind {
-    kind_of(name).or_else(|| card.describe().kind).unwrap_or(AuthenticatorKind::MyNumberCard)
-}
+    /// Opens the card's signature key. A My Number Card shows that certificate only after its password, so this may use a
+    /// try.
+    pub fn open_for_signature(&self, pin: &Pin) -> Result<Box<dyn Card>, CardError> {
+        let Some(module) = self.module() else {
+            return Ok(Box::new(SoftwareCard::open(&SoftwareCard::signature_path(&self.name))?));
+        };
+        let kind = self.kind(self.open(None)?.as_ref());
+        if kind == AuthenticatorKind::MyNumberCard {
+            PinShape::SignaturePassword.check(pin)?;
+        }
+        // An issuer's module serves one key, and would take the password for a wrong PIN.
+        let serves_both = module.file_name().is_some_and(|name| name.to_string_lossy().starts_with("opensc"));
+        let module = if serves_both { module } else { Pkcs11Options::for_signature(kind).module };
+        Ok(Box::new(Pkcs11Card::open_for_signature(&self.options(module), pin)?))
+    }
 
-/// Names of the readers that could hold this card; none for a trial card's file, or without the
-/// card's software.
-#[must_use]
-pub fn readers_for(card: &Path) -> BTreeSet<String> {
-    kind_of(card).and_then(|kind| readers(&Pkcs11Options::of_kind(kind).module).ok()).unwrap_or_default()
+    /// Returns the kind of the card that [`Self::open`] opened.
+    #[must_use]
+    pub fn kind(&self, card: &dyn Card) -> AuthenticatorKind {
+        card.describe().kind.or_else(|| kind_of(&self.name)).unwrap_or(AuthenticatorKind::MyNumberCard)
+    }
+
+    /// Returns the card's PKCS#11 module, or `None` for a trial card.
+    #[must_use]
+    pub fn module(&self) -> Option<PathBuf> {
+        let file = self.name.file_name()?.to_string_lossy().to_lowercase();
+        let is_library = [".so", ".dll", ".dylib"].iter().any(|ending| file.ends_with(ending)) || file.contains(".so.");
+        kind_of(&self.name)
+            .map(|kind| Pkcs11Options::of_kind(kind).module)
+            .or_else(|| is_library.then(|| self.name.clone()))
+    }
+
+    /// Returns the names of the readers that could hold the card. A trial card has none.
+    pub fn readers(&self) -> Result<BTreeSet<String>, CardError> {
+        let mut all = self.module().map_or_else(|| Ok(BTreeSet::new()), |module| readers(&module))?;
+        all.retain(|name| name.contains(self.reader.as_deref().unwrap_or_default()));
+        Ok(all)
+    }
+
+    fn options(&self, module: PathBuf) -> Pkcs11Options {
+        Pkcs11Options {
+            module,
+            token: self.reader.clone().map(TokenSelector::Reader),
+            certificate: None,
+            private_key: None,
+        }
+    }
 }
 
 fn kind_of(card: &Path) -> Option<AuthenticatorKind> {

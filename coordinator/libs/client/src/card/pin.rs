@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use super::error::CardError;
 use crate::files::{self, owner_only};
-use crate::text::half_width;
+use warifu_pki::folding::half_width;
 
 /// A card's PIN. It is zeroized on drop, and cannot be printed, cloned or serialized.
 pub struct Pin(Zeroizing<String>);

@@ -1,6 +1,6 @@
 //! CRL files: one or many CRLs in a file, or a directory of such files.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use warifu_protocol::CrlSet;
 use warifu_protocol::limits::CRL_SET_BYTES_MAX;
@@ -25,6 +25,17 @@ pub fn read_crls(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
         found.extend(read_crls(&file)?);
     }
     Ok(found)
+}
+
+/// Returns the files of a directory that may hold CRLs, or else the path itself. Certificates may lie beside them.
+#[must_use]
+pub fn crl_files(path: &Path) -> Vec<PathBuf> {
+    let mut all = files_in(path, &["crl", "crls", "der", "pem"]).unwrap_or_default();
+    all.retain(|file| {
+        super::read_certificates(file).is_err()
+            || read_crls(file).is_ok_and(|found| warifu_pki::Crl::parse(&found[0]).is_ok())
+    });
+    if all.is_empty() { vec![path.to_owned()] } else { all }
 }
 
 /// Returns the DER of each CRL in these bytes, or a description of what they hold instead.

@@ -248,8 +248,8 @@ impl SessionFile {
                 self.secret.remember(request);
             }
         }
-        self.save()?;
-        self.journal = Some(Journal::start(path)?);
+        // On a full disk the session must still open, or nobody could end it. Requests then go into the file itself.
+        self.journal = self.save().and_then(|()| Journal::start(path)).ok();
         Ok(())
     }
 
@@ -296,6 +296,7 @@ impl SessionFile {
         now: UnixMillis,
         together: bool,
     ) -> Result<Vec<PreparedDraft>, TerminalError> {
+        let first = self.secret.next_seq;
         let mut prepared: Vec<_> = drafts.into_iter().map(|draft| self.secret.prepare(draft, now)).collect();
         let is_new = |(_, numbering): &&mut (Prepared, Numbering)| *numbering != Numbering::Again;
         let mut new: Vec<&mut Prepared> =
@@ -305,8 +306,13 @@ impl SessionFile {
             new.iter().for_each(|prepared| self.secret.replace(&prepared.request));
         }
         let new: Vec<&SignedRequest> = new.iter().map(|prepared| &prepared.request).collect();
-        if !new.is_empty() {
-            self.record(&new)?;
+        if !new.is_empty()
+            && let Err(error) = self.record(&new)
+        {
+            // A pending request would be sent at the next try, without a record of its number.
+            self.secret.pending.retain(|pending| pending.request.seq < first);
+            self.secret.next_seq = first;
+            return Err(error.into());
         }
         Ok(prepared)
     }

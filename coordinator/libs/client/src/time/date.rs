@@ -7,7 +7,7 @@ use jiff::civil;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::text::half_width;
+use warifu_pki::folding::half_width;
 
 /// A day, written as `1985-04-01`.
 // It may be a birth date, so `Debug` hides it and no error quotes it.

@@ -5,7 +5,7 @@ use warifu_protocol::{Period, UnixMillis};
 
 use super::date::{Date, DateError};
 use crate::clock;
-use crate::text::half_width;
+use warifu_pki::folding::half_width;
 
 /// A text that is not a time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,11 +1,15 @@
 //! Verification of a whole document.
 
 use uppsala::NodeId;
-use warifu_document::signature::{Covered, Findings, SigningTime, archived_certificates, check_signature, instant};
-use warifu_document::{DocumentError, SignaturePlace, XmlDocument, to_utf8};
-use warifu_pki::Certificate;
+use warifu_document::signature::{
+    Covered, Findings, SignatureProblem, SigningTime, archived_certificates, check_signature, instant,
+};
+use warifu_document::{DocumentError, Prescriber, SignaturePlace, XmlDocument, to_utf8};
+use warifu_pki::folding::is_same_name;
+use warifu_pki::{Certificate, named_issuers, names_and_serial};
 use warifu_protocol::{DocumentKind, UnixMillis};
 
+use super::checks::{Check, Checks, Concern};
 use super::coverage::uncovered;
 use super::report::{Report, SignatureReport, SignerReport, TrustReport, Verdict};
 use super::trust::check_trust;
@@ -24,7 +28,7 @@ pub struct VerifyOptions {
 ///
 /// The document is valid if it has the signature of its own kind and every signature in it passes all checks: value,
 /// References, certificate, licence and, if `options` has trusted certificates, the chain to one of them. Nothing is
-/// fetched, and timestamps and revocation are not checked.
+/// fetched, and timestamps are not checked. A [`Verifier`](super::Verifier) adds revocation.
 #[must_use]
 pub fn verify(xml: &[u8], options: &VerifyOptions) -> Report {
     let report = to_utf8(xml).and_then(|text| verify_document(&XmlDocument::parse(text.as_bytes())?, options));
@@ -103,15 +107,28 @@ fn verify_signature(
             (&findings.certificate, findings.checked_at, options.anchors.is_empty())
         {
             let intermediates = [findings.others.clone(), archived_certificates(document, element)].concat();
+            report.detail.names_trusted_issuer = !named_issuers(certificate, &options.anchors).is_empty();
             let found = check_trust(certificate, &intermediates, &options.anchors, at);
             report.trust = match &found {
-                Ok(anchor) => TrustReport::Chained { anchor: anchor.subject().to_string() },
+                Ok((anchor, _)) => TrustReport::Chained { anchor: anchor.subject().to_string() },
                 Err(problem) => TrustReport::Refused { reason: chain(problem) },
             };
-            found?;
+            report.detail.path = found?.1;
         }
         Ok(covered)
     });
+    report.detail.checks = checks_of(outcome.as_ref().err(), !options.anchors.is_empty());
+    report.detail.signed_at = claimed;
+    if place.kind() == DocumentKind::Prescription
+        && let Some(certificate) = &findings.certificate
+    {
+        let own = names_and_serial(certificate.der()).0;
+        let own = Vec::from_iter(own.iter().filter(|name| !name.is_ascii()));
+        let is_own = |name: &String| own.iter().any(|own| is_same_name(own, name));
+        if !own.is_empty() && !Prescriber::at(document, place).names.iter().all(is_own) {
+            report.detail.concerns.push(Concern::SignerDiffers);
+        }
+    }
     match outcome {
         Ok(covered) => {
             report.conclude(Verdict::Valid);
@@ -138,4 +155,18 @@ fn verify_signature(
             (report, Vec::new())
         }
     }
+}
+
+/// Tells from the first problem how far the checks got.
+const fn checks_of(problem: Option<&SignatureProblem>, has_anchors: bool) -> Checks {
+    use Check::{Failed, NotChecked, Passed};
+    use SignatureProblem::{HcRole, KeyUsage, Path, Role, Validity};
+    let (signature, chain, role) = match problem {
+        None => (Passed, if has_anchors { Passed } else { NotChecked }, Passed),
+        Some(Path { .. }) => (Passed, Failed, Passed),
+        Some(Role { .. } | HcRole { .. }) => (Passed, NotChecked, Failed),
+        Some(KeyUsage | Validity { .. }) => (Passed, Failed, NotChecked),
+        Some(problem) => (if problem.is_form() { NotChecked } else { Failed }, NotChecked, NotChecked),
+    };
+    Checks { signature, chain, role, revocation: NotChecked }
 }

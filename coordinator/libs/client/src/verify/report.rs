@@ -7,14 +7,17 @@ use utoipa::ToSchema;
 use warifu_document::SignaturePlace;
 use warifu_document::signature::instant;
 use warifu_pki::Certificate;
-use warifu_protocol::DocumentKind;
 use warifu_protocol::note::is_hidden;
+use warifu_protocol::{DocumentKind, UnixMillis};
+
+use super::checks::{Checks, Concern, Warning};
+use super::trust::Link;
 
 /// The result of a check, ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Every check passed.
+    /// No check failed.
     Valid,
     /// The form is one that Warifu cannot check. This does not mean that it is invalid.
     Unsupported,
@@ -51,7 +54,7 @@ pub struct SignatureReport {
     pub covers: String,
     /// The kind that it signs: a prescription (doctor) or a dispensing (pharmacist).
     pub kind: DocumentKind,
-    /// True if every check passed.
+    /// True if no check failed. `note` says if revocation was not checked.
     pub valid: bool,
     /// The verdict, which also distinguishes invalid from unsupported.
     pub verdict: Verdict,
@@ -69,6 +72,26 @@ pub struct SignatureReport {
     pub checked_at: Option<String>,
     /// The result of validating the certificate chain.
     pub trust: TrustReport,
+    /// The result of each check. Only a client that asks for interface version 4 gets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub checks: Option<Checks>,
+    /// As `checks`, only on request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warnings: Option<Vec<Warning>>,
+    #[serde(skip)]
+    pub(super) detail: Detail,
+}
+
+/// The findings that released clients do not know, and those that the revocation check needs.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Detail {
+    pub(super) checks: Checks,
+    pub(super) concerns: Vec<Concern>,
+    /// The chain, from the signer's certificate on. It is empty unless the signature is valid.
+    pub(super) path: Vec<Link>,
+    /// True if the certificate names a trusted CA as its issuer, whether or not the chain holds.
+    pub(super) names_trusted_issuer: bool,
+    pub(super) signed_at: Option<UnixMillis>,
 }
 
 /// The signer's certificate.
@@ -101,7 +124,7 @@ pub enum TrustReport {
     NotReached,
     /// It chains to none of the trusted certificates.
     Refused { reason: String },
-    /// It chains to this one. Revocation is not checked.
+    /// It chains to this one.
     Chained {
         /// Subject of the trusted certificate.
         anchor: String,
@@ -118,6 +141,16 @@ pub struct UncoveredPart {
 }
 
 impl Report {
+    /// Adds `checks` and `warnings`, for a client that asks for them.
+    #[must_use]
+    pub fn with_checks(mut self) -> Self {
+        for signature in &mut self.signatures {
+            signature.checks = Some(signature.detail.checks);
+            signature.warnings = Some(signature.detail.concerns.iter().copied().map(Warning::from).collect());
+        }
+        self
+    }
+
     pub(super) const fn refused(verdict: Verdict, problem: String) -> Self {
         Self {
             valid: false,
@@ -147,6 +180,9 @@ impl SignatureReport {
             claimed_signing_time: None,
             checked_at: None,
             trust: TrustReport::NotAsked,
+            checks: None,
+            warnings: None,
+            detail: Detail::default(),
         }
     }
 
@@ -222,9 +258,13 @@ impl fmt::Display for SignatureReport {
             TrustReport::NotAsked => "not checked, since no trusted CA certificate was given".to_owned(),
             TrustReport::NotReached => "not checked, since an earlier check failed".to_owned(),
             TrustReport::Refused { reason } => format!("refused at {at}: {reason}"),
-            TrustReport::Chained { anchor } => format!("chains to {anchor}, valid at {at}; revocation not checked"),
+            TrustReport::Chained { anchor } => format!("chains to {anchor}, valid at {at}"),
         };
-        line("  trust", &trust)
+        line("  trust", &trust)?;
+        let Checks { signature, chain, role, revocation } = self.detail.checks;
+        line("  checks", &format!("signature {signature}, chain {chain}, role {role}, revocation {revocation}"))?;
+        let warnings = self.detail.concerns.iter().map(|concern| concern.texts()[2]);
+        warnings.filter(|text| Some(*text) != self.note).try_for_each(|text| line("  warning", text))
     }
 }
 

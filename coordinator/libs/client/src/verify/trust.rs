@@ -54,8 +54,14 @@ fn load_file(path: &Path) -> anyhow::Result<Vec<Certificate>> {
     Ok(found)
 }
 
-/// Checks that `certificate` chains to one of `anchors` at the instant `at`, and returns that anchor. Revocation is not
-/// checked.
+/// A certificate of a chain, and the one that issued it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Link {
+    pub(super) certificate: Certificate,
+    pub(super) issuer: Certificate,
+}
+
+/// Checks that `certificate` chains to one of `anchors` at the instant `at`. Returns that anchor, and the chain.
 ///
 /// The policies of the HPKI differ from CA to CA, and the user has chosen the anchors, so any policy that the path
 /// names is accepted.
@@ -64,7 +70,7 @@ pub(super) fn check_trust<'a>(
     intermediates: &[Certificate],
     anchors: &'a [Certificate],
     at: UnixMillis,
-) -> Result<&'a Certificate, SignatureProblem> {
+) -> Result<(&'a Certificate, Vec<Link>), SignatureProblem> {
     let intermediates: Vec<_> = intermediates
         .iter()
         .filter(|candidate| candidate.is_ca() && candidate.subject() == certificate.issuer())
@@ -84,5 +90,15 @@ pub(super) fn check_trust<'a>(
     let path = verify_path(certificate, &intermediates, &pinned, AnchorKind::HpkiSigning, at)
         .map_err(|source| SignatureProblem::Path { source })?;
     let found = path.anchor().certificate.hash();
-    Ok(anchors.iter().find(|anchor| anchor.hash() == found).expect("the path ends in one of the anchors"))
+    let anchor = anchors.iter().find(|anchor| anchor.hash() == found).expect("the path ends in one of the anchors");
+    // A trusted CA can be revoked too, by a trusted one above it.
+    let is_above = |one: &&Certificate| {
+        one.subject() == anchor.issuer()
+            && one.spki_hash() != anchor.spki_hash()
+            && anchor.verify_signature(one.key()).is_ok()
+    };
+    let above = anchors.iter().find(is_above).map(|above| (anchor, above));
+    let between = path.intermediate().map(|one| (one, anchor)).into_iter().chain(above);
+    let links = [(certificate, path.issuer())].into_iter().chain(between);
+    Ok((anchor, links.map(|(one, issuer)| Link { certificate: one.clone(), issuer: issuer.clone() }).collect()))
 }

@@ -61,6 +61,7 @@ pub(in crate::registry) fn take<S: StateStore>(
     {
         state.put(key(table::AUTHORITY_LISTED, &[issuer.spki_hash().as_ref()]), encode(listed));
     }
+    super::signers::record(state, context, issuer.spki_hash(), &record, crl)?;
     holds::record(state, context, issuer.spki_hash(), crl)?;
     replace_serials(state, issuer, crl)
 }

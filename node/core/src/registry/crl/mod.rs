@@ -7,4 +7,5 @@ pub(super) mod lookup;
 pub(super) mod revocations;
 pub(super) mod serials;
 pub(super) mod sets;
+pub(super) mod signers;
 pub(super) mod uploads;

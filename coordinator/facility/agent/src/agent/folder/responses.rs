@@ -131,7 +131,15 @@ mod tests {
 
     fn signed(xml: &str) -> Result<SignedResponse, ErrorBody> {
         let (id, xml) = ("a".parse().expect("an id"), Blob::from(xml.as_bytes()));
-        Ok(SignedResponse { id, xml, signing_time: UnixMillis(0), remaining: 1, signer: None })
+        Ok(SignedResponse {
+            id,
+            xml,
+            signing_time: UnixMillis(0),
+            remaining: 1,
+            signer: None,
+            renew: None,
+            warnings: None,
+        })
     }
 
     fn names(directory: &Path) -> Vec<String> {

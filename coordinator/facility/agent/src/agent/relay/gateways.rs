@@ -1,21 +1,25 @@
 //! The gateways in this machine's settings, and requests to them.
 
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use futures::future::join_all;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::task::block_in_place;
 use warifu_api::{ApiClient, ApiError};
+use warifu_client::clock::now;
 use warifu_client::files;
 use warifu_pages::forms::Forms;
+use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{ClusterRecord, Name};
 
-use crate::shared::cards::present;
+use crate::agent::checkup::{Finding, Part, check_card, check_clock};
+use crate::shared::cards::Cards;
 use crate::shared::config::{GatewayEntry, PEM_BYTES_MAX, proxy_of};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::OUTAGE;
+use crate::shared::login_steps::{GatewayStatus, SESSIONS, STATUS, SessionsRequest};
 
 /// The state of the pages for gateways.
 pub(crate) struct Relay {
@@ -24,7 +28,7 @@ pub(crate) struct Relay {
     pub(super) forms: Forms,
     /// Held while a submitted form is handled, so that a double click sees the outcome of the first.
     pub(super) submission: tokio::sync::Mutex<()>,
-    cards: Vec<PathBuf>,
+    pub(super) cards: Cards,
 }
 
 /// A gateway that the settings name.
@@ -35,11 +39,7 @@ pub(super) struct Gateway {
 }
 
 impl Relay {
-    pub(crate) fn new(
-        cluster: ClusterRecord,
-        cards: Vec<PathBuf>,
-        entries: Vec<GatewayEntry>,
-    ) -> Result<Self, AgentError> {
+    pub(crate) fn new(cluster: ClusterRecord, cards: Cards, entries: Vec<GatewayEntry>) -> Result<Self, AgentError> {
         let open = |entry: GatewayEntry| {
             let ca_pem = files::read_as_pem(&entry.ca, "gateway's CA certificate", PEM_BYTES_MAX)?;
             let gateway = Gateway { ca_pem, proxy: proxy_of(entry.proxy.as_deref())?, entry };
@@ -56,16 +56,53 @@ impl Relay {
         self.gateways.iter().find(is_named).ok_or_else(|| ErrorBody::new(Code::GatewayRefused))
     }
 
-    /// Returns the name or file of the card on the reader.
-    pub(super) fn card(&self) -> &Path {
-        block_in_place(|| present(&self.cards))
+    /// Checks everything that a login at a gateway needs of this machine.
+    pub(crate) async fn check(&self) -> Vec<Finding> {
+        let (gateways, ahead_millis) = self.check_gateways().await;
+        let clock = check_clock(ahead_millis, |ahead| ahead.unsigned_abs() > STATEMENT_AGE_MILLIS_MAX / 2);
+        [check_card(self.cards.0.clone()).await, gateways, vec![clock]].concat()
+    }
+
+    /// Also returns the milliseconds by which this machine's clock is ahead of a gateway's.
+    pub(crate) async fn check_gateways(&self) -> (Vec<Finding>, Option<i64>) {
+        let (findings, clocks): (_, Vec<_>) =
+            join_all(self.gateways.iter().map(Gateway::check)).await.into_iter().unzip();
+        (findings, clocks.into_iter().flatten().next())
     }
 }
 
 impl Gateway {
     /// Returns a facility's name for a page. It comes from this machine's settings, so no gateway can imitate it.
     pub(super) fn name_of(&self, facility: &Name) -> String {
-        self.entry.label.as_ref().map_or_else(|| facility.to_string(), |label| format!("{label} ({facility})"))
+        self.entry
+            .labels
+            .get(facility)
+            .or(self.entry.label.as_ref())
+            .map_or_else(|| facility.to_string(), |label| format!("{label} ({facility})"))
+    }
+
+    async fn check(&self) -> (Finding, Option<i64>) {
+        let url = &self.entry.url;
+        let ask = async {
+            let Ok(status) = self.ask::<GatewayStatus>(STATUS, &()).await else {
+                self.ask::<Value>(SESSIONS, &SessionsRequest { card: [0; 32].into(), facilities: Vec::new() }).await?;
+                return Ok((
+                    Part::Network.unchecked(&format!("{url} responds, but is too old to report its readiness")),
+                    None,
+                ));
+            };
+            let unready =
+                ErrorBody::with_detail(Code::GatewayUnreachable, format!("{url} is not ready")).with_message(OUTAGE);
+            Ok((
+                Part::Network.found(status.is_ready.then(|| url.clone()).ok_or(unready)),
+                now().0.checked_signed_diff(status.now.0),
+            ))
+        };
+        let silent = |_| Err(ErrorBody::with_detail(Code::GatewayUnreachable, format!("{url} does not respond")));
+        tokio::time::timeout(CHECK_DEADLINE, ask)
+            .await
+            .unwrap_or_else(silent)
+            .unwrap_or_else(|failure| (Part::Network.found(Err(failure)), None))
     }
 
     /// Each request has a new connection, since requests are rare and pooled connections break while a machine sleeps.
@@ -96,3 +133,5 @@ impl Gateway {
 
 /// Longer than a gateway needs to look a card up at a second coordinator.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(40);
+/// A person waits for the page that shows a check.
+const CHECK_DEADLINE: Duration = Duration::from_secs(5);

@@ -10,7 +10,7 @@ use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
-use warifu_client::card::Card;
+use warifu_client::card::{Card, CardChoice};
 use warifu_client::clock::now;
 use warifu_pages::Language;
 use warifu_protocol::canonical::sha256;
@@ -24,7 +24,7 @@ use crate::shared::cards::{pin_for, read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::login_steps::{
-    CONFIRM, FIELDS, FINISH, Fields, FieldsRequest, Next, Nonce, PIN, SIGNATURE, SignatureRequest, url,
+    CANCEL, CONFIRM, FIELDS, FINISH, Fields, FieldsRequest, Next, Nonce, PIN, SIGNATURE, SignatureRequest, url,
 };
 use crate::shared::page_texts::Texts;
 use crate::shared::server::run_to_completion;
@@ -69,7 +69,7 @@ pub(super) async fn arrive(
     let Ok(Query(parameters)) = query else { return refuse(&headers, &ErrorBody::new(Code::TicketRefused)) };
     let gateway = match relay.gateway(&parameters.gateway, &parameters.facility) {
         Ok(gateway) => gateway,
-        Err(failure) => return refuse(&headers, &failure),
+        Err(failure) => return refuse_with_way_back(&relay, &parameters, &headers, &failure),
     };
     let browser = Nonce::of_cookie(&headers, COOKIE).unwrap_or_else(Nonce::random);
     let (ticket, challenge) = (parameters.ticket.text(), parameters.verifier(browser).digest().to_string());
@@ -86,7 +86,7 @@ pub(super) async fn ask_for_pin(
     let Ok(Query(parameters)) = query else { return refuse(&headers, &ErrorBody::new(Code::TicketRefused)) };
     match Login::of(&relay, &parameters, &headers) {
         Ok(login) => login.show(None).await,
-        Err(failure) => refuse(&headers, &failure),
+        Err(failure) => refuse_with_way_back(&relay, &parameters, &headers, &failure),
     }
 }
 
@@ -116,7 +116,27 @@ pub(super) async fn sign(
 /// Shows a refusal without anything from the request, so that nobody can put words on this machine's page.
 fn refuse(headers: &HeaderMap, failure: &ErrorBody) -> Response {
     let language = Language::negotiate(None, headers);
-    (failure.status_code(), page(language, None, HOME, &refusal(language, failure))).into_response()
+    let content = html! { (refusal(language, failure)) p { (language.of_pair(USE_BACK_BUTTON)) } };
+    (failure.status_code(), page(language, None, HOME, &content)).into_response()
+}
+
+fn refuse_with_way_back(relay: &Relay, parameters: &Parameters, headers: &HeaderMap, failure: &ErrorBody) -> Response {
+    let language = Language::negotiate(None, headers);
+    let content = html! { (refusal(language, failure)) (way_back(relay, parameters, language, &failure.code)) };
+    (failure.status_code(), page(language, None, HOME, &content)).into_response()
+}
+
+/// Links to the gateway, which alone knows the application's address. It links to no gateway that the settings lack.
+fn way_back(relay: &Relay, Parameters { gateway, ticket, .. }: &Parameters, language: Language, code: &str) -> Markup {
+    let is_known = relay.gateways.iter().any(|known| known.entry.url == *gateway);
+    html! {
+        @if is_known {
+            p { a #back href=(url(gateway, CANCEL, &[("ticket", &ticket.text()), ("code", code)])) {
+                (language.pick("中止して業務ソフトに戻る", "Cancel, and return to your application"))
+            } }
+        }
+        @if !is_known || code == ErrorBody::new(Code::GatewayUnreachable).code { p { (language.of_pair(USE_BACK_BUTTON)) } }
+    }
 }
 
 impl<'a> Login<'a> {
@@ -127,9 +147,21 @@ impl<'a> Login<'a> {
         Ok(Self { relay, gateway, parameters, verifier: parameters.verifier(browser), language })
     }
 
-    /// Asks the gateway what the card on the reader is to sign, and checks that.
-    async fn next(&self) -> Result<(Box<dyn Card>, Next), ErrorBody> {
-        let (card, shown) = read_card(self.relay.card())?;
+    /// Finds the holder's card among those on the readers, with its next step.
+    async fn next(&self) -> Result<(CardChoice, Box<dyn Card>, Next), ErrorBody> {
+        let mut outcome = Err(ErrorBody::new(Code::CardAbsent));
+        for choice in self.relay.cards.each() {
+            outcome = self.next_of(&choice).await.map(|(card, next)| (choice, card, next));
+            if !outcome.as_ref().is_err_and(|failure| failure.is(Code::CardRefused)) {
+                break;
+            }
+        }
+        outcome
+    }
+
+    /// Asks the gateway what a card is to sign, and checks that.
+    async fn next_of(&self, choice: &CardChoice) -> Result<(Box<dyn Card>, Next), ErrorBody> {
+        let (card, shown) = read_card(choice)?;
         let Parameters { ticket, facility, .. } = self.parameters;
         let request = FieldsRequest {
             ticket: *ticket,
@@ -148,8 +180,8 @@ impl<'a> Login<'a> {
     /// changed or the login may have expired since the page was shown.
     async fn sign(&self) -> Result<Nonce, ErrorBody> {
         let (mut card, statement) = match self.next().await? {
-            (card, Next::Sign(fields)) => (card, fields.statement),
-            (_, Next::Finish(code)) => return Ok(code),
+            (_, card, Next::Sign(fields)) => (card, fields.statement),
+            (.., Next::Finish(code)) => return Ok(code),
         };
         if Some(statement.session()) != self.parameters.shown {
             return Err(ErrorBody::with_detail(Code::FieldsRefused, "the fields are not those that the page showed"));
@@ -167,13 +199,13 @@ impl<'a> Login<'a> {
 
     /// Shows the PIN page, with the reason why it is shown again.
     async fn show(&self, failure: Option<&str>) -> Response {
-        let fields = match self.next().await.map(|(_, next)| next) {
-            Ok(Next::Sign(fields)) => fields,
-            Ok(Next::Finish(code)) => return self.lead_on(code),
+        let (choice, fields) = match self.next().await {
+            Ok((choice, _, Next::Sign(fields))) => (choice, fields),
+            Ok((.., Next::Finish(code))) => return self.lead_on(code),
             Err(failure) => return self.fail(&failure),
         };
         let (language, texts) = (self.language, Texts::of(self.language));
-        let prompt = PinPrompt::of(self.relay.card(), language, failure, true);
+        let prompt = PinPrompt::of(&choice, language, failure, true);
         let shown = fields.statement.session().to_string();
         let content = self.page(|here| {
             html! {
@@ -190,6 +222,7 @@ impl<'a> Login<'a> {
                         button { (texts.log_in) }
                     }
                 }
+                (way_back(self.relay, self.parameters, language, if prompt.is_locked { "card-locked" } else { "" }))
             }
         });
         (if failure.is_some() { StatusCode::FORBIDDEN } else { StatusCode::OK }, content).into_response()
@@ -220,7 +253,8 @@ impl<'a> Login<'a> {
         let is_over = failure.is(Code::TicketRefused) || failure.is(Code::BrowserRefused);
         let again = self.language.pick("もう一度試す", "Try again");
         let content = self.page(|here| {
-            html! { (refusal(self.language, failure)) @if !is_over { (reload_button(self.language, (PIN, here), again)) } }
+            html! { (refusal(self.language, failure)) @if !is_over { (reload_button(self.language, (PIN, here), again)) }
+                (way_back(self.relay, self.parameters, self.language, &failure.code)) }
         });
         (failure.status_code(), content).into_response()
     }
@@ -265,3 +299,5 @@ fn check(statement: &Statement, cluster: &ClusterRecord, facility: &Name, now: U
 
 /// The cookie by which the agent knows a browser.
 const COOKIE: &str = "warifu-agent";
+const USE_BACK_BUTTON: (&str, &str) =
+    ("ブラウザーの「戻る」ボタンで、業務ソフトに戻れます。", "Your browser's Back button leads to your application.");

@@ -59,10 +59,21 @@ pub(super) async fn end(State(relay): State<Arc<Relay>>, headers: HeaderMap, For
             return Ok(show(&relay, language, Some(Texts::of(language).form_used)).await);
         }
         Ok(match end_all(&relay, &form.pin).await {
-            Ok(0) => show(&relay, language, None).await,
-            Ok(_) => {
+            Ok((0, none)) if none.is_empty() => show(&relay, language, None).await,
+            Ok((_, none)) if none.is_empty() => {
                 let done = language.pick("ログアウトしました。", "You are logged out.");
                 framed(language, &html! { p.banner.good role="status" { (done) } }).into_response()
+            }
+            Ok((ended, failures)) => {
+                let partly = warifu_pages::text!(
+                    "{ended} 件のログインを終了しました。次のゲートウェイでは、まだログイン中の可能性があります。",
+                    "{ended} login(s) have ended. You may still be logged in at the following gateways."
+                );
+                let content = html! {
+                    p.banner.bad role="status" { (partly.get(language)) }
+                    @for failure in &failures { (refusal(language, failure)) }
+                };
+                framed(language, &content).into_response()
             }
             Err(failure) => show(&relay, language, Some(&localized(language, &failure))).await,
         })
@@ -87,10 +98,11 @@ async fn sessions<'a>(relay: &'a Relay, certificate: &Blob) -> (Vec<(&'a Gateway
     (found, failures)
 }
 
-/// Returns the number of sessions that it ended. One gateway's failure does not keep the others' sessions open.
-async fn end_all(relay: &Relay, pin: &str) -> Result<usize, ErrorBody> {
-    let (mut card, shown) = read_card(relay.card())?;
+/// Returns the number of sessions that it ended, and the failures of gateways. One failure keeps no other session open.
+async fn end_all(relay: &Relay, pin: &str) -> Result<(usize, Vec<ErrorBody>), ErrorBody> {
+    let (mut card, shown) = read_card(&relay.cards.first())?;
     let (found, mut failures) = sessions(relay, &shown.card_certificate).await;
+    let unlisted = failures.len();
     let typed = typed_pin(pin)?;
     let pin = block_in_place(|| pin_for(card.as_ref(), typed, None)).map_err(|error| ErrorBody::from(&error))?;
     for (gateway, CardSession { session, .. }) in &found {
@@ -98,11 +110,11 @@ async fn end_all(relay: &Relay, pin: &str) -> Result<usize, ErrorBody> {
         let closing = closing.map_err(|error| ErrorBody::from(&error))?;
         failures.extend(gateway.ask::<()>(CLOSING, &closing).await.err());
     }
-    failures.pop().map_or(Ok(found.len()), Err)
+    Ok((found.len() + unlisted - failures.len(), failures))
 }
 
 async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Response {
-    let name = relay.card();
+    let name = &relay.cards.first();
     let certificate = match read_card(name) {
         Ok((_, shown)) => shown.card_certificate,
         Err(failure) => return fail(language, &failure),

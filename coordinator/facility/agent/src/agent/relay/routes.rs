@@ -7,13 +7,16 @@ use axum::extract::{Query, State};
 use axum::routing::get;
 use http::HeaderMap;
 use maud::{Markup, html};
+use warifu_client::verify::Check;
 use warifu_pages::Language;
 
 use super::gateways::Relay;
 use super::{login, logout};
+use crate::agent::checkup::{Finding, Part};
 use crate::agent::pages::{HOME, PageQuery};
 use crate::shared::layout::page;
 use crate::shared::login_steps::{ARRIVE, PIN};
+use crate::shared::page_texts::Texts;
 
 pub(crate) fn routes(relay: Arc<Relay>) -> Router {
     Router::new()
@@ -29,11 +32,31 @@ pub(crate) async fn home(
     headers: HeaderMap,
 ) -> Markup {
     let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let findings = relay.check().await;
+    let has_failed = |finding: &&Finding| finding.result == Check::Failed;
+    // One gateway is enough, and the holder brings the card.
+    let has_gateway = findings.iter().any(|one| one.part == Part::Network && !has_failed(&one));
+    let blocks = |one: &&Finding| one.part != Part::Card && !(one.part == Part::Network && has_gateway);
     let content = html! {
-        p.banner.good role="status" { (language.of_pair((
-            "このパソコンでカードを使えます。ログインは、業務ソフトから開始してください。",
-            "This computer is ready for your card. Begin the login in your application.",
-        ))) }
+        @if let Some(failed) = findings.iter().filter(has_failed).find(blocks) {
+            p.banner.bad role="alert" { (failed.advice.get(language)) }
+        } @else {
+            p.banner.good role="status" { (language.of_pair((
+                "このパソコンでカードを使えます。ログインは、業務ソフトから開始してください。",
+                "This computer is ready for your card. Begin the login in your application.",
+            ))) }
+        }
+        table { tbody { @for Finding { part, result, advice, detail } in &findings { tr {
+            th { (language.of_pair(part.texts())) }
+            td {
+                @match result {
+                    Check::Passed => (language.pick("✓ 正常", "✓ Works")),
+                    Check::Failed => { "✗ " (advice.get(language)) }
+                    Check::NotChecked => (language.pick("未確認", "Not checked")),
+                }
+                @if !detail.is_empty() { details { summary { (Texts::of(language).for_support) } (detail) } }
+            }
+        } } } }
         h2 { (language.pick("このパソコンの施設", "Facilities of this computer")) }
         @for gateway in &relay.gateways {
             @for facility in &gateway.entry.facilities {

@@ -1,6 +1,6 @@
 //! The settings with which an agent logs holders in at gateways.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -26,9 +26,12 @@ pub struct CardAgentConfig {
     /// The orders that changed the cluster since, as `warifu roster export` writes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roster: Option<PathBuf>,
-    /// The cards to look for, in this order: `hpki`, `mnc`, or a trial card's file.
+    /// The cards to look for, in this order: `hpki`, `mnc`, a PKCS#11 module, or a trial card's file.
     #[serde(default = "cards_default")]
     pub cards: Vec<PathBuf>,
+    /// The name of the only card reader to use, or a part of it. Default: all readers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reader: Option<String>,
     pub gateways: Vec<GatewayEntry>,
 }
 
@@ -45,6 +48,9 @@ pub struct GatewayEntry {
     /// The name that the PIN page shows with the facility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
+    /// The names of single facilities, in the place of `label`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<Name, String>,
     /// The HTTP proxy that leads to it, or `none`. Default: the environment's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,

@@ -11,11 +11,12 @@ use cryptoki::object::{Attribute, AttributeType, ObjectHandle};
 use cryptoki::session::{Session, UserType};
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
+use warifu_protocol::AuthenticatorKind;
 
 use super::classify::{FailureContext, TokenFlags, classify};
 use super::module::Module;
 use super::objects::{
-    CardCertificate, certificates, choose_key, choose_signature_certificate, ids_of_public_key, private_keys,
+    CardCertificate, certificates, choose_key, choose_signature_certificate, ids_of_public_key, private_keys, trimmed,
 };
 use super::select::{
     ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_signature_token, find_token,
@@ -132,7 +133,11 @@ impl Pkcs11Card {
 
     fn sign_logged_in(&self, session: &Session, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
         let doing = "signing with the card";
-        let failed = |e| self.failed(doing, e);
+        let failed = |e| match e {
+            // OpenSC reports a card that is pulled in the middle of a command in this way.
+            Error::Pkcs11(RvError::GeneralError, _) => CardError::TokenRemoved { token: self.token.to_string() },
+            e => self.failed(doing, e),
+        };
         let private_key = self.find_private_key(session).map_err(failed)??;
         let algorithm = self.key.algorithm();
         if wants_pin_each_time(session, private_key) {
@@ -141,10 +146,16 @@ impl Pkcs11Card {
                 CardAlgorithm::RsaSha256 => Mechanism::Sha256RsaPkcs,
                 CardAlgorithm::EcdsaP384Sha384 => Mechanism::EcdsaSha384,
             };
-            session.sign_init(&mechanism, private_key).map_err(failed)?;
-            session.login(UserType::ContextSpecific, typed_here(pin).as_ref()).map_err(failed)?;
-            session.sign_update(message).map_err(failed)?;
-            return session.sign_final().map_err(failed);
+            let signed = session
+                .sign_init(&mechanism, private_key)
+                .and_then(|()| session.login(UserType::ContextSpecific, typed_here(pin).as_ref()))
+                .and_then(|()| session.sign_update(message))
+                .and_then(|()| session.sign_final());
+            match signed.map_err(failed) {
+                // Other HPKI programs use the bare mechanism right after the login, so a module may have no other.
+                Err(CardError::UnsupportedMechanism { .. }) => {}
+                outcome => return outcome,
+            }
         }
         let mechanism = match algorithm {
             CardAlgorithm::RsaSha256 => Mechanism::RsaPkcs,
@@ -167,7 +178,7 @@ impl Card for Pkcs11Card {
             name: format!("card {}", self.token),
             location: self.path.display().to_string(),
             trial: false,
-            kind: None,
+            kind: kind_of_certificate(&self.certificate.der),
             pin_state: flags.map_or(PinState::Unknown, TokenFlags::pin_state),
             pin_entry: flags.map_or(PinEntry::Here, TokenFlags::pin_entry),
         }
@@ -229,8 +240,18 @@ pub fn readers(module: &Path) -> Result<BTreeSet<String>, CardError> {
         let slots =
             pkcs11.get_all_slots().map_err(|source| CardError::Token { doing: "listing the readers", source })?;
         let names = slots.into_iter().take(SLOTS_MAX).filter_map(|slot| pkcs11.get_slot_info(slot).ok());
-        Ok(names.map(|info| info.slot_description().trim().to_owned()).collect())
+        Ok(names.map(|info| trimmed(info.slot_description())).collect())
     })
+}
+
+/// Tells a card's kind from its certificate, since one module may serve both kinds.
+fn kind_of_certificate(der: &[u8]) -> Option<AuthenticatorKind> {
+    const JPKI_POLICIES: &str = "1.2.392.200149.";
+    let certificate = warifu_pki::Certificate::parse(der).ok()?;
+    if certificate.policies().iter().any(|policy| policy.to_string().starts_with(JPKI_POLICIES)) {
+        return Some(AuthenticatorKind::MyNumberCard);
+    }
+    certificate.hc_roles().is_ok_and(|roles| !roles.is_empty()).then_some(AuthenticatorKind::HpkiCard)
 }
 
 /// Returns the PIN for the module, or `None` if the person types it on the reader.

@@ -80,6 +80,15 @@ pub fn unload_modules() {
     }
 }
 
+/// Restarts the modules that no card is using. OpenSC otherwise goes on listing the readers that are gone.
+pub fn restart_idle_modules() {
+    for module in MODULES.lock().values().filter(|module| module.is_ours && Arc::strong_count(module) == 1) {
+        let pkcs11 = module.lock();
+        // The next search reports a failure.
+        let _ = pkcs11.clone().finalize().and_then(|()| initialize(&pkcs11));
+    }
+}
+
 fn initialize(pkcs11: &Pkcs11) -> Result<(), Error> {
     pkcs11.initialize(CInitializeArgs::new(CInitializeFlags::OS_LOCKING_OK))
 }

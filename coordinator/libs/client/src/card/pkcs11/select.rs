@@ -65,7 +65,7 @@ const MNC_MODULES: &[&str] = if cfg!(windows) {
 /// Modules of HPKI cards, for their authentication key.
 const HPKI_MODULES: &[&str] = if cfg!(windows) { &[r"C:\Windows\System32\HpkiAuthP11_MPKCS11H.dll"] } else { &[] };
 
-/// OpenSC, which reads both, as systems install it.
+/// OpenSC, as systems install it. It has a driver for the My Number Card, and none for HPKI cards.
 const OPENSC_MODULES: &[&str] = if cfg!(windows) {
     &[r"C:\Program Files\OpenSC Project\OpenSC\pkcs11\opensc-pkcs11.dll"]
 } else if cfg!(target_os = "macos") {
@@ -89,6 +89,8 @@ pub enum TokenSelector {
     Serial(String),
     /// By slot number, which depends on the machine and its readers.
     Slot(u64),
+    /// By the reader's name, or a part of it.
+    Reader(String),
 }
 
 impl TokenSelector {
@@ -100,6 +102,7 @@ impl TokenSelector {
             }
             Self::Serial(wanted) => token.serial == *wanted,
             Self::Slot(wanted) => token.slot == *wanted,
+            Self::Reader(wanted) => token.reader.contains(wanted.as_str()),
         }
     }
 }
@@ -110,6 +113,7 @@ impl fmt::Display for TokenSelector {
             Self::Label(label) => write!(f, "label `{label}`"),
             Self::Serial(serial) => write!(f, "serial number `{serial}`"),
             Self::Slot(slot) => write!(f, "slot {slot}"),
+            Self::Reader(reader) => write!(f, "the reader `{reader}`"),
         }
     }
 }
@@ -147,6 +151,7 @@ pub(super) struct TokenName {
     pub(super) label: String,
     pub(super) serial: String,
     pub(super) slot: u64,
+    pub(super) reader: String,
 }
 
 impl TokenName {
@@ -228,8 +233,13 @@ pub(super) fn present(pkcs11: &Pkcs11) -> Result<Vec<(Slot, TokenName)>, CardErr
     for slot in slots.into_iter().take(SLOTS_MAX) {
         // A card pulled while the list is read is simply not there.
         if let Ok(info) = pkcs11.get_token_info(slot) {
-            let name =
-                TokenName { label: trimmed(info.label()), serial: trimmed(info.serial_number()), slot: slot.id() };
+            let reader = pkcs11.get_slot_info(slot).map(|info| trimmed(info.slot_description())).unwrap_or_default();
+            let name = TokenName {
+                reader,
+                label: trimmed(info.label()),
+                serial: trimmed(info.serial_number()),
+                slot: slot.id(),
+            };
             let shows_certificate = || {
                 pkcs11
                     .open_ro_session(slot)
@@ -283,7 +293,8 @@ mod tests {
 
     #[test]
     fn a_label_also_means_the_tokens_that_opensc_makes_of_one_card() {
-        let named = |label: &str| TokenName { label: label.into(), serial: "00000000".into(), slot: 3 };
+        let named =
+            |label: &str| TokenName { label: label.into(), serial: "00000000".into(), slot: 3, reader: String::new() };
         let jpki = TokenSelector::Label(TOKEN_LABEL_DEFAULT.into());
         for label in ["JPKI", "JPKI (User Authentication PIN)", "JPKI (Digital Signature PIN)"] {
             assert!(jpki.matches(&named(label)), "{label}");

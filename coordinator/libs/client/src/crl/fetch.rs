@@ -10,12 +10,12 @@ use http_body_util::{BodyExt as _, Empty};
 use tower::ServiceExt as _;
 use tower_http::follow_redirect::FollowRedirect;
 use tower_http::follow_redirect::policy::{Action, Attempt, Limited, PolicyExt as _, redirect_fn};
-use warifu_client::files::crls::crls_in;
-use warifu_client::files::{self, FileError};
 use warifu_pki::{Crl, CrlError};
 use warifu_protocol::limits::CRL_BYTES_MAX;
 
 use super::web::Web;
+use crate::files::crls::crls_in;
+use crate::files::{self, FileError};
 
 /// A fetched CRL. It has only been parsed; every node verifies the CA's signature.
 pub struct FetchedCrl {
@@ -97,6 +97,11 @@ pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>,
     } else {
         files::read_crls(Path::new(source_name))?
     };
+    parse_crls(crls, source_name)
+}
+
+/// Parses the CRLs of a source.
+pub fn parse_crls(crls: Vec<Vec<u8>>, source_name: &str) -> Result<Vec<FetchedCrl>, FetchError> {
     let read = |der: Vec<u8>| match Crl::parse(&der) {
         Ok(crl) => Ok(FetchedCrl { der, crl }),
         Err(source) => Err(FetchError::Crl { source_name: source_name.to_owned(), source }),
@@ -105,7 +110,7 @@ pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>,
 }
 
 /// Returns the host and port of a source that is a URL.
-pub(super) fn host_of(source: &str) -> Option<String> {
+pub fn host_of(source: &str) -> Option<String> {
     let address: Uri = unquoted(source).parse().ok()?;
     let host = address.host().filter(|_| address.scheme().is_some())?.to_ascii_lowercase();
     Some(address.port().map_or_else(|| host.clone(), |port| format!("{host}:{port}")))
@@ -144,7 +149,7 @@ async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
     let client = tower::service_fn(move |request| web.clone().send(request));
     let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(http_only));
     let request = Request::get(address.clone()).body(Empty::new()).map_err(|error| unreachable(error.to_string()))?;
-    let response = client.oneshot(request).await.map_err(|error| unreachable(warifu_client::error::chain(&error)))?;
+    let response = client.oneshot(request).await.map_err(|error| unreachable(crate::error::chain(&error)))?;
     if response.status().is_redirection()
         && let Some(to) = response.headers().get(LOCATION)
     {
@@ -185,9 +190,9 @@ const FILE_BYTES_MAX: usize = 2 * CRL_BYTES_MAX as usize;
 
 #[cfg(test)]
 mod tests {
+    use crate::files::crls::PEM_LABEL;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
-    use warifu_client::files::crls::PEM_LABEL;
     use warifu_protocol::AnchorKind;
     use warifu_testkit::{Ca, NOW};
 
@@ -254,7 +259,7 @@ mod tests {
 
         let directory = tempfile::tempdir().expect("a temporary directory");
         let (ca, issuer) =
-            (directory.path().join("ca"), Ca::at(AnchorKind::HpkiSigning, "Web CA", warifu_client::clock::now()));
+            (directory.path().join("ca"), Ca::at(AnchorKind::HpkiSigning, "Web CA", crate::clock::now()));
         std::fs::write(&ca, issuer.der.as_slice()).expect("writes");
         let key = rcgen::KeyPair::generate().expect("a key");
         let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).expect("an address");

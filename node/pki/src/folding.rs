@@ -17,6 +17,36 @@ pub fn fold(text: &str) -> String {
     composed.flat_map(char::to_lowercase).map(hiragana).map(|one| VARIANTS.get(&one).copied().unwrap_or(one)).collect()
 }
 
+/// Returns a name without spaces, and with Latin letters in half width. If it has a former surname in brackets, as in
+/// 山田［佐藤］花子, it returns the name under each surname.
+#[must_use]
+pub fn name_forms(name: &str) -> Vec<String> {
+    let name: String = name.chars().filter(|one| !one.is_whitespace()).map(half_width).collect();
+    match name.split(['[', ']', '(', ')', '〔', '〕']).collect::<Vec<_>>()[..] {
+        [present, former, given] if ![present, former, given].contains(&"") => {
+            [present, former].map(|surname| format!("{surname}{given}")).into()
+        }
+        _ => vec![name],
+    }
+}
+
+/// Returns whether two names are equal once they are folded, under either surname.
+#[must_use]
+pub fn is_same_name(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|name| Vec::from_iter(name_forms(name).iter().map(|form| fold(form))));
+    one.iter().any(|form| other.contains(form))
+}
+
+/// Converts a full-width letter, digit or symbol, as a Japanese keyboard layout types it, to ASCII.
+#[must_use]
+pub fn half_width(character: char) -> char {
+    match character {
+        // They are in ASCII order.
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
+        _ => character,
+    }
+}
+
 /// As [`fold`], for one word in Latin letters. It also removes the differences between Hepburn and Kunrei, and between
 /// the spellings of long vowels.
 #[must_use]

@@ -16,8 +16,9 @@ use hyper_util::rt::TokioExecutor;
 use rustls::crypto::aws_lc_rs;
 use rustls::{ClientConfig, RootCertStore};
 use warifu_api::Proxy;
-use warifu_client::error::chain;
-use warifu_client::files::{self, FileError};
+
+use crate::error::chain;
+use crate::files::{self, FileError};
 
 /// The proxy and TLS configuration for fetching CRLs.
 #[derive(Clone, Debug)]

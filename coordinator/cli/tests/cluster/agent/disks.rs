@@ -1,0 +1,248 @@
+//! Each change to the state directory of an agent and a gateway fails in turn, with restarts between.
+
+use std::fs;
+use std::sync::{Arc, mpsc};
+
+use parking_lot::RwLock;
+use warifu_protocol::health::KeyAlgorithm;
+
+use super::hospital::{Hospital, Served, contents, has_secrets};
+use super::*;
+use crate::cluster::lies::relay::Relay;
+
+/// More changes than any day of these tests makes.
+const CHANGES_MAX: usize = 10_000;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn some_writes_fail_and_no_promise_breaks() -> anyhow::Result<()> {
+    fail_in_turn(31).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn every_write_fails_in_turn_and_no_promise_breaks() -> anyhow::Result<()> {
+    fail_in_turn(1).await
+}
+
+async fn fail_in_turn(stride: usize) -> anyhow::Result<()> {
+    let run = crate::cluster::running_under(patient()).await?;
+    let (doctor, hospital) =
+        (run.holder("dr-1", "Medical Doctor").await?, Hospital::configure(&run, "hospital", &run.cluster.url())?);
+    let _machine = hospital.start_machine()?;
+    build_disk(&hospital)?;
+    for (noun, config) in [
+        ("terminal", configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?),
+        ("gateway", hospital.directory.join("gateway.toml")),
+    ] {
+        let mut subject = Subject {
+            hospital: &hospital,
+            doctor: &doctor,
+            noun,
+            config,
+            served: None,
+            is_lasting: false,
+            failures: 0,
+        };
+        subject.restart()?;
+        let changes = subject.day("")?;
+        // A single failure is met by a retry, and a lasting one by a restart.
+        for (place, is_lasting) in (0..changes).flat_map(|place| [(place, false), (place, true)]).step_by(stride) {
+            subject.is_lasting = is_lasting;
+            let plan = ".".repeat(place) + &"x".repeat(if is_lasting { CHANGES_MAX } else { 1 });
+            subject.day(&plan).with_context(|| format!("{noun}, change {place}, lasting: {is_lasting}"))?;
+        }
+        writeln!(std::io::stderr(), "{noun}: {changes} changes a day, {} failed steps", subject.failures)?;
+        ensure!(subject.failures > 0, "no write failed");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyhow::Result<()> {
+    let mut run = crate::cluster::running_under(patient()).await?;
+    // The request of an RSA key would expire while the test waits.
+    run.algorithm = KeyAlgorithm::Ed25519;
+    let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
+    let (doctor, hospital) =
+        (&run.holder("dr-1", "Medical Doctor").await?, &Hospital::configure(&run, "hospital", &relay.url())?);
+    let config = configure(&run, "clinic", &run.clinic, &[(doctor, true)])?;
+    fs::write(&config, fs::read_to_string(&config)?.replace(&run.cluster.url(), &relay.url()))?;
+    build_disk(hospital)?;
+    let mut agent =
+        Subject { hospital, doctor, noun: "terminal", config, served: None, is_lasting: false, failures: 0 };
+    agent.restart()?;
+    let log_in = || agent.call("POST /v1/sessions", &json!({ "holder": "dr-1", "renew": true }));
+    let sign = || agent.call("POST /v1/sign", &document("dr-1", "lost"));
+    log_in()?;
+    relay.behave(|request, forward| forward(request).filter(|_| request.path != "/v1/sign"));
+    must_fail_with(&sign()?, "outcome-unknown", "same")?;
+    std::thread::scope(|scope| {
+        overtake(&relay, "/v1/sign", log_in, || {
+            scope.spawn(sign);
+            // Nothing shows that the retry has begun to wait for the login.
+            std::thread::sleep(Duration::from_secs(1));
+        })
+    })?;
+    ensure!(sign()?.1["remaining"] == 2000, "the new session signed it again");
+
+    // After a start on a full disk, each request rewrites the file with the session's key.
+    fs::write(agent.file("changes"), "")?;
+    fs::write(agent.file("plan"), "x".repeat(CHANGES_MAX))?;
+    agent.restart()?;
+    agent.served.as_ref().context("a process")?.shows("/", 200, "cannot write to its disk")?;
+    agent.repair()?;
+    let batch =
+        || agent.call("POST /v1/sign-batch", &json!({ "documents": [document("dr-1", "a"), document("dr-1", "b")] }));
+    let logout = overtake(&relay, "/v1/status", batch, || agent.call("DELETE /v1/sessions/dr-1", &Value::Null))??;
+    ensure!(logout.0 == 204 && !has_secrets(&agent.file("state")), "the key is back");
+
+    // A session that a start had to skip must not return at the next one.
+    agent.call("POST /v1/sessions", &json!({ "holder": "dr-1" }))?;
+    let file =
+        warifu_client::files::files_in(&agent.file("state/sessions/of-dr-1"), &["json"])?.pop().context("a session")?;
+    fs::set_permissions(file, std::os::unix::fs::PermissionsExt::from_mode(0o644))?;
+    agent.restart()?;
+    ensure!(agent.call("DELETE /v1/sessions/dr-1", &Value::Null)?.0 == 204 && !has_secrets(&agent.file("state")));
+    Ok(())
+}
+
+/// Runs `second` while a request of `first` to this path is held up.
+fn overtake<T>(
+    relay: &Relay,
+    path: &'static str,
+    first: impl FnOnce() -> anyhow::Result<(u16, Value)> + Send,
+    second: impl FnOnce() -> T,
+) -> anyhow::Result<T> {
+    let (gate, (arrive, arrived)) = (Arc::new(RwLock::new(())), mpsc::channel());
+    let own = Arc::clone(&gate);
+    relay.behave(move |request, forward| {
+        if request.path == path && arrive.send(()).is_ok() {
+            drop(own.read());
+        }
+        forward(request)
+    });
+    std::thread::scope(|scope| {
+        let _closed = gate.write();
+        scope.spawn(first);
+        arrived.recv_timeout(READY)?;
+        Ok(second())
+    })
+}
+
+fn build_disk(hospital: &Hospital) -> anyhow::Result<()> {
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
+    ensure!(
+        Command::new("cc")
+            .args(["-w", "-shared", "-fPIC", source, "-o"])
+            .arg(hospital.directory.join("disk.so"))
+            .status()?
+            .success()
+    );
+    Ok(())
+}
+
+/// An agent or a gateway on the failing disk.
+struct Subject<'a> {
+    hospital: &'a Hospital,
+    doctor: &'a Holder,
+    noun: &'static str,
+    config: PathBuf,
+    served: Option<Served>,
+    is_lasting: bool,
+    failures: usize,
+}
+
+impl Subject<'_> {
+    /// Runs a day under a plan of failures, and returns the number of changes to the disk.
+    fn day(&mut self, plan: &str) -> anyhow::Result<usize> {
+        fs::write(self.file("changes"), "")?;
+        fs::write(self.file("plan"), plan)?;
+        self.until_done(|own| match own.noun {
+            // A login that failed at its last write may be there after the restart.
+            "gateway" if let open @ (200, _) = own.call("GET /v1/sessions/dr-1", &Value::Null)? => Ok(open),
+            "gateway" => Ok(own
+                .hospital
+                .log_in("dr-1", own.doctor)
+                .map_or_else(|error| (503, json!(error.to_string())), |()| (200, Value::Null))),
+            _ => own.call("POST /v1/sessions", &json!({ "holder": "dr-1" })),
+        })?;
+        let first = self.sign("first", 1999)?;
+        if self.restart().is_err() {
+            self.repair()?;
+            self.restart()?;
+        }
+        ensure!(self.sign("first", 1999)? == first, "a document was signed twice");
+        self.sign("second", 1998)?;
+        self.until_done(|own| own.call("DELETE /v1/sessions/dr-1", &Value::Null))?;
+        let changes = fs::read(self.file("changes"))?.len();
+        ensure!(!has_secrets(&self.file("state")), "a key or a prescription outlives its session");
+        self.served = None;
+        self.repair()?;
+        self.restart()?;
+        must_fail_with(&self.call("POST /v1/sign", &document("dr-1", "first"))?, "login-needed", "login")?;
+        Ok(changes)
+    }
+
+    fn sign(&mut self, id: &str, remaining: u32) -> anyhow::Result<String> {
+        let answer = self.until_done(|own| own.call("POST /v1/sign", &document("dr-1", id)))?;
+        let xml = String::from_utf8(signed(&answer)?)?;
+        ensure!(answer.1["remaining"] == remaining, "a number was lost or used twice: {}", answer.1["remaining"]);
+        ensure!(contents(&self.file("state")).contains(&xml), "a restart would forget a document that was handed out");
+        Ok(xml)
+    }
+
+    /// Runs a step, and once more after a repair if it fails.
+    fn until_done(&mut self, step: impl Fn(&Self) -> anyhow::Result<(u16, Value)>) -> anyhow::Result<(u16, Value)> {
+        let mut answer = step(self)?;
+        if answer.0 >= 300 {
+            self.failures += 1;
+            ensure!(answer.0 >= 500 && answer.1.to_string().contains("disk"), "{answer:?}");
+            if self.is_lasting {
+                ensure!(step(self)?.0 >= 500, "a step succeeds on a broken disk");
+                let (path, status) = if self.noun == "gateway" { ("/readyz", 503) } else { ("/", 200) };
+                self.served.as_ref().context("a process")?.shows(path, status, "No space left")?;
+                self.served = None;
+                self.repair()?;
+                self.restart()?;
+            }
+            answer = step(self)?;
+        }
+        ensure!(answer.0 < 300, "{answer:?}");
+        Ok(answer)
+    }
+
+    fn call(&self, request: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
+        let origin = if self.noun == "gateway" {
+            self.hospital.url.clone()
+        } else {
+            self.served.as_ref().context("a process")?.http()?
+        };
+        let page = self.hospital.send(
+            &origin,
+            &fs::read_to_string(self.file("state/tokens/ehr.token"))?,
+            request,
+            &[],
+            body,
+        )?;
+        Ok((page.status, serde_json::from_str(&page.body).unwrap_or_default()))
+    }
+
+    fn restart(&mut self) -> anyhow::Result<()> {
+        self.served = None;
+        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        // The gateway's periodic probe lies outside, so that the changes come in a fixed order.
+        let disk = self.file(if self.noun == "gateway" { "state/facilities" } else { "state" });
+        command.env("LD_PRELOAD", self.hospital.directory.join("disk.so")).env("DISK", disk);
+        command.env("DISK_PLAN", self.file("plan")).env("DISK_CHANGES", self.file("changes"));
+        self.served = Some(Served::start_as(command, self.noun, &self.config)?);
+        Ok(())
+    }
+
+    fn repair(&self) -> std::io::Result<()> {
+        fs::write(self.file("plan"), "")
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.config.with_file_name(name)
+    }
+}

@@ -1,0 +1,134 @@
+//! Virtual My Number Cards, reached through OpenSC and a pcscd of the test's own.
+
+use std::fs;
+
+use warifu_agent::{AgentConfig, RegistrarConfig};
+use warifu_client::card::{CardChoice, Pin};
+use warifu_testkit::{must_pass, this_test};
+use warifu_trial::cluster::TrialRegistrar;
+
+use super::hospital::{Hospital, Served};
+use super::*;
+use crate::cluster::commands::{Desk, Ended, words};
+
+const CARDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../chaos-tests/cards");
+/// Set in the process that has the virtual readers.
+const INSIDE: &str = "WARIFU_TEST_READERS";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
+async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
+    if std::env::var_os(INSIDE).is_none() {
+        must_pass(Command::new(format!("{CARDS}/with-readers")).args(this_test()).env(INSIDE, "1"));
+        return Ok(());
+    }
+    let run = crate::cluster::running_under(patient()).await?;
+    let (desk, program) = (Desk { run: &run }, env!("CARGO_BIN_EXE_warifu"));
+    let registrar = TrialRegistrar::create(
+        &run.cluster,
+        Path::new(program),
+        "physician,7,試験 花子,1985-04-12,2010-04-20,valid\n",
+    )?;
+    let _registrar = warifu_registrar::start(warifu_registrar::Config::load(&registrar.config_file)?)?;
+    for name in ["hers", "other"] {
+        let mut new = Command::new(format!("{CARDS}/new-card"));
+        new.arg(desk.path(name)).arg(run.cluster.directory()).args(["試験 花子", "1985-04-12"]).env("WARIFU", program);
+        ensure!(new.output()?.status.success());
+    }
+    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let settings = hospital.directory.join("agent.toml");
+    fs::write(&settings, fs::read_to_string(&settings)?.replace("cards =", "#"))?;
+    let (_gateway, machine) = (hospital.start_gateway()?, hospital.start_machine()?);
+    let config = AgentConfig {
+        holders_by_card: true,
+        cards: vec!["hpki".into(), "mnc".into()],
+        registrar: Some(RegistrarConfig { url: registrar.url.clone(), ca: registrar.ca_file.clone() }),
+        ..run.cluster.agent_config(run.directory.path(), &run.clinic, Vec::new())
+    };
+    fs::write(desk.path("clinic.toml"), toml::to_string(&config)?)?;
+    let agent = Served::start("terminal", &desk.path("clinic.toml"))?;
+    check(&desk, "--reader absent", "passed failed not_checked not_checked not_checked")?;
+    check(&desk, "--card absent.so", "failed not_checked not_checked not_checked not_checked")?;
+    check(&desk, "--config clinic.toml", "passed passed failed passed passed")?;
+
+    let _other = insert(&desk, "other", "--reader 0")?;
+    check(&desk, "--config hospital/agent.toml", "passed passed passed passed passed")?;
+    apply(&desk, &hospital, &agent)?;
+
+    let (hers, both) = (insert(&desk, "hers", "--reader 1")?, "passed passed passed passed not_checked not_checked");
+    check(&desk, "--card mnc", both)?;
+    ensure!(!desk.path("hers/auth.tries").exists(), "a check tries no PIN");
+    ensure!(desk.ends(1, &words("card show --card mnc"))?.err.contains("--reader"));
+    ensure!(desk.json(&words("card show --card mnc --reader 01"))?["trial"] == false);
+    let mut card = CardChoice { name: "mnc".into(), reader: Some("00 01".to_owned()) }.open(None)?;
+    run.cluster
+        .bind(run.certified("dr-1", "Medical Doctor").await?, card.as_mut(), &Pin::new("1234".to_owned())?)
+        .await?;
+
+    let (mut browser, page) = hospital.pin_page("dr-1")?;
+    page.must_say("take the card off the reader")?;
+    let page = browser.submit(&page, "0000")?;
+    page.must_say("The PIN is wrong")?;
+    ensure!([tries(&desk, "hers/auth"), tries(&desk, "other/auth")] == ["2", "3"], "only her card gets her PIN");
+    drop(hers);
+    check(&desk, "--reader 01", "passed passed failed not_checked not_checked")?;
+    let _pulled = insert(&desk, "hers", "--reader 1 --pull-at-signature")?;
+    check(&desk, "--card mnc", both)?;
+    browser.submit(&page, "1234")?.must_say("The card was removed too early")?;
+    check(&desk, "--reader 01", "passed passed failed not_checked not_checked")?;
+    let hers = insert(&desk, "hers", "--reader 1")?;
+    check(&desk, "--card mnc", both)?;
+    let (mut browser, page) = hospital.pin_page("dr-1")?;
+    let finish = browser.submit(&page, "1234")?.next()?;
+    browser.get(&finish)?.must_say("You are logged in.")?;
+    signed(&hospital.sign("ehr", "dr-1", "first")?)?;
+    let page = browser.get(&format!("{}/login?holder=dr-1", agent.http()?))?;
+    browser.submit(&page, "1234")?.must_say("You are logged in.")?;
+
+    machine.shows("/", 200, "This computer is ready")?;
+    fs::write(desk.path("hers/auth.tries"), "0")?;
+    check(&desk, "--reader 01", "passed passed failed not_checked not_checked")?;
+    hers.signal(rustix::process::Signal::STOP)?;
+    machine.shows("/", 200, "The reader does not respond")?;
+    drop(hers);
+    warifu_testkit::must_signal("KILL", &std::env::var("PCSCD")?);
+    machine.shows("/", 200, "role=\"alert\">No reader was found")
+}
+
+/// `hpki` comes first in the agent's `cards`, and finds the My Number Card too.
+fn apply(desk: &Desk<'_>, hospital: &Hospital, agent: &Served) -> anyhow::Result<()> {
+    let (mut browser, url) = (hospital.fresh.clone(), format!("{}/apply", agent.http()?));
+    let fields = "1234&name=試験花子&latin_name=Hanako&licence=physician&number=7&registered=2010-04-20&password=";
+    let page = browser.get(&url)?;
+    let page = browser.submit(&page, &format!("{fields}trial123"))?;
+    ensure!(page.status == 422 && tries(desk, "other/sign").is_empty(), "a password in small letters is not tried");
+    let standing = browser.submit(&page, &format!("{fields}TRIAL123"))?.next()?;
+    browser.get(&format!("{}{standing}", agent.http()?))?.must_say("Received")
+}
+
+/// Puts a card on a reader, until the result is dropped.
+fn insert(desk: &Desk<'_>, card: &str, options: &str) -> anyhow::Result<Served> {
+    let mut command = Command::new("python3");
+    command.arg(format!("{CARDS}/virtual_card.py")).arg(desk.path(card)).args(words(options)).stderr(Stdio::null());
+    Ok(Served { child: command.spawn()?, line: String::new() })
+}
+
+fn tries(desk: &Desk<'_>, pin: &str) -> String {
+    fs::read_to_string(desk.path(&format!("{pin}.tries"))).unwrap_or_default().trim().to_owned()
+}
+
+/// Waits until `card check` has these results, since pcscd polls its readers.
+fn check(desk: &Desk<'_>, options: &str, expected: &str) -> anyhow::Result<()> {
+    let once = || {
+        let ended = Ended::of(&mut desk.command(&words(&format!("card check --json {options}"))))?;
+        let all: Vec<Value> = serde_json::from_value(ended.json()?)?;
+        let results = Vec::from_iter(all.iter().filter_map(|one| one["result"].as_str())).join(" ");
+        ensure!(
+            results == expected && ended.code == Some(expected.contains("failed").into()),
+            "{options}: {}",
+            json!(all)
+        );
+        Ok(())
+    };
+    wait_for(expected, || once().ok()).or_else(|_| once())
+}

@@ -1,0 +1,156 @@
+//! The verdict on a prescription at `/v1/verify`, before a dispensing record is signed, and in `warifu verify`.
+
+use std::fs;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use warifu_api::Problem;
+use warifu_client::clock::now;
+use warifu_client::files::files_in;
+use warifu_client::keys::KeyKind;
+use warifu_protocol::directory::Naming;
+use warifu_protocol::{DocumentKind, Fault, OrderCommand};
+use warifu_testkit::{DAY, HOUR, eventually};
+
+use super::hospital::{Hospital, Served};
+use super::*;
+use crate::cluster::commands::{Desk, words};
+use crate::cluster::lies::relay::{Answer, Relay};
+use crate::offline::verify::support::{Ca, signed_prescription};
+
+const NEW_FIELDS: &str = "warifu-api-version: 4";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
+    let mut run = crate::cluster::running_under(patient()).await?;
+    let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
+    let (pharmacist, hospital) =
+        (run.holder("ph", "Pharmacist").await?, Hospital::configure(&run, "hospital", &relay.url())?);
+    let (_machine, gateway) = (hospital.start_machine()?, hospital.start_gateway()?);
+    hospital.log_in("ph", &pharmacist)?;
+    let gateway = other_cas(&run, &hospital, gateway)?;
+    let own = another_doctor_or_facility(&run, &hospital, &gateway).await?;
+    let is_busy = AtomicBool::new(true);
+    relay.behave(move |request, forward| {
+        let busy = Answer { status: 429, body: json!(Problem::new(429, "rate-limited", Fault::Request, "wait")) };
+        if request.path.ends_with("/signers") && is_busy.swap(false, Ordering::SeqCst) {
+            Some(busy)
+        } else {
+            forward(request)
+        }
+    });
+    hospital.must_judge(&own, "passed ")?;
+
+    let doctor = run.holder("dr-2", "Medical Doctor").await?;
+    let desk = Desk { run: &run };
+    let mut session = doctor.log_in(&run.cluster, &desk.path("dr.session"), KeyKind::Ed25519, 5).await?;
+    let revoked = session.sign(sample::new_prescription(), DocumentKind::Prescription).await?;
+    for (number, since, verdict) in
+        [(2, now().plus(1000), "passed revoked-later"), (3, now().minus(HOUR), "failed prescription-unverified")]
+    {
+        let crl = run.cluster.hpki.crl(number, &[*revoked.certificate.serial()], since, now().plus(DAY))?;
+        run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
+        eventually(async || hospital.must_judge(&revoked.xml, verdict)).await?;
+    }
+    pharmacist.log_in(&run.cluster, &desk.path("ph.session"), KeyKind::Ed25519, 5).await?;
+    fs::write(desk.path("record"), sample::new_dispensing(&revoked.xml)?)?;
+    let files = &run.cluster.identity(pharmacist.client).files;
+    let (certificate, key) = (files.certificate.display(), files.key.display());
+    let line =
+        format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
+    ensure!(desk.ends(1, &words(&line))?.err.contains("is revoked"));
+
+    run.cluster.kill_coordinator(0);
+    hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;
+    let (_, report) = hospital.call("ehr", "POST /v1/verify", &[], &json!({ "xml": BASE64.encode(own) }))?;
+    let report = report.to_string();
+    ensure!(report.contains("Revocation was not checked") && !report.contains("\"checks\""), "{report}");
+    Ok(())
+}
+
+fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Result<Served> {
+    let (ca, file) = (Ca::new("Other"), |name| hospital.directory.join(name));
+    let [good, revoked, home_made] = [(&ca, 1), (&ca, 2), (&Ca::new("Home"), 1)]
+        .map(|(ca, serial)| signed_prescription(&ca.rsa_doctor(serial, "試験 医師")));
+    hospital.must_judge(&good, "not_checked issuer-unknown")?;
+    let released = hospital.send(&hospital.url, &hospital.token("ehr")?, "POST /v1/sign", &[], &dispensing(&good)?)?;
+    ensure!(released.header("warifu-warnings") == Some("issuer-unknown") && !released.body.contains("\"warnings\""));
+    ensure!(hospital.log().contains("issuer-unknown"));
+
+    fs::write(file("other.der"), &ca.der)?;
+    hospital.reload(&gateway, |all| all["trust"] = json!({ "anchors": ["other.der"], "crls": ["crls"] }))?;
+    gateway.shows("/readyz", 200, "No such file")?;
+    hospital.must_judge(&good, "not_checked revocation-not-checked")?;
+    hospital.must_judge(&home_made, "not_checked prescription-unverified")?;
+    fs::create_dir(file("crls"))?;
+    fs::write(file("crls/damaged.crl"), "<html>")?;
+    fs::write(file("crls/other.der"), ca.issuer.crl(1, now(), &[2]))?;
+    hospital.reload(&gateway, |_| {})?;
+    hospital.must_judge(&revoked, "failed prescription-unverified")?;
+    gateway.shows("/readyz", 200, "damaged.crl")?;
+    wait_for("the CRL is stored", || files_in(&file("state/crls"), &["crl"]).ok()?.pop())?;
+    fs::write(file("revoked.xml"), &revoked)?;
+    let said = Desk { run }
+        .ends(1, &words("verify hospital/revoked.xml --trust hospital/other.der --crl hospital/crls/other.der"))?
+        .out;
+    ensure!(said.contains("signature passed, chain passed, role passed, revocation FAILED"), "{said}");
+
+    fs::remove_dir_all(file("crls"))?;
+    drop(gateway);
+    let gateway = hospital.start_gateway()?;
+    hospital.must_judge(&good, "passed ")?;
+    hospital.must_judge(&revoked, "failed prescription-unverified")?;
+    let mut accepted = dispensing(&revoked)?;
+    accepted["accept_unverified_prescription"] = true.into();
+    ensure!(hospital.codes(&accepted)? == "revoked");
+    Ok(gateway)
+}
+
+/// Returns a prescription that fits its signer.
+async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway: &Served) -> anyhow::Result<String> {
+    let doctor = run.holder("dr-1", "Medical Doctor").await?;
+    let name = Naming::Holder { credential: doctor.credential, kanji: Some("試験 医師".parse()?), kana: None };
+    run.cluster.order(OrderCommand::RecordNames { names: vec![name], with_keys: false }, None).await?;
+    hospital.log_in("dr-1", &doctor)?;
+    for is_strict in [false, true] {
+        hospital.reload(gateway, |all| all["facilities"][0]["refuse_mismatch"] = is_strict.into())?;
+        for (from, to, codes) in [
+            ("試験　医師", "別人　太郎", ["signer-differs", "document-refused"]),
+            ("0000001,13", "0000001,14", ["facility-differs", "document-refused"]),
+            ("\n5,", "\n6,", ["", "not-compared"]),
+            ("", "", ["", ""]),
+        ] {
+            let csv = BASE64.encode(sample::prescription_data().replace(from, to));
+            let found =
+                hospital.codes(&json!({ "holder": "dr-1", "id": warifu_trial::cluster::document_id(), "csv": csv }))?;
+            ensure!(found == codes[usize::from(is_strict)], "{to}: {found}");
+        }
+    }
+    let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
+    hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
+    hospital.must_judge(&of_another, "not_checked prescription-unverified")?;
+    Ok(String::from_utf8(signed(&hospital.sign("ehr", "dr-1", "own")?)?)?)
+}
+
+fn dispensing(prescription: &str) -> anyhow::Result<Value> {
+    let xml = BASE64.encode(sample::new_dispensing(prescription)?);
+    Ok(json!({ "holder": "ph", "kind": "dispensing", "id": warifu_trial::cluster::document_id(), "xml": xml }))
+}
+
+impl Hospital {
+    /// Returns the code of a document's error, or those of its warnings.
+    fn codes(&self, document: &Value) -> anyhow::Result<String> {
+        let (_, answer) = self.call("ehr", "POST /v1/sign", &[NEW_FIELDS], document)?;
+        let all = answer["warnings"].as_array().map_or_else(|| std::slice::from_ref(&answer), Vec::as_slice);
+        Ok(all.iter().map(|one| one["code"].as_str().unwrap_or("?")).collect())
+    }
+
+    /// Checks what `/v1/verify` says of revocation, followed by the codes of a dispensing record.
+    fn must_judge(&self, prescription: &str, expected: &str) -> anyhow::Result<()> {
+        let (_, report) =
+            self.call("ehr", "POST /v1/verify", &[NEW_FIELDS], &json!({ "xml": BASE64.encode(prescription) }))?;
+        let revocation = report["signatures"][0]["checks"]["revocation"].as_str().unwrap_or("?");
+        let found = format!("{revocation} {}", self.codes(&dispensing(prescription)?)?);
+        ensure!(found == expected, "`{found}` instead of `{expected}`: {report}");
+        Ok(())
+    }
+}

@@ -1,0 +1,163 @@
+//! What a doctor is told before her PIN, her way back to the EHR, and when she is told to use paper.
+
+use std::fs;
+
+use warifu_api::{TerminalShown, TerminalsBody};
+use warifu_client::card::Card as _;
+use warifu_client::clock::now;
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_protocol::OrderCommand;
+use warifu_testkit::{eventually, node};
+
+use super::hospital::{CLINIC, FROM_EHR, Hospital, Served};
+use super::*;
+use crate::cluster::commands::{Desk, words};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
+    let mut run = crate::cluster::running_under(patient()).await?;
+    let (doctor, hospital) =
+        (run.holder("dr-1", "Medical Doctor").await?, Hospital::configure(&run, "hospital", &run.cluster.url())?);
+    let machine = hospital.start_machine()?;
+    machine.shows("/", 200, "role=\"alert\">The setting for the card is wrong")?;
+    hospital.insert(&doctor)?;
+    machine.shows("/", 200, "role=\"alert\">The gateway cannot be reached")?;
+    let gateway = every_page_leads_back(&hospital, &doctor)?;
+    machine.shows("/", 200, "This computer is ready")?;
+    a_facility_that_the_cluster_refuses(&run, &hospital, &gateway)?;
+    a_holder_or_card_that_was_stopped(&run, &hospital, &doctor).await?;
+
+    let stale = run.cluster.hpki.crl(2, &[], now().minus(1000), now().plus(5000))?;
+    run.cluster.order(warifu_desk::crl::crl_command(&stale, None)?, Some(&stale)).await?;
+    gateway.shows("/readyz", 503, "stale")?;
+    must_fail_with(&hospital.sign("ehr", "dr-1", "stale")?, "refused", "paper")?;
+    run.cluster.publish_crls(3).await?;
+
+    [2, 3].into_iter().for_each(|site| run.cluster.stop_node(node(site)));
+    must_fail_with(&hospital.sign("ehr", "dr-1", "away")?, "cluster-unreachable", "paper")?;
+    let before = session(&hospital)?.1["remaining"].take();
+    must_fail_with(&hospital.sign("ehr", "dr-1", "at-once")?, "cluster-unreachable", "paper")?;
+    ensure!(before.is_u64() && session(&hospital)?.1["remaining"] == before, "the second document is not even tried");
+    let page = hospital.fresh.clone().open(&renewal(&hospital)?, &[FROM_EHR])?;
+    page.must_refuse("cluster-unreachable")?;
+    run.cluster.start_node(node(2))?;
+    run.cluster.start_node(node(3))?;
+    eventually(async || signed(&hospital.sign("ehr", "dr-1", "back")?).map(drop)).await?;
+
+    drop(machine);
+    a_logout_at_one_of_two_gateways(&hospital, &doctor)?;
+    terminals_that_have_ended(&run, &gateway).await
+}
+
+fn a_logout_at_one_of_two_gateways(hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
+    let (file, silent) = (hospital.directory.join("agent.toml"), warifu_trial::cluster::free_addresses(1)?[0]);
+    let mut settings: Value = toml::from_str(&fs::read_to_string(&file)?)?;
+    settings["gateways"] = json!([settings["gateways"][0], settings["gateways"][0]]);
+    settings["gateways"][0]["labels"] = json!({ CLINIC: "本院" });
+    settings["gateways"][1]["url"] = json!(format!("https://{silent}"));
+    fs::write(file, toml::to_string(&settings)?)?;
+    let (_machine, mut browser, pin) = (hospital.start_machine()?, hospital.fresh.clone(), hospital.insert(doctor)?);
+    let page = browser.get(&format!("{}/gateway/logout", hospital.agent_url))?;
+    page.must_say("本院")?;
+    browser.submit(&page, &pin)?.must_say("1 login(s) have ended")
+}
+
+async fn terminals_that_have_ended(run: &Running, gateway: &Served) -> anyhow::Result<()> {
+    let (client, terminal) =
+        (run.cluster.client(LocalCluster::CLIENT_CLINIC, READY)?, TerminalKey::load(&run.clinic)?.terminal);
+    let shown = TerminalShown { facility: CLINIC.parse()?, terminal, key: TerminalKey::load(&run.pharmacy)?.public() };
+    let check = async |count| client.check_terminals(&TerminalsBody { terminals: vec![shown.clone(); count] }).await;
+    ensure!(
+        format!("{:?}", check(1).await?).contains("another key")
+            && format!("{:?}", check(257).await).contains("at most 256")
+    );
+    run.cluster.order(OrderCommand::RetireTerminal { terminal }, None).await?;
+    run.cluster.order(OrderCommand::EndFacility { facility: LocalCluster::PHARMACY.parse()? }, None).await?;
+    ["refuses every facility", "is retired", "has ended"]
+        .iter()
+        .try_for_each(|text| gateway.shows("/readyz", 503, text))
+}
+
+fn session(hospital: &Hospital) -> anyhow::Result<(u16, Value)> {
+    hospital.call("ehr", "GET /v1/sessions/dr-1", &[], &Value::Null)
+}
+
+fn renewal(hospital: &Hospital) -> anyhow::Result<String> {
+    let (_, answer) =
+        hospital.call("ehr", "POST /v1/sessions", &[], &json!({ "holder": "dr-1", "hours": 18, "renew": true }))?;
+    Ok(answer["login_url"].as_str().with_context(|| answer.to_string())?.to_owned())
+}
+
+fn every_page_leads_back(hospital: &Hospital, doctor: &Holder) -> anyhow::Result<Served> {
+    let (gateway, mut browser) = (hospital.start_gateway()?, hospital.fresh.clone());
+    let link = || anyhow::Ok(renewal(hospital)? + "&return=https%3A%2F%2Fehr.example%2Fday%23top");
+    let back = |code| format!("https://ehr.example/day?warifu_error={code}#top");
+    let page = browser.open(&link()?, &[FROM_EHR])?;
+    ensure!(browser.get(&page.back()?)?.next()? == back("cancelled"));
+    browser.get(&page.url)?.must_refuse("ticket-refused")?;
+    hospital.log_in("dr-1", doctor)?;
+    let (first, short) = (signed(&hospital.sign("ehr", "dr-1", "first")?)?, session(hospital)?.1);
+
+    fs::remove_file(hospital.directory.join("reader.json"))?;
+    let (without_card, unused) = (browser.open(&link()?, &[FROM_EHR])?, link()?);
+    drop(gateway);
+    let gateway = hospital.start_gateway()?;
+    ensure!(browser.get(&without_card.back()?)?.next()? == back("card-absent"));
+    ensure!(hospital.fresh.clone().get(&unused)?.back()? == back("ticket-refused"));
+    ensure!(browser.get(&unused.replace("ehr.example", "other.example"))?.back().is_err());
+    ensure!(short["certificate_ends"].is_u64() && session(hospital)?.1 == short);
+
+    // The night shift renews early, and keeps its documents.
+    let pin = hospital.insert(doctor)?;
+    let page = browser.open(&link()?, &[FROM_EHR])?;
+    let finish = browser.submit(&page, &pin)?.next()?;
+    browser.get(&finish)?;
+    ensure!(session(hospital)?.1["not_after"].as_u64() > Some(now().0 + 17 * warifu_testkit::HOUR));
+    ensure!(signed(&hospital.sign("ehr", "dr-1", "first")?)? == first);
+    Ok(gateway)
+}
+
+fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gateway: &Served) -> anyhow::Result<()> {
+    let (file, desk) = (hospital.directory.join("gateway.toml"), Desk { run });
+    let (original, check) = (fs::read(&file)?, words("gateway serve --config hospital/gateway.toml --check --online"));
+    TerminalKey::generate(KeyKind::Ed25519)?.save(&hospital.directory.join("new.key"))?;
+    let link = renewal(hospital)?;
+    hospital.reload(gateway, |all| all["facilities"][0]["terminal_key"] = json!("new.key"))?;
+    gateway.shows(&format!("/readyz/{CLINIC}"), 503, "is not enrolled")?;
+    gateway.shows("/readyz", 200, "is not enrolled")?;
+    hospital.fresh.clone().open(&link, &[FROM_EHR])?.must_refuse("refused")?;
+    hospital.edit(|all| all["url"] = json!("https://other.example"))?;
+    let said = desk.ends(1, &check)?.err;
+    ensure!(said.contains("is not enrolled") && said.contains("does not name other.example"), "{said}");
+
+    fs::write(&file, &original)?;
+    hospital.reload(gateway, |all| all["facilities"][0]["client"] = all["facilities"][1]["client"].clone())?;
+    must_fail_with(&hospital.sign("ehr", "dr-1", "unlisted")?, "refused", "paper")?;
+    fs::write(&file, &original)?;
+    hospital.reload(gateway, |_| {})?;
+    ensure!(!desk.ends(0, &check)?.err.contains("warning"));
+    signed(&hospital.sign("ehr", "dr-1", "listed-again")?).map(drop)
+}
+
+async fn a_holder_or_card_that_was_stopped(run: &Running, hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
+    let (credential, link) = (doctor.credential, eventually(async || renewal(hospital)).await?);
+    let agent = Agent::start(&configure(run, "clinic", &run.clinic, &[(doctor, false)])?, None)?;
+    run.cluster.order(OrderCommand::Suspend { credential }, None).await?;
+    eventually(async || must_fail_with(&session(hospital)?, "refused", "paper")).await?;
+    must_fail_with(&hospital.sign("ehr", "dr-1", "suspended")?, "refused", "paper")?;
+    hospital.fresh.clone().open(&link, &[FROM_EHR])?.must_refuse("refused")?;
+    hospital.fresh.clone().get(&format!("http://{}/login?holder=dr-1", agent.address))?.must_refuse("refused")?;
+    run.cluster.order(OrderCommand::Resume { credential }, None).await?;
+    eventually(async || hospital.log_in("dr-1", doctor)).await?;
+
+    let other = run.holder("dr-2", "Medical Doctor").await?;
+    let card = Certificate::parse(&other.card()?.certificate()?)?;
+    hospital.insert(&other)?;
+    run.cluster.order(OrderCommand::SuspendBinding { credential: other.credential, card: card.hash() }, None).await?;
+    eventually(async || hospital.pin_page("dr-2")?.1.must_say("the CA has suspended the card")).await?;
+    let crl = run.cluster.jpki.crl(2, &[*card.serial()], now(), now().plus(warifu_testkit::DAY))?;
+    run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
+
+    eventually(async || hospital.pin_page("dr-2")?.1.must_say("issuer has revoked it")).await?;
+    hospital.insert(doctor).map(drop)
+}

@@ -1,0 +1,119 @@
+//! The reasons why a login would not help, which a holder is told before her PIN. The nodes decide, so a check that gets
+//! no answer stops nobody.
+
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use tokio::time::timeout;
+use warifu_api::{ApiClient, ApiError, HolderCredential, ProblemCode, StatusAnswer, TerminalShown, TerminalsBody};
+use warifu_client::clock::now;
+use warifu_client::keys::TerminalKey;
+use warifu_protocol::Name;
+use warifu_protocol::wire::CredentialState;
+
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::{HOLDER_STOPPED, OUTAGE, TERMINAL_REFUSED};
+use crate::shared::holder_state::HolderState;
+use crate::shared::sessions::Agent;
+
+/// A person waits for these checks.
+const CHECK_DEADLINE: Duration = Duration::from_secs(3);
+/// An application that polls must not use up the facility's rate at the coordinators.
+const STANDING_LIFE: Duration = Duration::from_secs(2);
+
+impl Agent {
+    /// Asks the cluster whether the holder could sign here, and discards a session that it has ended.
+    pub(crate) async fn check_standing(&self, state: &HolderState) -> Result<(), ErrorBody> {
+        let mut known = state.standing.lock().await;
+        if let Some((_, obstacle)) = known.as_ref().filter(|(at, _)| at.elapsed() < STANDING_LIFE) {
+            return obstacle.clone().map_or(Ok(()), Err);
+        }
+        let credential = async {
+            let signer = state.signer.current()?;
+            let found = answer(self.coordinators.credential_of_holder(&signer.holder?)).await?;
+            (found.credential == signer.credential).then_some(found)
+        };
+        let session = async {
+            let session = state.session()?;
+            let is_over = match timeout(CHECK_DEADLINE, self.coordinators.session(session.id)).await.ok()? {
+                Ok(view) => view.closed,
+                Err(error) => {
+                    error.is(ProblemCode::SessionUnknown)
+                        && !session.is_confirmed
+                        && session.remaining() == session.statement.max_signatures
+                }
+            };
+            is_over.then_some(session.id)
+        };
+        let (terminal, credential, session) = tokio::join!(self.check_terminal(), credential, session);
+        // A login closes the earlier session a moment before it has replaced it here.
+        if let Some(closed) = session.filter(|_| terminal.is_ok()) {
+            let _no_login = state.login.lock().await;
+            state.discard(&self.stores.disk, |session| session.id == closed);
+        }
+        let outcome = terminal.and_then(|()| credential.as_ref().map_or(Ok(()), check_credential));
+        *known = Some((Instant::now(), outcome.clone().err()));
+        outcome
+    }
+
+    pub(crate) async fn check_terminal(&self) -> Result<(), ErrorBody> {
+        check_terminal(&self.coordinators, &self.config.facility, &self.terminal).await
+    }
+
+    /// Returns the advice to use paper if every coordinator that responds has `reasons` for it.
+    pub(crate) async fn outage(&self, reasons: impl Fn(StatusAnswer) -> Vec<String>) -> Option<ErrorBody> {
+        let ask = |one: ApiClient| async move { answer(one.status()).await };
+        let all = join_all(self.coordinators.each().into_iter().map(ask)).await;
+        let fewest = all.into_iter().flatten().map(reasons).min_by_key(Vec::len).filter(|fewest| !fewest.is_empty())?;
+        Some(ErrorBody::with_detail(Code::ClusterUnreachable, fewest.join("; ")).with_message(OUTAGE))
+    }
+}
+
+pub(crate) async fn check_terminal(
+    coordinators: &ApiClient,
+    facility: &Name,
+    key: &TerminalKey,
+) -> Result<(), ErrorBody> {
+    let body = TerminalsBody { terminals: vec![shown(facility, key)] };
+    let problem = answer(coordinators.check_terminals(&body)).await.and_then(|mut all| all.problems.pop()?);
+    problem.map_or(Ok(()), |problem| Err(ErrorBody::with_detail(Code::Refused, problem).with_message(TERMINAL_REFUSED)))
+}
+
+pub(crate) fn check_credential(found: &HolderCredential) -> Result<(), ErrorBody> {
+    use CredentialState::{Destroyed, Revoked, Suspended};
+    let detail = match found.state.known() {
+        Some(state @ (Suspended | Revoked | Destroyed)) => format!("the credential is {state}"),
+        _ if found.certificate_ends.is_some_and(|ends| ends < now()) => "the certificate has expired".to_owned(),
+        _ => return Ok(()),
+    };
+    Err(ErrorBody::with_detail(Code::Refused, detail).with_message(HOLDER_STOPPED))
+}
+
+pub(crate) fn shown(facility: &Name, key: &TerminalKey) -> TerminalShown {
+    TerminalShown { facility: facility.clone(), terminal: key.terminal, key: key.public() }
+}
+
+pub(crate) async fn answer<T>(call: impl Future<Output = Result<T, ApiError>>) -> Option<T> {
+    timeout(CHECK_DEADLINE, call).await.ok()?.ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expired_certificate_is_an_obstacle() {
+        let found = |ends| HolderCredential {
+            credential: [1; 16].into(),
+            holder: warifu_testkit::name("dr-1"),
+            state: CredentialState::Active.into(),
+            certificate_ends: Some(ends),
+            common_name: None,
+            suite: None,
+        };
+        assert_eq!(
+            [now().minus(1), now().plus(warifu_testkit::DAY)].map(|ends| check_credential(&found(ends)).is_ok()),
+            [false, true]
+        );
+    }
+}

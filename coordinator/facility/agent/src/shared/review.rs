@@ -1,0 +1,84 @@
+//! The checks of a document's content before it is signed.
+
+use tokio::task::block_in_place;
+use warifu_client::clock::now;
+use warifu_client::terminal::Draft;
+use warifu_client::verify::{Concern, Objection, Report};
+use warifu_document::{Prescriber, SignaturePlace, XmlDocument};
+use warifu_pki::folding::is_same_name;
+use warifu_protocol::DocumentKind;
+
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::holder_state::HolderState;
+use crate::shared::sessions::Agent;
+
+/// The findings on one document.
+#[derive(Default)]
+pub(crate) struct Review {
+    pub(crate) concerns: Vec<Concern>,
+    pub(crate) refusal: Option<ErrorBody>,
+}
+
+impl Agent {
+    /// Returns the verdict on each document.
+    pub(crate) async fn verify(&self, documents: &[&[u8]]) -> Vec<Report> {
+        let verifier = &self.trust.verifier;
+        let mut reports = Vec::from_iter(documents.iter().map(|xml| block_in_place(|| verifier.verify(xml))));
+        verifier.check_revocation_at(&self.coordinators, &mut reports, now()).await;
+        reports
+    }
+
+    /// Reviews the documents of one holder.
+    pub(crate) async fn review(&self, state: &HolderState, drafts: &[&Draft]) -> Vec<Review> {
+        let dispensings = drafts.iter().filter(|draft| draft.kind == DocumentKind::Dispensing);
+        let dispensings = Vec::from_iter(dispensings.map(|draft| draft.xml.as_bytes()));
+        let (mut reports, name) = (self.verify(&dispensings).await.into_iter(), state.signer.particulars().name);
+        let review = |draft: &&Draft| match draft.kind {
+            DocumentKind::Prescription => self.review_prescription(draft, name.as_deref()),
+            DocumentKind::Dispensing => self.review_dispensing(draft, &reports.next().expect("a report for each")),
+        };
+        drafts.iter().map(review).collect()
+    }
+
+    fn review_prescription(&self, draft: &Draft, name: Option<&str>) -> Review {
+        // Signing refuses a malformed document, and names its fault.
+        let Ok(document) = XmlDocument::parse(draft.xml.as_bytes()) else { return Review::default() };
+        let Prescriber { facilities, names } = Prescriber::at(&document, SignaturePlace::Prescription);
+        let code = Some(self.config.facility.as_str())
+            .filter(|id| id.len() == 10 && id.bytes().all(|byte| byte.is_ascii_digit()));
+        let is_compared = code.is_some() && name.is_some() && !facilities.is_empty() && !names.is_empty();
+        let found = [
+            (Concern::SignerDiffers, name.is_some_and(|own| !names.iter().all(|name| is_same_name(own, name)))),
+            (Concern::FacilityDiffers, code.is_some_and(|own| facilities.iter().any(|code| code != own))),
+            (Concern::NotCompared, self.config.refuse_mismatch && !is_compared),
+        ];
+        self.refuse_mismatch(
+            Code::DocumentRefused,
+            found.into_iter().filter_map(|(one, is_so)| is_so.then_some(one)).collect(),
+        )
+    }
+
+    fn review_dispensing(&self, draft: &Draft, report: &Report) -> Review {
+        let mut review = match report.before_dispensing(self.config.trust.is_some()) {
+            Ok(concerns) => self.refuse_mismatch(Code::PrescriptionUnverified, concerns),
+            Err(Objection { concern, detail }) => Review {
+                concerns: vec![concern],
+                refusal: Some(refusal(Code::PrescriptionUnverified, concern, detail)),
+            },
+        };
+        // Signing refuses what is no dispensing record, and names its fault.
+        review.refusal.take_if(|_| draft.accept_unverified_prescription || report.kind != Some(draft.kind));
+        review
+    }
+
+    fn refuse_mismatch(&self, code: Code, concerns: Vec<Concern>) -> Review {
+        let mismatch = concerns.iter().find(|one| matches!(one, Concern::SignerDiffers | Concern::FacilityDiffers));
+        let refuse = |concern: &Concern| refusal(code, *concern, "the setting `refuse_mismatch` is on".to_owned());
+        Review { refusal: mismatch.filter(|_| self.config.refuse_mismatch).map(refuse), concerns }
+    }
+}
+
+fn refusal(code: Code, concern: Concern, detail: String) -> ErrorBody {
+    let [_, ja, en] = concern.texts();
+    ErrorBody::with_detail(code, detail).with_message((ja, en))
+}

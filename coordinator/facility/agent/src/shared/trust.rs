@@ -1,0 +1,162 @@
+//! The CAs whose prescriptions are accepted, and the upkeep of their CRLs.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use parking_lot::Mutex;
+use tokio::task::block_in_place;
+use warifu_client::clock::now;
+use warifu_client::crl::{FetchError, FetchedCrl, Web, fetch_crls, parse_crls};
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::verify::{Verifier, VerifyOptions, load_anchors};
+use warifu_pki::Crl;
+use warifu_protocol::{ClusterRecord, UnixMillis};
+
+use crate::shared::config::{TrustConfig, inconsistent, proxy_of};
+use crate::shared::error::AgentError;
+
+/// A CA may issue a CRL before its nextUpdate.
+const FETCH_MILLIS: u64 = 60 * 60 * 1000;
+/// The wait after a failure, and between two readings of a file.
+const RETRY_MILLIS: u64 = 60 * 1000;
+const FETCHES_MAX: usize = 8;
+pub(crate) const NOT_FETCHED: &str = "has not been fetched yet";
+
+/// The setting `[trust]` at work. All facilities of a gateway share it.
+#[derive(Debug)]
+pub(crate) struct Trust {
+    pub(crate) verifier: Verifier,
+    web: Web,
+    /// Keeps the latest CRLs, so that a restart forgets no revocation.
+    directory: PathBuf,
+    sources: Mutex<BTreeMap<String, Source>>,
+}
+
+#[derive(Debug)]
+struct Source {
+    due: UnixMillis,
+    problem: Option<String>,
+}
+
+impl Trust {
+    /// Reads the anchors, and the CRLs that are on this machine. It writes nothing, and sends no request.
+    pub(crate) fn open(
+        config: Option<&TrustConfig>,
+        cluster: &ClusterRecord,
+        state: &Path,
+        earlier: Option<&Self>,
+    ) -> Result<Self, AgentError> {
+        let TrustConfig { anchors, crls, proxy } = config.cloned().unwrap_or_default();
+        let anchors = load_anchors(&anchors)
+            .map_err(|error| inconsistent(format!("has invalid `anchors` in [trust]: {error:#}")))?;
+        let (mut verifier, directory) =
+            (Verifier::new(VerifyOptions { anchors, at: None }, &cluster.anchors), state.join("crls"));
+        if let Some(earlier) = earlier {
+            verifier = verifier.succeeding(&earlier.verifier);
+        }
+        let stored = files::files_in(&directory, &["crl"]).unwrap_or_default();
+        for der in
+            stored.iter().filter(|_| !crls.is_empty()).flat_map(|file| files::read_crls(file).unwrap_or_default())
+        {
+            // A copy that is damaged, or whose CA is no longer trusted, proves nothing.
+            let _ = Crl::parse(&der).map(|crl| verifier.add_crl(crl, now()));
+        }
+        let source = |name: String| {
+            let known = earlier.and_then(|earlier| Some(earlier.sources.lock().get(&name)?.problem.clone()));
+            let problem = known.unwrap_or_else(|| Some(format!("{name} {NOT_FETCHED}")));
+            (name, Source { due: UnixMillis(0), problem })
+        };
+        let (web, sources) = (Web::new(proxy_of(proxy.as_deref())?, &[])?, crls.into_iter().map(source).collect());
+        let trust = Self { verifier, web, directory, sources: Mutex::new(sources) };
+        for (name, source) in trust.sources.lock().iter_mut().filter(|(name, _)| !is_url(name)) {
+            source.problem = trust.take(name, read_local(name), false).err();
+        }
+        Ok(trust)
+    }
+
+    /// Returns a text for each source that has not given a fresh CRL, or else for each CA that no source covers.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        let of_sources = Vec::from_iter(self.sources.lock().values().filter_map(|source| source.problem.clone()));
+        let lacks = |name| {
+            format!("`crls` in [trust] has no fresh CRL of `{name}`, so revocation is not checked below that CA")
+        };
+        if of_sources.is_empty() {
+            self.verifier.without_crl(now()).into_iter().map(lacks).collect()
+        } else {
+            of_sources
+        }
+    }
+
+    /// Keeps the CRLs fresh, forever.
+    pub(crate) async fn follow(&self) {
+        let mut logged = Vec::new();
+        loop {
+            self.refresh(true).await;
+            let problems = self.problems();
+            for problem in problems.iter().filter(|problem| !logged.contains(*problem)) {
+                tracing::warn!(problem, "a CRL of [trust] cannot be renewed");
+            }
+            logged = problems;
+            tokio::time::sleep(Duration::from_millis(RETRY_MILLIS)).await;
+        }
+    }
+
+    /// Fetches the sources that are due.
+    pub(crate) async fn refresh(&self, stores: bool) {
+        let due = Vec::from_iter(
+            self.sources.lock().iter().filter(|(_, source)| source.due <= now()).map(|(name, _)| name.clone()),
+        );
+        let fetch = |name: String| async move {
+            let (fetched, pause) = if is_url(&name) {
+                (vec![fetch_crls(&name, &self.web).await], FETCH_MILLIS)
+            } else {
+                (block_in_place(|| read_local(&name)), 0)
+            };
+            let taken = block_in_place(|| self.take(&name, fetched, stores));
+            let due = taken.as_ref().map_or(UnixMillis(0), |until| until.minus(FETCH_MILLIS).min(now().plus(pause)));
+            self.sources.lock().insert(name, Source { due, problem: taken.err() });
+        };
+        futures::stream::iter(due).for_each_concurrent(FETCHES_MAX, fetch).await;
+    }
+
+    /// Uses a source's CRLs, stale ones too. Returns the time until which all of them are fresh.
+    fn take(&self, name: &str, all: Vec<Fetched>, stores: bool) -> Result<UnixMillis, String> {
+        let (mut latest, mut problem) = (BTreeMap::new(), all.iter().find_map(|one| Some(chain(one.as_ref().err()?))));
+        for FetchedCrl { der, crl } in all.into_iter().flatten().flatten() {
+            let (path, until) = (self.directory.join(format!("{}.crl", crl.series())), crl.next_update());
+            match self.verifier.add_crl(crl, now()) {
+                Ok(true) => drop(latest.insert(path, (der, until))),
+                Ok(false) => {}
+                Err(error) => problem = Some(format!("{name}: {error}")),
+            }
+        }
+        for (path, (der, _)) in latest.iter().filter(|_| stores) {
+            if !std::fs::read(path).is_ok_and(|stored| stored == *der) {
+                let stored =
+                    files::make_directory(&self.directory).and_then(|()| files::replace(path, der, MODE_SECRET));
+                problem = problem.or_else(|| stored.err().map(|error| chain(&error)));
+            }
+        }
+        match (problem, latest.values().map(|(_, until)| *until).min()) {
+            (Some(problem), _) => Err(problem),
+            (None, None) => Err(format!("the CRL of {name} is no newer than the one in use")),
+            (None, Some(until)) if until < now() => Err(format!("a CRL of {name} has been stale since {until}")),
+            (None, Some(until)) => Ok(until),
+        }
+    }
+}
+
+type Fetched = Result<Vec<FetchedCrl>, FetchError>;
+
+fn is_url(source: &str) -> bool {
+    source.contains("://")
+}
+
+/// Reads each file of a directory on its own, so that a damaged one hides no revocation in the others.
+fn read_local(source: &str) -> Vec<Fetched> {
+    let read = |file: PathBuf| parse_crls(files::read_crls(&file)?, &file.display().to_string());
+    files::crls::crl_files(Path::new(source)).into_iter().map(read).collect()
+}

@@ -1,0 +1,119 @@
+//! The four checks of a signature, and the warnings beside them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The result of one check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Check {
+    Passed,
+    Failed,
+    #[default]
+    NotChecked,
+}
+
+/// The checks of one signature. A check runs only if those that it builds on have passed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, ToSchema)]
+pub struct Checks {
+    /// The certificate's key signed this content.
+    pub signature: Check,
+    /// The certificate was valid at the signing time, and chains to a trusted CA.
+    pub chain: Check,
+    /// The certificate's licence allows this kind of document.
+    pub role: Check,
+    /// Fresh CRLs cover the chain, and no revocation affects this signature.
+    pub revocation: Check,
+}
+
+/// Something that the user should know, although it stops nothing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Warning {
+    /// A stable code. Later releases may add codes.
+    pub code: String,
+    /// The message in Japanese.
+    pub ja: String,
+    /// The message in English.
+    pub en: String,
+}
+
+/// The cause of a [`Warning`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Concern {
+    IssuerUnknown,
+    RevocationNotChecked,
+    RevokedLater,
+    Revoked,
+    Unverified,
+    SignerDiffers,
+    FacilityDiffers,
+    NotCompared,
+}
+
+impl Concern {
+    /// Returns the code, and the message in Japanese and in English.
+    #[must_use]
+    pub const fn texts(self) -> [&'static str; 3] {
+        match self {
+            Self::IssuerUnknown => [
+                "issuer-unknown",
+                "医師の証明書は、信頼する認証局が発行したものと確認できません。",
+                "The doctor's certificate does not chain to a trusted CA.",
+            ],
+            Self::RevocationNotChecked => [
+                "revocation-not-checked",
+                "証明書が失効していないか確認できませんでした。",
+                "Revocation was not checked, because no fresh CRL covers the certificate.",
+            ],
+            Self::RevokedLater => [
+                "revoked-later",
+                "証明書は、署名の日時より後に、更新などの理由で失効しています。",
+                "The certificate was revoked for a routine reason after the claimed signing time.",
+            ],
+            Self::Revoked => [
+                "revoked",
+                "医師の証明書は失効しています。処方元に確認してください。",
+                "The doctor's certificate is revoked. Ask the prescribing facility.",
+            ],
+            Self::Unverified => [
+                "prescription-unverified",
+                "調剤情報に含まれる処方箋の医師の署名を確認できません。",
+                "The doctor's signature on the prescription in this dispensing record cannot be verified.",
+            ],
+            Self::SignerDiffers => [
+                "signer-differs",
+                "処方箋の医師名（レコード5）が、署名者の氏名と異なります。",
+                "The doctor in the prescription (record 5) is not the signer.",
+            ],
+            Self::FacilityDiffers => [
+                "facility-differs",
+                "処方箋の医療機関コード（レコード1）が、この施設のものと異なります。",
+                "The facility in the prescription (record 1) is not this facility.",
+            ],
+            Self::NotCompared => [
+                "not-compared",
+                "処方箋の医師名または医療機関コードを照合できませんでした。",
+                "The doctor or the facility in the prescription could not be compared.",
+            ],
+        }
+    }
+}
+
+impl From<Concern> for Warning {
+    fn from(concern: Concern) -> Self {
+        let [code, ja, en] = concern.texts().map(str::to_owned);
+        Self { code, ja, en }
+    }
+}
+
+impl fmt::Display for Check {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Passed => "passed",
+            Self::Failed => "FAILED",
+            Self::NotChecked => "not checked",
+        })
+    }
+}
