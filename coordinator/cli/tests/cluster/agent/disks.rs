@@ -6,7 +6,7 @@ use std::sync::{Arc, mpsc};
 use parking_lot::RwLock;
 use warifu_protocol::health::KeyAlgorithm;
 
-use super::hospital::{Hospital, Served, contents, has_secrets};
+use super::hospital::{CLINIC, Hospital, Served, contents, has_secrets};
 use super::*;
 use crate::cluster::lies::relay::Relay;
 
@@ -177,6 +177,9 @@ impl Subject<'_> {
         let changes = fs::read(self.file("changes"))?.len();
         ensure!(!has_secrets(&self.file("state")), "a key or a prescription outlives its session");
         self.served = None;
+        // The next login is then a first one again, which writes more.
+        let own = if self.noun == "gateway" { format!("state/facilities/of-{CLINIC}") } else { "state".to_owned() };
+        fs::remove_file(self.file(&own).join("holders/of-dr-1.json"))?;
         self.repair()?;
         self.restart()?;
         must_fail_with(&self.call("POST /v1/sign", &document("dr-1", "first"))?, "login-needed", "login")?;
