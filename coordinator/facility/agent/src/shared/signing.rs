@@ -204,7 +204,8 @@ impl Agent {
                 self.sign_new(state, documents).await
             }
         };
-        // It is asked beside the retries, because any time after them is lost for repeating the same request.
+        // The status is read during the retries. Reading it afterwards would shorten the time in which the client can
+        // repeat the request.
         let mut outage = None;
         let watch = async {
             loop {

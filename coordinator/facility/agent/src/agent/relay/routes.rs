@@ -46,17 +46,19 @@ pub(crate) async fn home(
                 "This computer is ready for your card. Begin the login in your application.",
             ))) }
         }
-        table { tbody { @for Finding { part, result, advice, detail } in &findings { tr {
+        h2 { (language.pick("動作確認", "Checks")) }
+        table { tbody { @for Finding { part, result, advice, .. } in &findings { tr {
             th { (language.of_pair(part.texts())) }
-            td {
-                @match result {
-                    Check::Passed => (language.pick("✓ 正常", "✓ Works")),
-                    Check::Failed => { "✗ " (advice.get(language)) }
-                    Check::NotChecked => (language.pick("未確認", "Not checked")),
-                }
-                @if !detail.is_empty() { details { summary { (Texts::of(language).for_support) } (detail) } }
-            }
+            td { @match result {
+                Check::Passed => (language.pick("✓ 正常", "✓ Works")),
+                Check::Failed => { "✗ " (advice.get(language)) }
+                Check::NotChecked => (language.pick("未確認", "Not checked")),
+            } }
         } } } }
+        details {
+            summary { (Texts::of(language).for_support) }
+            @for one in findings.iter().filter(|one| !one.detail.is_empty()) { p { (one.part.texts().1) ": " (one.detail) } }
+        }
         h2 { (language.pick("このパソコンの施設", "Facilities of this computer")) }
         @for gateway in &relay.gateways {
             @for facility in &gateway.entry.facilities {
