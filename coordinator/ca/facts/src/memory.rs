@@ -21,6 +21,12 @@ impl Memory {
         Some(Self(state.or_else(|| Some(env::home_dir()?.join(".local/state")))?.join("warifu")))
     }
 
+    /// Returns the file in which imports keep what they know of this cluster's RSA keys.
+    #[must_use]
+    pub fn keys_file(&self, cluster: ClusterId) -> PathBuf {
+        self.0.join(format!("keys-{cluster}"))
+    }
+
     /// Returns the file that shows that this cluster signs facts.
     pub(crate) fn of_cluster(&self, cluster: ClusterId) -> Option<PathBuf> {
         Some(self.cluster_file(cluster)).filter(|path| path.exists())

@@ -92,6 +92,12 @@ impl Sites {
         &self.client
     }
 
+    /// Returns the directory in which this machine remembers clusters, if it has one.
+    #[must_use]
+    pub fn memory(&self) -> Option<&Memory> {
+        self.shared.fallback.memory()
+    }
+
     /// Returns true if the latest result rests on the coordinator alone.
     #[must_use]
     pub fn is_unverified(&self) -> bool {

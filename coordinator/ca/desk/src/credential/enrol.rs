@@ -10,10 +10,11 @@ use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Name, Sha256, SubjectFields};
 use warifu_sheet::{HolderList, LineFault, ListedHolder, RowFault, read_holders};
+use warifu_threshold::PublicKeyBytes;
 use warifu_threshold::rsa::PublicKey;
 
 use super::error::CredentialError;
-use super::import_checks::modulus_of;
+use crate::directory::{DirectoryError, look_up};
 use crate::facts::{Fact, FactsError, Sites};
 
 /// The holders to enrol, and the lines that are skipped.
@@ -58,10 +59,12 @@ pub async fn find_enrolled(
     let wanted: BTreeSet<&Name> = holders.collect();
     let keys: Vec<Lookup> = wanted.iter().map(|holder| Lookup::Holder((*holder).clone())).collect();
     let mut found = BTreeMap::new();
-    if let Some(rows) = sites.signed_rows(&keys).await? {
-        for HolderRow { holder, credential, subject, state, key, .. } in
-            rows.into_iter().flatten().map(Fact::into_inner)
-        {
+    let rows = match sites.signed_rows(&keys).await? {
+        Some(rows) => Some(rows.into_iter().flatten().map(Fact::into_inner).collect()),
+        None => unsigned_rows(sites.client(), &keys).await?,
+    };
+    if let Some(rows) = rows {
+        for HolderRow { holder, credential, subject, state, key, .. } in rows {
             if state != CredentialState::Destroyed {
                 found.insert(holder, Enrolled { credential, subject, state: Open::Known(state), key });
             }
@@ -70,14 +73,42 @@ pub async fn find_enrolled(
     }
     each_credential(sites.client(), |view| {
         if view.state != CredentialState::Destroyed && wanted.contains(&view.holder) {
-            let key =
-                modulus_of(&view).and_then(|modulus| Some(Sha256::new(PublicKey::from_modulus(&modulus).ok()?.id().0)));
+            let key = rsa_key_of(&view).map(|key| Sha256::new(key.id().0));
             let CredentialView { holder, credential, subject, state, .. } = view;
             found.insert(holder, Enrolled { credential, subject, state, key });
         }
     })
     .await?;
     Ok(found)
+}
+
+/// Looks credentials up at the coordinator. Returns `None` if they must be found by [`each_credential`].
+pub(super) async fn unsigned_rows(
+    client: &ApiClient,
+    keys: &[Lookup],
+) -> Result<Option<Vec<HolderRow>>, DirectoryError> {
+    match look_up(client, keys).await {
+        Err(error) if lacks_directory(&error) => Ok(None),
+        found => Ok(Some(found?.concat())),
+    }
+}
+
+/// Returns true if a coordinator responds, but not from the directory: it or its nodes may be older, or have just started.
+pub(super) const fn lacks_directory(error: &DirectoryError) -> bool {
+    matches!(
+        error,
+        DirectoryError::Unsupported
+            | DirectoryError::Indexing
+            | DirectoryError::Api(ApiError::Problem(_) | ApiError::Unexpected { status: 404, .. })
+    )
+}
+
+/// Returns a credential's key, if that is an RSA key.
+pub(super) fn rsa_key_of(view: &CredentialView) -> Option<PublicKey> {
+    match PublicKeyBytes::of_rsa(view.public_key_package.as_ref()?.as_slice())? {
+        PublicKeyBytes::Rsa(modulus) => PublicKey::from_modulus(&modulus).ok(),
+        PublicKeyBytes::Ed25519(_) => None,
+    }
 }
 
 /// Goes through all credentials of the cluster, a page at a time.

@@ -13,6 +13,7 @@ use warifu_pki::CertificateError;
 use warifu_protocol::{CertificateHash, SubjectFieldsError};
 use warifu_sheet::{LineFault, ListError, RowFault};
 
+use crate::directory::DirectoryError;
 use crate::facts::FactsError;
 use crate::orders::OrderError;
 use crate::rsa_keys::RsaKeyError;
@@ -71,6 +72,12 @@ pub enum CredentialError {
     Connection(#[from] ConnectionError),
     #[error(transparent)]
     Api(#[from] ApiError),
+}
+
+impl From<DirectoryError> for CredentialError {
+    fn from(error: DirectoryError) -> Self {
+        if let DirectoryError::Api(error) = error { Self::Api(error) } else { Self::Facts(error.into()) }
+    }
 }
 
 impl CredentialError {

@@ -2,23 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::{ApiClient, ApiError, CredentialView, RevocationsBody};
+use warifu_api::{ApiClient, ApiError, Open, RevocationsBody};
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
-use warifu_protocol::{Blob, Name, UnixMillis};
-use warifu_threshold::PublicKeyBytes;
+use warifu_protocol::{Blob, Name, Sha256, UnixMillis};
 
-use super::enrol::each_credential;
+use super::enrol::{each_credential, rsa_key_of, unsigned_rows};
+use crate::directory::{DirectoryError, Lookup};
 use crate::rsa_keys::{KeyFault, KeyReason, KeyToImport, KnownCredential, PathCertificate};
 
 /// The cluster's credentials, as far as an import depends on them.
 #[derive(Default)]
 pub(super) struct Known {
-    /// The moduli of all RSA keys.
-    pub(super) moduli: Vec<Vec<u8>>,
-    /// The owner of each modulus.
-    owners: Vec<KnownCredential>,
+    by_key: BTreeMap<Sha256, KnownCredential>,
     /// Credentials that are not destroyed.
     by_holder: BTreeMap<Name, Held>,
 }
@@ -28,29 +25,44 @@ struct Held {
     credential: KnownCredential,
     /// True while its key is being generated or dealt.
     is_pending: bool,
-    /// The index of its modulus, if it is an RSA key.
-    modulus: Option<usize>,
+    /// The identifier of its key, at least if that is an RSA key.
+    key: Option<Sha256>,
     has_certificate: bool,
 }
 
 impl Known {
-    pub(super) async fn fetch(client: &ApiClient) -> Result<Self, ApiError> {
-        let mut known = Self::default();
-        each_credential(client, |view| known.add(&view)).await?;
+    /// Looks up the credentials of these keys, of their holders, and of the `others`.
+    pub(super) async fn fetch(
+        client: &ApiClient,
+        keys: &[KeyToImport],
+        others: &[Sha256],
+    ) -> Result<Self, DirectoryError> {
+        let own = keys.iter().flat_map(|key| [Lookup::Holder(key.holder.clone()), Lookup::Key(key.id())]);
+        let (lookups, mut known) =
+            (Vec::from_iter(own.chain(others.iter().copied().map(Lookup::Key))), Self::default());
+        if let Some(rows) = unsigned_rows(client, &lookups).await? {
+            for row in rows {
+                let credential =
+                    KnownCredential { credential: row.credential, state: Open::Known(row.state), holder: row.holder };
+                let (is_pending, has_certificate) = (row.key.is_none(), row.certificate.is_some());
+                known.add(Held { credential, is_pending, key: row.key, has_certificate });
+            }
+            return Ok(known);
+        }
+        each_credential(client, |view| {
+            let key = rsa_key_of(&view).map(|key| Sha256::new(key.id().0));
+            let credential = KnownCredential { credential: view.credential, state: view.state, holder: view.holder };
+            let (is_pending, has_certificate) = (view.public_key_package.is_none(), view.certificate.is_some());
+            known.add(Held { credential, is_pending, key, has_certificate });
+        })
+        .await?;
         Ok(known)
     }
 
-    fn add(&mut self, view: &CredentialView) {
-        let credential =
-            KnownCredential { credential: view.credential, state: view.state.clone(), holder: view.holder.clone() };
-        let modulus = modulus_of(view).map(|modulus| {
-            self.moduli.push(modulus);
-            self.owners.push(credential.clone());
-            self.moduli.len() - 1
-        });
-        if view.state != CredentialState::Destroyed {
-            let (is_pending, has_certificate) = (view.public_key_package.is_none(), view.certificate.is_some());
-            self.by_holder.insert(view.holder.clone(), Held { credential, is_pending, modulus, has_certificate });
+    fn add(&mut self, held: Held) {
+        self.by_key.extend(held.key.map(|key| (key, held.credential.clone())));
+        if held.credential.state != CredentialState::Destroyed {
+            self.by_holder.insert(held.credential.holder.clone(), held);
         }
     }
 
@@ -61,8 +73,7 @@ impl Known {
 
     /// Returns true if the holder's credential has this key already.
     pub(super) fn has(&self, key: &KeyToImport) -> bool {
-        let place = self.by_holder.get(&key.holder).and_then(|held| held.modulus);
-        place.is_some_and(|place| self.moduli[place] == key.key.modulus())
+        self.by_holder.get(&key.holder).is_some_and(|held| held.key == Some(key.id()))
     }
 
     /// Returns true if the holder's credential has this key, and a certificate for it.
@@ -70,11 +81,13 @@ impl Known {
         self.has(key) && self.by_holder.get(&key.holder).is_some_and(|held| held.has_certificate)
     }
 
-    /// The fault of a key that shares a prime factor with one of [`Self::moduli`].
-    pub(super) fn shared_prime(&self, key: &KeyToImport) -> Option<KeyFault> {
-        let owner = self.owners.get(key.shares_prime_with?)?;
-        let reason = KeyReason::PrimeInCluster { owner: owner.clone() };
-        Some(KeyFault::file(&key.source, reason))
+    /// The fault of a key that shares a prime factor with another.
+    pub(super) fn shared_prime(&self, key: &KeyToImport, other: Sha256) -> KeyFault {
+        let reason = match self.by_key.get(&other) {
+            Some(owner) => KeyReason::PrimeInCluster { owner: owner.clone() },
+            None => KeyReason::PrimeOfEarlierKey { key: other },
+        };
+        KeyFault::file(&key.source, reason)
     }
 
     /// The faults of a key or a holder that another credential has.
@@ -82,9 +95,7 @@ impl Known {
         if self.has(key) {
             return Vec::new();
         }
-        let modulus = key.key.modulus();
-        let owner = self.moduli.iter().position(|other| *other == modulus).map(|place| &self.owners[place]);
-        let of_key = owner.map(|owner| KeyReason::KeyInCluster { owner: owner.clone() });
+        let of_key = self.by_key.get(&key.id()).map(|owner| KeyReason::KeyInCluster { owner: owner.clone() });
         let of_holder = self.by_holder.get(&key.holder).map(|held| {
             if held.is_pending {
                 KeyReason::HolderPending { held: held.credential.clone() }
@@ -93,14 +104,6 @@ impl Known {
             }
         });
         of_key.into_iter().chain(of_holder).map(|reason| KeyFault::file(&key.source, reason)).collect()
-    }
-}
-
-/// The modulus of a credential's key, if that is an RSA key.
-pub(super) fn modulus_of(view: &CredentialView) -> Option<Vec<u8>> {
-    match PublicKeyBytes::of_rsa(view.public_key_package.as_ref()?.as_slice())? {
-        PublicKeyBytes::Rsa(modulus) => Some(modulus),
-        PublicKeyBytes::Ed25519(_) => None,
     }
 }
 

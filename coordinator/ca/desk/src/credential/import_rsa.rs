@@ -9,11 +9,12 @@ use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
-use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, SubjectFields};
+use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, Sha256, SubjectFields};
 
 use super::error::CredentialError;
 use super::import_checks::{Known, check_certificate, check_revocation};
 use super::import_report::{ImportedFile, Standing, standings};
+use super::known_keys::KnownKeys;
 use crate::Remedy;
 use crate::orders::Desk;
 use crate::progress::{Activity, Progress};
@@ -27,6 +28,8 @@ pub enum ClusterCheck {
     /// A coordinator is asked if one responds. Without one, a certificate from a CA that is not pinned here is a fault
     /// if `roster_is_current`, and otherwise a warning.
     Optional { roster_is_current: bool },
+    /// As `Optional` with a current roster, and no order follows.
+    DryRun,
 }
 
 /// The result of checking the files of an import.
@@ -57,26 +60,49 @@ pub async fn examine(
     check: ClusterCheck,
     progress: &dyn Progress,
 ) -> Result<Examination, CredentialError> {
-    let (client, mut known) = match survey(desk, progress).await {
-        Ok((client, known)) => (Some(client), known),
-        Err(error) if check == ClusterCheck::Required => return Err(error),
-        Err(error) => {
-            progress.warn(&format!("NOT CHECKED against the cluster's credentials and CRLs: {}", chain(&error)));
-            (None, Known::default())
+    let unchecked = |error: CredentialError| {
+        if check == ClusterCheck::Required {
+            return Err(error);
         }
+        progress.warn(&format!("NOT CHECKED against the cluster's credentials and CRLs: {}", chain(&error)));
+        Ok(())
     };
-    let KeyBatch { mut keys, mut faults, store } = files.read(holder, subject, &known.moduli, progress)?;
-    faults.extend(keys.iter().filter_map(|key| known.shared_prime(key)));
+    let memory = desk.sites().ok().and_then(|sites| sites.memory());
+    let mut known_keys = KnownKeys::load(memory.map(|memory| memory.keys_file(desk.cluster.cluster)), progress);
+    let (mut client, current) = match survey(desk, &mut known_keys, progress).await {
+        Ok((client, current)) => (Some(client), current),
+        Err(error) => unchecked(error).map(|()| (None, None))?,
+    };
+    let moduli = known_keys.moduli();
+    if !moduli.is_empty() {
+        progress.note(&format!(
+            "{} imported key(s) have no hashes on this machine, and are compared by modulus",
+            moduli.len()
+        ));
+    }
+    let KeyBatch { mut keys, mut faults, store } = files.read(holder, subject, &moduli, progress)?;
+    let (shared, mut known) = (known_keys.shared_primes(&keys), Known::default());
+    if let Some(online) = client.take() {
+        let _activity = Activity::start(progress, "looking for holders who have a credential already");
+        match Known::fetch(&online, &keys, &Vec::from_iter(shared.iter().flatten().copied())).await {
+            Ok(found) => (client, known) = (Some(online), found),
+            Err(error) => unchecked(error.into())?,
+        }
+    }
+    faults.extend(keys.iter().zip(shared).filter_map(|(key, other)| Some(known.shared_prime(key, other?))));
     if let (Some(client), ClusterCheck::Required) = (&client, check) {
         await_earlier_run(client, &mut known, &keys, progress).await?;
     }
     faults.extend(keys.iter().flat_map(|key| known.conflicts(key)));
     let to_certify: Vec<&KeyToImport> = keys.iter().filter(|key| !known.has_certified(key)).collect();
-    let knows_anchors = client.is_some() || check == ClusterCheck::Optional { roster_is_current: true };
-    faults.extend(certificate_faults(&to_certify, client.as_ref(), desk, knows_anchors, progress).await);
+    let knows_anchors = client.is_some() || check != ClusterCheck::Optional { roster_is_current: false };
+    let current = current.as_ref().unwrap_or(desk);
+    faults.extend(certificate_faults(&to_certify, client.as_ref(), current, knows_anchors, progress).await);
 
     let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(KeyFault::faulty_file).collect();
     keys.retain(|key| !faulty_files.contains(&key.source));
+    known_keys.keep_hashes(&keys, check != ClusterCheck::DryRun);
+    known_keys.save(progress);
     let (listed, mut new): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| known.has(key));
     let (mut imported, mut imported_are_in_use) = (Vec::new(), true);
     if !listed.is_empty() {
@@ -91,6 +117,10 @@ pub async fn examine(
 }
 
 impl KeyToImport {
+    pub(super) fn id(&self) -> Sha256 {
+        Sha256::new(self.key.id().0)
+    }
+
     /// Gives the key a new credential identifier, and returns it as an order names it.
     #[must_use]
     pub fn enrol(&self) -> KeyToDeal {
@@ -101,11 +131,17 @@ impl KeyToImport {
     }
 }
 
-async fn survey(desk: &Desk, progress: &dyn Progress) -> Result<(ApiClient, Known), CredentialError> {
+/// Updates the known keys. Returns the client, and the desk with the current roster if that can be had.
+async fn survey(
+    desk: &Desk,
+    keys: &mut KnownKeys,
+    progress: &dyn Progress,
+) -> Result<(ApiClient, Option<Desk>), CredentialError> {
     let client = desk.connection.client()?;
-    let _activity = Activity::start(progress, "looking for holders who have a credential already");
-    let known = Known::fetch(&client).await?;
-    Ok((client, known))
+    let _activity = Activity::start(progress, "reading the cluster's public keys");
+    let current = desk.refreshed().await.ok();
+    keys.update(&client, current.as_ref().map(|desk| desk.cluster.revision())).await?;
+    Ok((client, current))
 }
 
 /// Waits until the cluster has abandoned the keys of these holders that an earlier run left unfinished.
@@ -120,7 +156,7 @@ async fn await_earlier_run(
     let until = Instant::now() + GIVEN_UP_WITHIN;
     while keys.iter().any(|key| known.is_pending(key)) && Instant::now() < until {
         tokio::time::sleep(PAUSE).await;
-        *known = Known::fetch(client).await?;
+        *known = Known::fetch(client, keys, &[]).await?;
     }
     Ok(())
 }
@@ -133,8 +169,7 @@ async fn certificate_faults(
     knows_anchors: bool,
     progress: &dyn Progress,
 ) -> Vec<KeyFault> {
-    let current = if client.is_some() { desk.refreshed().await.ok() } else { None };
-    let pinned = current.as_ref().unwrap_or(desk).cluster.anchors.iter();
+    let pinned = desk.cluster.anchors.iter();
     let signing = pinned.filter(|entry| entry.kind == AnchorKind::HpkiSigning);
     let anchors: Vec<_> = signing.filter_map(|entry| warifu_pki::TrustAnchor::from_entry(entry).ok()).collect();
     let (mut faults, mut lookups) = (Vec::new(), Vec::new());

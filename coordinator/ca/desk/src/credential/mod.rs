@@ -6,6 +6,7 @@ mod error;
 mod import_checks;
 mod import_report;
 mod import_rsa;
+mod known_keys;
 mod seed;
 
 pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
@@ -15,4 +16,6 @@ pub use error::CredentialError;
 pub(crate) use import_checks::check_certificate;
 pub use import_report::{ImportedFile, Standing, standings};
 pub use import_rsa::{ClusterCheck, Examination, examine};
+#[cfg(test)]
+pub(crate) use known_keys::KnownKeys;
 pub use seed::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};

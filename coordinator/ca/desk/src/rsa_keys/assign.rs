@@ -97,6 +97,7 @@ pub(super) fn assign(
             holder: claim.holder,
             subject,
             key: key.public,
+            primes: key.primes,
             shares_prime_with: key.shares_prime_with,
             renewal: chosen.and_then(|chosen| chosen.renewal),
             certificate: certificate.map(blob),

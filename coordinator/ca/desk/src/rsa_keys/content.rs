@@ -33,6 +33,9 @@ pub(super) struct Content {
     pub(super) certificates: Vec<Vec<u8>>,
 }
 
+/// Makes the hash of a prime differ from any secret that other software derives from it. Kept hashes depend on it.
+const PRIME_TAG: &[u8] = b"warifu-prime-hash-v1";
+
 /// An RSA key that the cluster supports.
 pub(super) struct RsaKey {
     pub(super) secret: SecretKey,
@@ -132,7 +135,8 @@ impl Content {
         let secret = SecretKey::from_der(pkcs1)?;
         let read = RsaPrivateKey::from_der(pkcs1)
             .map_err(|_| KeyFileError::Damaged { what: FilePart::Structure("RSA PRIVATE KEY") })?;
-        let primes = [read.prime1, read.prime2].map(|prime| Sha256::digest(prime.as_bytes()).into());
+        let primes = [read.prime1, read.prime2]
+            .map(|prime| Sha256::new_with_prefix(PRIME_TAG).chain_update(prime.as_bytes()).finalize().into());
         self.keys.push(RsaKey { secret, primes });
         Ok(())
     }

@@ -45,6 +45,8 @@ pub struct KeyToImport {
     pub subject: SubjectFields,
     /// The public key. The private key has passed every check that needs no other key.
     pub key: PublicKey,
+    /// Hashes of its two primes.
+    pub(crate) primes: [[u8; 32]; 2],
     /// The index of a known modulus that shares a prime factor with this key.
     pub shares_prime_with: Option<usize>,
     /// The start of validity of a renewed certificate in these files that is not valid yet.

@@ -7,7 +7,7 @@ use warifu_api::Open;
 use warifu_client::error::chain;
 use warifu_pki::{CertificateError, PathError, SigningCertificateError, SubjectMismatch};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Name, ParseNameError, SubjectFields, UnixMillis};
+use warifu_protocol::{CredentialId, Name, ParseNameError, Sha256, SubjectFields, UnixMillis};
 use warifu_sheet::RowFault;
 
 use super::error::KeyFileError;
@@ -48,6 +48,8 @@ pub enum KeyReason {
     SameHolder { other: PathBuf },
     #[error("its key shares a prime factor with the key of {owner} of holder {}, {REPLACE_BOTH}", owner.holder)]
     PrimeInCluster { owner: KnownCredential },
+    #[error("its key shares a prime factor with the key {key} of an earlier import, {REPLACE_BOTH}")]
+    PrimeOfEarlierKey { key: Sha256 },
     #[error("its key already belongs to {owner} of holder {}, and a key can be imported only once", owner.holder)]
     KeyInCluster { owner: KnownCredential },
     #[error("holder {} has {held}, whose key is not ready yet: try again in a few minutes", held.holder)]

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{RawQuery, Request, State};
+use axum::extract::{Path, RawQuery, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
-    CsrAnswer, FactsAnswer, GenerationAnswer, OrderAnswer, OriginsAnswer, RosterAnswer, RosterConsentsAnswer,
-    StopReport, StopReportState, paths,
+    CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, OrderAnswer,
+    OriginsAnswer, RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -24,8 +24,8 @@ use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, Command, Consent, InboxPage, LogEntry, NodeSigned, Order, Receipt, Sha256, StopCommand, StoreId, Threshold,
-    chain_hash,
+    BootId, Command, Consent, CredentialId, InboxPage, LogEntry, NodeSigned, Order, Receipt, Sha256, StopCommand,
+    StoreId, Threshold, chain_hash,
 };
 use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
 
@@ -41,6 +41,7 @@ pub(super) struct Script {
     pub(super) served: Vec<Order>,
     pub(super) consents: Vec<NodeSigned<Consent>>,
     pub(super) facts: Facts,
+    pub(super) has_directory: bool,
     pub(super) csr: Option<CsrAnswer>,
     pub(super) proofs: Vec<OriginProof>,
     pub(super) queue: GenerationStatus,
@@ -94,6 +95,7 @@ impl Coordinator {
             served,
             consents: Vec::new(),
             facts: Facts::Relayed,
+            has_directory: true,
             csr: None,
             proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
             queue: GenerationStatus::default(),
@@ -107,7 +109,17 @@ impl Coordinator {
             Json(RosterConsentsAnswer { consents: script.lock().consents.clone(), next: None })
         };
         let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
-            Json(answer(&script.lock().store, &HolderIndex::default(), &query).expect("a state"))
+            let Script { store, has_directory, .. } = &*script.lock();
+            has_directory
+                .then(|| Json(answer(store, &index_of(store), &query).expect("a state")))
+                .ok_or(StatusCode::NOT_FOUND)
+        };
+        let credentials = async |State(script): Shared| {
+            Json(CredentialsAnswer { credentials: views(&script.lock().store), next: None })
+        };
+        let credential = async |State(script): Shared, Path(id): Path<CredentialId>| {
+            let found = views(&script.lock().store).into_iter().find(|view| view.credential == id);
+            Json(found.map(|credential| CredentialAnswer { credential }))
         };
         let count = async |State(script): Shared, request: Request, next: Next| {
             script.lock().calls.push(request.uri().path().to_owned());
@@ -117,6 +129,8 @@ impl Coordinator {
             .route(paths::ROSTER, get(roster))
             .route(paths::ROSTER_CONSENTS, get(consents))
             .route(paths::DIRECTORY, post(directory))
+            .route(paths::CREDENTIALS, get(credentials))
+            .route(paths::CREDENTIAL, get(credential))
             .route(paths::FACTS, post(facts))
             .route(paths::ORDERS, post(order))
             .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
@@ -144,6 +158,19 @@ impl Coordinator {
     }
 }
 
+fn index_of(store: &MemoryStore) -> HolderIndex {
+    let mut index = HolderIndex::default();
+    while !index.is_complete() {
+        index.build(store).expect("a state");
+    }
+    index
+}
+
+fn views(store: &MemoryStore) -> Vec<CredentialView> {
+    let (all, stores) = (store.credentials(None, 1_000).expect("a state"), store.store_numbers().expect("a state"));
+    all.iter().map(|(id, record)| record.view(*id, &stores).into()).collect()
+}
+
 async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Result<Json<FactsAnswer>, StatusCode> {
     let mode = script.lock().facts;
     match mode {
@@ -153,11 +180,7 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
         Facts::OfAnotherNonce => query.nonce = warifu_protocol::Challenge::new([0; 32]),
     }
     let script = script.lock();
-    let mut index = HolderIndex::default();
-    while !index.is_complete() {
-        index.build(&script.store).expect("a state");
-    }
-    let answers = answer_all(&script.store, &index, &query.questions).expect("a state");
+    let answers = answer_all(&script.store, &index_of(&script.store), &query.questions).expect("a state");
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
     let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))

@@ -1,6 +1,7 @@
 //! The desk against coordinators that serve a real registry, truly or not.
 
 mod coordinator;
+mod imports;
 mod origins;
 mod results;
 mod rosters;

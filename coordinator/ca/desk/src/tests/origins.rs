@@ -22,7 +22,7 @@ use crate::inbox::Inbox;
 use crate::orders::{OrderError, await_generated};
 use crate::{Request, Silent, StopWait};
 
-fn holder(number: u8) -> Enrolment {
+pub(super) fn holder(number: u8) -> Enrolment {
     let subject = SubjectFields::new("JP", None, "Hanako Iryo", number.to_string()).expect("a subject");
     Enrolment { credential: CredentialId::new([number; 16]), holder: name(&format!("dr-{number}")), subject }
 }

@@ -50,8 +50,12 @@ pub(super) async fn import_rsa(
     let desk = order.desk()?;
     let deals = !order.may_wait() && !mode.dry_run;
     // An order that is written without a coordinator may be for CAs that were pinned after the genesis.
-    let roster_is_current = order.roster.is_some() || mode.dry_run;
-    let check = if deals { ClusterCheck::Required } else { ClusterCheck::Optional { roster_is_current } };
+    let optional = ClusterCheck::Optional { roster_is_current: order.roster.is_some() };
+    let check = match (deals, mode.dry_run) {
+        (true, _) => ClusterCheck::Required,
+        (false, true) => ClusterCheck::DryRun,
+        (false, false) => optional,
+    };
     let Examination { new, imported: before, imported_are_in_use, faults, faulty_files, store, is_online } =
         examine(&desk, &files.files(), owner, check, &console).await?;
     let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();

@@ -29,9 +29,10 @@ use crate::cluster::commands::{Desk, Ended};
 use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
-const OTHER_ROUTES: [(&[&str], &str); 6] = [
+const OTHER_ROUTES: [(&[&str], &str); 7] = [
     (&[paths::ORIGINS], "forged in `warifu_desk::tests::origins`, which need not wait for a key"),
     (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::CONSENT_RULE, paths::OPENAPI], "display only"),
+    (&[paths::CREDENTIALS], "display, and the moduli that only add refusals to an import"),
     (&[paths::OBJECT_VERSION], "used only where the result is called unverified"),
     (&[paths::ROSTER_CONSENTS], "forged in the tests of `warifu_desk::facts`, as it needs a replaced store"),
     (&[paths::AUDIT], "each node signs its answer, and nothing changes"),
