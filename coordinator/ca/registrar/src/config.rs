@@ -113,6 +113,14 @@ pub(crate) struct LicenceSettings {
 pub(crate) struct CaSettings {
     pub(crate) directory: PathBuf,
     pub(crate) command: Option<Vec<String>>,
+    /// The number of applications whose certificates are fetched at the same time.
+    #[serde(default = "default_workers")]
+    pub(crate) workers: u16,
+}
+
+/// A command such as `openssl ca` damages its database if it runs twice at once.
+const fn default_workers() -> u16 {
+    1
 }
 
 /// A portal may take a weekend to forward an application.
@@ -180,6 +188,7 @@ impl Config {
         // Less than the shortest retention, so that an erased application cannot be replayed.
         within("application_days", self.application_days, 1..=90)?;
         within("crl_hours", self.crl_hours, 1..=31 * 24)?;
+        within("ca.workers", self.ca.workers, 1..=WORKERS_MAX)?;
         self.keys.suite.parse::<Suite>().map_err(|error| format!("`keys.suite` is invalid: {error}"))?;
         let keys: BTreeSet<SpkiHash> = self.clients.iter().map(|client| client.spki).collect();
         let lacks = |command: &Vec<String>, word: &str| !command.iter().any(|argument| argument.contains(word));
@@ -207,6 +216,8 @@ impl Config {
 }
 
 const WHAT: &str = "registrar configuration";
+/// The workers share a page of 100 applications, so more would mostly be idle.
+const WORKERS_MAX: u16 = 32;
 const CONFIG_BYTES_MAX: usize = 1024 * 1024;
 /// Long enough for a request that must wait for a leader election.
 const COORDINATOR_DEADLINE: Duration = Duration::from_secs(15);

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use tokio::task::block_in_place;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
@@ -58,21 +60,41 @@ async fn pass(registrar: &Registrar, checks: bool, failed: &mut BTreeMap<Sha256,
         }
         let cluster = registrar.cluster().await?;
         let dossiers = if checks { registrar.check(page.applications, &cluster).await? } else { page.applications };
-        for (dossier, need) in registrar.follow(&dossiers, &cluster).await? {
+        let (mut jobs, cluster) = (Vec::new(), &cluster);
+        for (dossier, need) in registrar.follow(&dossiers, cluster).await? {
             let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, &dossier));
             match need {
                 Need::Certificate(_) if failed.contains_key(&id) => {}
                 Need::Certificate(row) => {
-                    if !certify(registrar, dossier, &row, &cluster).await? {
-                        failed.insert(id, Instant::now());
-                    }
+                    jobs.push(async move { Ok((id, certify(registrar, dossier, &row, cluster).await?)) });
                 }
                 Need::Orders(_) => exchange.clear(),
                 _ => exchange.withdraw_csr(),
             }
         }
+        let note = |(id, is_fine): (Sha256, bool)| failed.extend((!is_fine).then(|| (id, Instant::now())));
+        run_together(jobs, registrar.config.ca.workers.into(), note).await?;
     }
     Ok(())
+}
+
+/// Runs at most `workers` jobs at a time. After an error it starts no more, but lets the others end: a CA whose command is
+/// killed may have issued a certificate that nobody receives.
+async fn run_together<T>(
+    jobs: Vec<impl Future<Output = Result<T, Failure>>>,
+    workers: usize,
+    mut take: impl FnMut(T),
+) -> Result<(), Failure> {
+    let (mut waiting, mut outcome) = (jobs.into_iter(), Ok(()));
+    let mut running: FuturesUnordered<_> = waiting.by_ref().take(workers).collect();
+    while let Some(result) = running.next().await {
+        let result = result.map(&mut take);
+        outcome = outcome.and(result);
+        if outcome.is_ok() {
+            running.extend(waiting.next());
+        }
+    }
+    outcome
 }
 
 /// Gets one application's certificate. Returns false if the CA's command failed.
@@ -163,5 +185,31 @@ pub(crate) async fn upkeep(registrar: &Registrar) {
             Err(error) => tracing::error!(%error, "cannot erase the applications that are due"),
         }
         tokio::time::sleep(UPKEEP_PAUSE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn workers_run_together_and_an_error_kills_none() {
+        for (failing, expected) in [(None, 20), (Some(0), 7)] {
+            let (running, most, mut ended) = (Cell::new(0), Cell::new(0), 0);
+            let job = async |number| {
+                if Some(number) == failing {
+                    return Err(Failure::Unavailable("no coordinator responds".into()));
+                }
+                running.set(running.get() + 1);
+                most.set(most.get().max(running.get()));
+                tokio::task::yield_now().await;
+                running.set(running.get() - 1);
+                Ok(())
+            };
+            let outcome = run_together((0..20).map(&job).collect(), 8, |()| ended += 1).await;
+            assert_eq!((outcome.is_ok(), ended, most.get()), (failing.is_none(), expected, expected.min(8)));
+        }
     }
 }

@@ -314,9 +314,12 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
         bare.err,
         shown.err
     );
-    for (officer, orders) in [(SECURITY_OFFICERS[1], 1), (OPERATORS[0], 8), (OPERATORS[1], 2)] {
+    let (all, one) = ("continue", "continue --limit 1");
+    for (officer, line, orders) in
+        [(SECURITY_OFFICERS[1], all, 1), (OPERATORS[0], one, 4), (OPERATORS[0], one, 4), (OPERATORS[1], all, 2)]
+    {
         office.crash().await?;
-        ensure!(office.signs(officer, "continue")? == orders, "officer {officer}");
+        ensure!(office.signs(officer, line)? == orders, "officer {officer}");
     }
     office.all_are_done().await?;
 

@@ -14,6 +14,7 @@ mod error;
 mod grounds;
 mod orders;
 mod outcome;
+mod parts;
 mod registrar;
 mod sitting;
 mod survey;

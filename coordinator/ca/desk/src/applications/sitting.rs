@@ -1,6 +1,7 @@
 //! One use of an officer's key for any number of applications.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 
 use warifu_application::{Dossier, Doubt, Leftover, RegistrarError, SignedDecision, Stage, Verdict};
@@ -15,6 +16,7 @@ use super::error::ApplicationError;
 use super::grounds::ground;
 use super::orders::{APPLICATION_HELD, APPLICATION_REFUSED, Agenda, Planner, Selection};
 use super::outcome::{LeftOut, Outcome, about};
+use super::parts::Part;
 use super::registrar::Registrar;
 use super::survey::{Survey, needs, withdrawals};
 use super::terms::Terms;
@@ -33,13 +35,18 @@ pub struct Sitting {
     verdicts: BTreeMap<Sha256, Verdict>,
     agenda: Agenda,
     left_out: Vec<LeftOut>,
+    later: usize,
 }
 
 /// The time for the next certificate to arrive. Applications that are later wait for another sitting.
 const CERTIFICATE_DEADLINE: Duration = Duration::from_secs(60);
 /// The time for keys that the sites are generating. A long queue takes hours, so the others wait for another sitting.
 const KEYS_DEADLINE: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(700);
+/// The pause between two readings of the applications grows with their number, so the registrar serves about one page a second.
+const PAUSE_PER_APPLICATION: Duration = Duration::from_millis(7);
+const PAUSE_MIN: Duration = Duration::from_millis(700);
+/// Well within the deadlines.
+const PAUSE_MAX: Duration = Duration::from_secs(20);
 /// Applications that one line about waiting names.
 const NAMED_MAX: usize = 5;
 
@@ -103,6 +110,36 @@ impl Sitting {
         })
     }
 
+    /// As [`Self::accept_passed`], for at most `limit` applications. Those that cannot be accepted hold up no others.
+    pub async fn accept_some(
+        inbox: Inbox,
+        registrar: Registrar,
+        mut dossiers: Vec<Dossier>,
+        limit: NonZeroUsize,
+        officer: &OfficerEntry,
+    ) -> Result<Self, ApplicationError> {
+        dossiers.sort_by_key(|dossier| !dossier.has_passed());
+        let (mut rest, mut skipped) = (dossiers.into_iter(), None);
+        loop {
+            let part = rest.by_ref().take(limit.get()).collect();
+            let sitting = Self::accept_passed(inbox.clone(), registrar.clone(), part, officer).await?.after(skipped);
+            if !sitting.is_empty() || rest.len() == 0 {
+                return Ok(Self { later: rest.len(), ..sitting });
+            }
+            skipped = Some(sitting);
+        }
+    }
+
+    /// Takes over the remarks of a sitting that had nothing to sign.
+    fn after(mut self, skipped: Option<Self>) -> Self {
+        let Some(skipped) = skipped else { return self };
+        self.left_out.extend(skipped.left_out);
+        for (reason, ids) in skipped.agenda.waiting {
+            self.agenda.waiting.entry(reason).or_default().extend(ids);
+        }
+        self
+    }
+
     async fn of(
         inbox: Inbox,
         registrar: Registrar,
@@ -115,7 +152,16 @@ impl Sitting {
         let has_grounds = |dossier: &&Dossier| !dossier.decisions.is_empty() || !dossier.doubts.is_empty();
         agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
         let dossiers = survey.unblocked().cloned().collect();
-        Ok(Self { inbox, registrar, dossiers, decides: false, verdicts: BTreeMap::new(), agenda, left_out: Vec::new() })
+        Ok(Self {
+            inbox,
+            registrar,
+            dossiers,
+            decides: false,
+            verdicts: BTreeMap::new(),
+            agenda,
+            left_out: Vec::new(),
+            later: 0,
+        })
     }
 
     /// Prepares the refusal of applications, whoever has signed them, and the withdrawal of what they have begun. A refusal
@@ -142,7 +188,7 @@ impl Sitting {
             dossiers.iter().map(|dossier| (dossier.id(), Verdict::Refuse { reason: reason.clone() })).collect();
         let (items, needs) = (inbox.list(Scope::All).await?, withdrawals(&inbox, &mut dossiers).await);
         let agenda = Planner::new(&inbox, officer, &items, Selection::Named).plan_refusals(&dossiers, &needs).await?;
-        Ok(Self { inbox, registrar, dossiers, decides: true, verdicts, agenda, left_out: Vec::new() })
+        Ok(Self { inbox, registrar, dossiers, decides: true, verdicts, agenda, left_out: Vec::new(), later: 0 })
     }
 
     /// Prepares the next orders of the decided applications, after waiting for the certificates that are on their way.
@@ -154,17 +200,50 @@ impl Sitting {
         officer: &OfficerEntry,
         progress: &dyn Progress,
     ) -> Result<Self, ApplicationError> {
-        let (Terms { suite, at_sites, .. }, keys_until) = (registrar.terms().await?, Instant::now() + KEYS_DEADLINE);
+        let selection = if only.is_empty() { Selection::All } else { Selection::Named };
+        Self::resume_part(inbox, registrar, &Part::of(only), selection, Instant::now(), officer, progress).await
+    }
+
+    /// As [`Self::resume`], for the first `limit` applications among which the officer has something to sign. The other
+    /// applications of their orders come with them.
+    pub async fn resume_some(
+        inbox: Inbox,
+        registrar: Registrar,
+        limit: NonZeroUsize,
+        officer: &OfficerEntry,
+        progress: &dyn Progress,
+    ) -> Result<Self, ApplicationError> {
+        let mut rest = Part::divide(&inbox, &registrar.client, limit).await?.into_iter();
+        let (began, mut skipped) = (Instant::now(), None);
+        loop {
+            let part = rest.next().unwrap_or_else(|| Part::of(&[]));
+            let sitting =
+                Self::resume_part(inbox.clone(), registrar.clone(), &part, Selection::All, began, officer, progress);
+            let sitting = sitting.await?.after(skipped);
+            if !sitting.is_empty() || rest.len() == 0 {
+                return Ok(Self { later: rest.map(|part| part.ids.len()).sum(), ..sitting });
+            }
+            skipped = Some(sitting);
+        }
+    }
+
+    async fn resume_part(
+        inbox: Inbox,
+        registrar: Registrar,
+        part: &Part,
+        selection: Selection,
+        began: Instant,
+        officer: &OfficerEntry,
+        progress: &dyn Progress,
+    ) -> Result<Self, ApplicationError> {
+        let (Terms { suite, at_sites, .. }, keys_until) = (registrar.terms().await?, began + KEYS_DEADLINE);
         let activity = Activity::start(progress, "reading the applications");
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
-        let is_named = |dossier: &Dossier| only.is_empty() || only.contains(&dossier.id());
-        let mut stored = registrar.client.all(&Stage::RUNNING).await?;
+        let stored = part.read(&registrar.client, &Stage::RUNNING).await?;
         stored.warnings().for_each(|warning| progress.warn(&warning.en));
-        stored.applications.retain(is_named);
         registrar.client.check(&stored.applications).await?;
         let dossiers = loop {
-            let mut dossiers = registrar.client.dossiers(&Stage::DECIDED).await?;
-            dossiers.retain(is_named);
+            let dossiers = part.read(&registrar.client, &Stage::DECIDED).await?.applications;
             let may_come = |dossier: &&Dossier| dossier.issued.is_none() && dossier.problem.is_none();
             let uncertified: Vec<Dossier> = dossiers.iter().filter(may_come).cloned().collect();
             let needs = needs(&inbox, suite, &uncertified).await?;
@@ -182,12 +261,11 @@ impl Sitting {
             } else {
                 format!("waiting for {coming} certificate(s) from the CA")
             });
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep((PAUSE_PER_APPLICATION * dossiers.len() as u32).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         };
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
         survey.block(|dossier| (!is_accepted(dossier)).then_some(Obstacle::NotAccepted));
-        Self::of(inbox, registrar, &survey, officer, if only.is_empty() { Selection::All } else { Selection::Named })
-            .await
+        Self::of(inbox, registrar, &survey, officer, selection).await
     }
 
     /// Returns the applications that the officer accepts or refuses, as this machine has verified them.
@@ -200,6 +278,12 @@ impl Sitting {
     #[must_use]
     pub fn left_out(&self) -> &[LeftOut] {
         &self.left_out
+    }
+
+    /// Returns the number of applications that a limit has left for another sitting.
+    #[must_use]
+    pub const fn later(&self) -> usize {
+        self.later
     }
 
     /// Returns the items of the inbox that the officer declines.
@@ -255,7 +339,12 @@ impl Sitting {
             }
             count => text!("申請 {count} 件：{ja}", "{count} applications: {en}"),
         };
-        self.agenda.waiting.iter().map(line).collect()
+        let count = self.later;
+        let later = text!(
+            "残りの申請 {count} 件は、この操作を繰り返して処理してください。",
+            "{count} further application(s) wait until you repeat this step"
+        );
+        self.agenda.waiting.iter().map(line).chain((count > 0).then_some(later)).collect()
     }
 
     /// Has the checks repeated and the decisions recorded. It then declines, approves and posts the orders, and deals the keys

@@ -115,6 +115,7 @@ fn the_sample_configuration_is_valid_and_a_wrong_setting_is_named() {
         ("keep_years = 10", "keep_years = 10\nkeep_days = 1", "keep_days"),
         ("rsa-2048", "rsa-1024", "keys.suite"),
         ("[licences]", "[licences]\ncommand = ['ask']", "not both"),
+        ("[ca]", "[ca]\nworkers = 0", "`ca.workers` must be 1 to 32"),
         ("[ca]", "[ca]\ncommand = ['certify', '{csr}']", "{certificate}"),
     ] {
         let error = office.config(|sample| sample.replace(from, to)).unwrap_err().to_string();

@@ -1,6 +1,7 @@
 //! The commands that use an officer's key. Each shows everything, asks once, and then signs.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use serde::Serialize;
@@ -67,6 +68,7 @@ impl OfficerArgs {
         &self,
         ids: &[String],
         checked: Option<&Note>,
+        limit: Option<NonZeroUsize>,
         console: Console,
     ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
@@ -74,8 +76,11 @@ impl OfficerArgs {
             let page = registrar.client.all(&[Stage::Review]).await?;
             page.warnings().for_each(|warning| console.warn(warning.en));
             let count = page.applications.len();
-            let sitting = Sitting::accept_passed(inbox, registrar, page.applications, &officer).await?;
-            if let doubtful @ 1.. = count - sitting.decided().len() - sitting.left_out().len() {
+            let sitting = match limit {
+                Some(limit) => Sitting::accept_some(inbox, registrar, page.applications, limit, &officer).await?,
+                None => Sitting::accept_passed(inbox, registrar, page.applications, &officer).await?,
+            };
+            if let doubtful @ 1.. = count - sitting.decided().len() - sitting.left_out().len() - sitting.later() {
                 console.warn(format!(
                     "{doubtful} application(s) need a person and are left out; see `warifu registrar list`"
                 ));
@@ -95,14 +100,23 @@ impl OfficerArgs {
             .await
     }
 
-    pub(super) async fn resume(&self, ids: &[String], console: Console) -> Result<(), CommandError> {
+    pub(super) async fn resume(
+        &self,
+        ids: &[String],
+        limit: Option<NonZeroUsize>,
+        console: Console,
+    ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let named = named(&registrar, ids).await?;
         for dossier in named.iter().filter(|dossier| !Stage::DECIDED.contains(&dossier.standing.stage)) {
             console.warn(format!("application {}: {}", dossier.short_id(), dossier.standing.text().en));
         }
         let only: Vec<Sha256> = named.iter().map(Dossier::id).collect();
-        self.sit(Sitting::resume(inbox, registrar, &only, &officer, &console).await?, &officer, "", console).await
+        let sitting = match limit {
+            Some(limit) => Sitting::resume_some(inbox, registrar, limit, &officer, &console).await?,
+            None => Sitting::resume(inbox, registrar, &only, &officer, &console).await?,
+        };
+        self.sit(sitting, &officer, "", console).await
     }
 
     async fn open(&self) -> Result<(Inbox, Registrar, OfficerEntry), CommandError> {

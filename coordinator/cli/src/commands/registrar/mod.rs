@@ -6,6 +6,7 @@ mod serve;
 pub(super) mod view;
 mod withdrawn;
 
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use warifu_application::{
@@ -98,6 +99,9 @@ pub(crate) enum RegistrarCommand {
         /// Accept every undecided application that passed all checks
         #[arg(long, conflicts_with_all = ["ids", "checked"])]
         all: bool,
+        /// With --all: accept at most this many, and leave the others for the next run
+        #[arg(long, value_name = "COUNT", conflicts_with = "ids")]
+        limit: Option<NonZeroUsize>,
         /// What you checked, for an application that needs a person; it is recorded under your signature
         #[arg(long, value_name = "TEXT")]
         checked: Option<Note>,
@@ -128,6 +132,9 @@ pub(crate) enum RegistrarCommand {
         /// Take only these applications, and write their orders again even if an officer declined them
         #[arg(value_name = "ID")]
         ids: Vec<String>,
+        /// Take about this many applications, and leave the others for the next run; those of one order stay together
+        #[arg(long, value_name = "COUNT", conflicts_with = "ids")]
+        limit: Option<NonZeroUsize>,
         #[command(flatten)]
         officer: Box<OfficerArgs>,
     },
@@ -206,13 +213,13 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
             let dossier = at.client()?.fresh_dossier(&id).await?;
             console.data(&dossier, || view::details(&dossier));
         }
-        RegistrarCommand::Accept { ids, checked, officer, .. } => {
-            officer.accept(&ids, checked.as_ref(), console).await?
+        RegistrarCommand::Accept { ids, limit, checked, officer, .. } => {
+            officer.accept(&ids, checked.as_ref(), limit, console).await?
         }
         RegistrarCommand::Refuse { ids, reason, officer, .. } => {
             officer.refuse(&ids, &reason.unwrap_or_else(Verdict::another_person), console).await?
         }
-        RegistrarCommand::Continue { ids, officer } => officer.resume(&ids, console).await?,
+        RegistrarCommand::Continue { ids, limit, officer } => officer.resume(&ids, limit, console).await?,
         RegistrarCommand::Export { id, out, at } => {
             let client = at.client()?;
             let id = client.dossier(&id).await?.id();

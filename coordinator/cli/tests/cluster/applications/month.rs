@@ -31,7 +31,7 @@ struct Person {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_right_people_sign() -> anyhow::Result<()> {
     let mut office = Office::open(7).await?;
-    let settings = fs::read_to_string(&office.files.config_file)?;
+    let settings = fs::read_to_string(&office.files.config_file)?.replace("[ca]", "[ca]\nworkers = 8");
     fs::write(&office.files.config_file, settings + "\n[notices]\ncommand = ['sh', '-c', 'cat >> notices']\n")?;
     office.crash().await?;
     let first = facts_change_between_steps(&office).await.context("week 1")?;
@@ -54,6 +54,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
         &["6 application(s)", "no register has confirmed"],
     )?;
     office.replace_register(&register)?;
+    let some = office.json(&office.by(SECURITY_OFFICERS[0], "accept --all --limit 4 --dry-run"))?;
+    ensure!(some["waiting"].to_string().contains("2 further application(s)"), "{some}");
 
     // One applicant has moved house, and another loses her licence while the officer reads.
     office.files.publish_crl(2, &[office.serial("b/card.signature.json")?])?;
@@ -68,7 +70,7 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     // The order for four keys is written again for three.
     office.withdraw(4)?;
     ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 2);
-    office.signs(SECURITY_OFFICERS[1], "continue")?;
+    ensure!(office.signs(SECURITY_OFFICERS[1], "continue --limit 1")? == 1, "the order stays whole");
     office.signs(OPERATORS[0], &format!("refuse {} --reason withdrawn", held.id))?;
     ensure!(office.signs(OPERATORS[0], "continue")? == 12);
 
