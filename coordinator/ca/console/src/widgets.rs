@@ -177,6 +177,6 @@ impl Paging {
 }
 
 /// Rows that a keyboard passes in reasonable time.
-const ROWS_PER_PAGE: usize = 50;
+pub(crate) const ROWS_PER_PAGE: usize = 50;
 /// Enough to tell the cards and orders of one holder apart.
 const SHORT_DIGITS: usize = 12;

@@ -1,5 +1,6 @@
 //! Holders' applications: the list, and the officer's decisions.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use axum::Router;
@@ -22,7 +23,7 @@ use crate::offers::Offer;
 use crate::orders::{after_dealing, outcome};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, Tone, banner, empty, lines, remarks, search, subtabs};
+use crate::widgets::{Paging, ROWS_PER_PAGE, Tone, banner, empty, lines, remarks, search, subtabs};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -42,8 +43,8 @@ const PARTS: [(&str, &str, &str, &[Stage]); 4] = [
     ("refused", "却下", "Refused", &[Stage::Refused]),
 ];
 
-/// Closed or found applications after which no further page is read.
-const CLOSED_ROWS: usize = 50;
+/// Applications of one sitting, whose orders one page shows. The others wait for the next sitting.
+const SITTING_MAX: NonZeroUsize = NonZeroUsize::new(1_000).expect("it is not zero");
 
 fn registrar(app: &App) -> Result<Registrar, Failure> {
     app.registrar.clone().ok_or_else(|| Failure::input(no_registrar()))
@@ -64,9 +65,7 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let (part, .., stages) = PARTS.into_iter().find(|part| part.0 == page.query.text("show")).unwrap_or(PARTS[0]);
     let words = page.query.text("q");
     let stages = if words.is_empty() { stages } else { &[] };
-    // Closed applications add up over the years, so they are read a page at a time.
-    let enough = if stages.iter().any(|stage| Stage::OPEN.contains(stage)) { usize::MAX } else { CLOSED_ROWS };
-    let found = registrar.search_all(stages, words, page.query.optional("after")?.unwrap_or(0), enough).await?;
+    let found = registrar.search_all(stages, words, page.query.optional("after")?.unwrap_or(0), ROWS_PER_PAGE).await?;
     let damaged = remarks(Tone::Bad, page.language, &Vec::from_iter(found.warnings()));
     Ok(page.show(
         Tab::Applications,
@@ -82,13 +81,14 @@ pub(super) fn list_view(page: &Page, part: &str, dossiers: &[Dossier], next: Opt
         (format!("/applications?show={value}"), page.t(japanese, english).to_owned(), value == part && words.is_empty())
     });
     let paging = Paging::of(&page.query, dossiers.len());
+    let is_whole = next.is_none() && page.query.text("after").is_empty();
     html! {
         (subtabs(tabs))
         (search(page.language, &page.query, "show"))
         @if dossiers.is_empty() {
             (empty(page.t("該当する申請はありません。", "There are no such applications.")))
         } @else {
-            @if page.officer.role != OfficerRole::Auditor && words.is_empty() { (actions(page, dossiers)) }
+            @if page.officer.role != OfficerRole::Auditor && words.is_empty() { (actions(page, dossiers, is_whole)) }
             (rows(page, paging.rows(dossiers)))
             (paging.links(page.language, "/applications", &page.query))
         }
@@ -98,13 +98,25 @@ pub(super) fn list_view(page: &Page, part: &str, dossiers: &[Dossier], next: Opt
     }
 }
 
-fn actions(page: &Page, dossiers: &[Dossier]) -> Markup {
+fn actions(page: &Page, dossiers: &[Dossier], is_whole: bool) -> Markup {
     let passed = dossiers.iter().filter(|dossier| dossier.has_passed()).count();
+    let others_may_pass = !is_whole && dossiers.iter().any(|dossier| dossier.standing.stage == Stage::Review);
+    let accept = if is_whole {
+        page.t(
+            format!("すべての確認を通過した {passed} 件を受理"),
+            format!("Accept the {passed} that passed every check"),
+        )
+    } else {
+        page.t(
+            format!("すべての確認を通過した申請を {SITTING_MAX} 件まで受理"),
+            format!("Accept up to {SITTING_MAX} that passed every check"),
+        )
+    };
     html! {
-        @if passed > 0 {
+        @if passed > 0 || others_may_pass {
             form.actions.spaced method="post" action="/applications/accept" {
                 (page.token())
-                button { (page.t(format!("すべての確認を通過した {passed} 件を受理"), format!("Accept the {passed} that passed every check"))) }
+                button { (accept) }
             }
         }
         @if dossiers.iter().any(|dossier| Stage::DECIDED.contains(&dossier.standing.stage)) {
@@ -123,7 +135,8 @@ async fn show(State(app): State<Arc<App>>, Path(id): Path<String>, page: Page) -
 async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
     let mut dossiers = registrar(&app)?.client.dossiers(&[Stage::Review]).await?;
     dossiers.retain(Dossier::has_passed);
-    let sitting = Sitting::accept_passed(app.inbox().await?, registrar(&app)?, dossiers, &app.officer).await?;
+    let sitting =
+        Sitting::accept_some(app.inbox().await?, registrar(&app)?, dossiers, SITTING_MAX, &app.officer).await?;
     offer(&app, Text::new("申請を受理", "Accept applications"), sitting, None).await
 }
 
@@ -142,8 +155,11 @@ async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submi
 }
 
 async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
-    let only = form.optional("id")?;
-    let sitting = Sitting::resume(app.inbox().await?, registrar(&app)?, only.as_slice(), &app.officer, &Silent).await?;
+    let (only, inbox, registrar) = (form.optional("id")?, app.inbox().await?, registrar(&app)?);
+    let sitting = match only {
+        Some(id) => Sitting::resume(inbox, registrar, &[id], &app.officer, &Silent).await?,
+        None => Sitting::resume_some(inbox, registrar, SITTING_MAX, &app.officer, &Silent).await?,
+    };
     offer(&app, Text::new("申請の処理を進める", "Continue the accepted applications"), sitting, None).await
 }
 

@@ -12,7 +12,7 @@ use warifu_application::Dossier;
 use warifu_core::directory::has_words;
 use warifu_desk::applications::{Registrar, hold_back};
 use warifu_desk::directory::HolderRow;
-use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
+use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
 use warifu_pages::{Explain as _, Text};
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, Reference, Sha256};
@@ -35,6 +35,11 @@ pub(super) fn routes() -> Router<Arc<App>> {
         .route("/inbox/{batch}", get(one))
         .route("/inbox/{batch}/decline", post(decline))
 }
+
+/// The inbox's latest changes whose ended orders are listed at first. An order takes about three, so they fill one call.
+const RECENT_CHANGES: u64 = 768;
+/// Each request for earlier orders looks this many times as far back.
+const EARLIER_FACTOR: u64 = 4;
 
 /// One of the three lists.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,7 +82,9 @@ pub(super) fn batches(items: Vec<Item>) -> Vec<Vec<Item>> {
 
 async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let inbox = app.inbox().await?;
-    let items = inbox.list(Scope::All).await?;
+    let changes = page.query.optional("changes")?.unwrap_or(RECENT_CHANGES).max(RECENT_CHANGES);
+    let (items, is_whole) = inbox.list_recent(if page.query.text("q").is_empty() { changes } else { u64::MAX }).await?;
+    let earlier = (!is_whole).then(|| changes.saturating_mul(EARLIER_FACTOR));
     let page = Page { waiting: app.count_waiting(&items), ..page };
     let mut batches = batches(items);
     if !page.query.text("q").is_empty() {
@@ -88,7 +95,7 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let credentials: Vec<CredentialId> =
         visible(&page, &batches).1.iter().filter_map(|batch| batch[0].credential).collect();
     let holders = holders_of(inbox.desk(), &credentials).await;
-    Ok(page.show(Tab::Inbox, page.t("承認箱", "Inbox"), &list_view(&page, &batches, &holders)))
+    Ok(page.show(Tab::Inbox, page.t("承認箱", "Inbox"), &list_view(&page, &batches, &holders, earlier)))
 }
 
 /// Returns the texts by which a search finds an order.
@@ -119,11 +126,22 @@ fn visible<'a>(page: &Page, batches: &'a [Vec<Item>]) -> (Paging, Vec<&'a [Item]
     (paging, rows)
 }
 
-pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<CredentialId, HolderRow>) -> Markup {
+/// Renders the chosen list. If ended orders are left out, `earlier` is the number of changes that shows more of them.
+pub(super) fn list_view(
+    page: &Page,
+    batches: &[Vec<Item>],
+    holders: &BTreeMap<CredentialId, HolderRow>,
+    earlier: Option<u64>,
+) -> Markup {
     let (chosen, (paging, visible)) = (Tray::chosen(page), visible(page, batches));
     let tabs = Tray::ALL.map(|(tray, key, japanese, english)| {
         let count = batches.iter().filter(|batch| Tray::of(batch, &page.officer) == tray).count();
-        (page.query.link("/inbox", "tray", key), format!("{} ({count})", page.t(japanese, english)), tray == chosen)
+        let more = if tray == Tray::Done && earlier.is_some() { "+" } else { "" };
+        (
+            page.query.link("/inbox", "tray", key),
+            format!("{} ({count}{more})", page.t(japanese, english)),
+            tray == chosen,
+        )
     });
     let rows = visible.iter().map(|batch| {
         let (first, lead) = (&batch[0], leading(batch));
@@ -146,6 +164,9 @@ pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<C
         }
         Tray::Mine => page.t("あなたの承認を待っている指示はありません。", "No order waits for you."),
         Tray::Pending => page.t("他の人の対応を待っている指示はありません。", "No order waits for anybody else."),
+        Tray::Done if earlier.is_some() => {
+            page.t("直近に起案された指示に、処理済みのものはありません。", "None of the latest orders has ended.")
+        }
         Tray::Done => page.t("最近処理された指示はありません。", "No order has left the inbox recently."),
     };
     html! {
@@ -154,6 +175,9 @@ pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<C
         @if visible.is_empty() { (empty(nothing)) } @else {
             (table(&page.t(["指示", "起案者", "承認済み", "状態", "期限"], ["Order", "Posted by", "Approved by", "State", "Expires"]), rows))
             (paging.links(page.language, &page.path, &page.query))
+        }
+        @if let Some(changes) = earlier.filter(|_| chosen == Tray::Done) {
+            p { a href=(page.link("changes", &changes.to_string())) { (page.t("これより前の指示も表示", "Show earlier orders too")) } }
         }
     }
 }

@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Path, State};
-use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_core::directory::fold;
 use warifu_desk::batch::BatchRequest;
 use warifu_desk::directory::{
-    self, CARD_NOTICE_MILLIS, CardRow, FacilityRow, PendingRow, Person, SessionRow, Tabular, TerminalRow,
+    self, CARD_NOTICE_MILLIS, CardRow, FacilityRow, Listing, PendingRow, Person, SessionRow, Tabular, TerminalRow,
 };
-use warifu_protocol::OrderCommand;
+use warifu_protocol::{Blob, OrderCommand};
 
 use super::batches::prepare;
 use super::holder_actions::{card_button, close_button, row_button};
@@ -23,7 +22,7 @@ use crate::jobs::Download;
 use crate::orders::offer_order;
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, Tone, badge, day, empty, input, plain, short, subtabs, table, time};
+use crate::widgets::{Paging, ROWS_PER_PAGE, Tone, badge, day, empty, input, plain, short, subtabs, table, time};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -38,15 +37,14 @@ pub(super) trait Listed: Tabular + Clone {
 }
 
 async fn list(State(app): State<Arc<App>>, page: Page, Path(list): Path<String>) -> Reply {
-    let client = &app.client;
-    Ok(match list.as_str() {
-        "sessions" => respond(&page, &list, directory::sessions(client, None).await?),
-        "facilities" => respond(&page, &list, directory::facilities(client).await?),
-        "terminals" => respond(&page, &list, directory::terminals(client, None).await?),
-        "cards" => respond(&page, &list, directory::ending_cards(client, page.now.plus(CARD_NOTICE_MILLIS)).await?),
-        "pending" => respond(&page, &list, directory::pending_bindings(client).await?),
-        _ => return Err(Failure::not_found()),
-    })
+    match list.as_str() {
+        "sessions" => respond(&app, &page, &list, Listing::sessions(None)).await,
+        "facilities" => respond(&app, &page, &list, Listing::facilities()).await,
+        "terminals" => respond(&app, &page, &list, Listing::terminals(None)).await,
+        "cards" => respond(&app, &page, &list, Listing::ending_cards(page.now.plus(CARD_NOTICE_MILLIS))).await,
+        "pending" => respond(&app, &page, &list, Listing::pending_bindings()).await,
+        _ => Err(Failure::not_found()),
+    }
 }
 
 async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: Submission) -> Reply {
@@ -61,34 +59,60 @@ async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: Submis
     }
 }
 
-fn respond<T: Listed>(page: &Page, list: &str, mut rows: Vec<T>) -> Response {
+async fn respond<T: Listed>(app: &App, page: &Page, list: &str, listing: Listing<T>) -> Reply {
     let wanted = fold(page.query.text("q"));
-    if !wanted.is_empty() {
-        rows.retain(|row| row.cells().iter().any(|cell| fold(cell).contains(&wanted)));
-    }
+    let is_wanted = |row: &T| wanted.is_empty() || row.cells().iter().any(|cell| fold(cell).contains(&wanted));
     if page.query.text("format") == "csv" {
-        return download(Download { name: format!("{list}.csv"), bytes: directory::csv(&rows).into() });
+        let mut rows = listing.all(&app.client).await?;
+        rows.retain(is_wanted);
+        return Ok(download(Download { name: format!("{list}.csv"), bytes: directory::csv(&rows).into() }));
     }
-    page.show(Tab::Lists, page.t("一覧", "Lists"), &view(page, list, &rows))
+    let after = hex::decode(page.query.text("after")).map_err(Failure::other)?;
+    let after = (!after.is_empty()).then_some(Blob(after));
+    // An officer who looks for a session to close must find it, wherever it is.
+    let pages_max = if wanted.is_empty() { PAGES_READ_MAX } else { usize::MAX };
+    let (rows, next) = listing.part(&app.client, after, is_wanted, ROWS_PER_PAGE, pages_max).await?;
+    Ok(page.show(Tab::Lists, page.t("一覧", "Lists"), &view(page, list, &rows, next.as_ref())))
 }
 
-pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T]) -> Markup {
+/// Renders a part of a list. `next` is the position of the rest.
+pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T], next: Option<&Blob>) -> Markup {
     let tabs = LISTS
         .map(|(key, japanese, english)| (format!("/lists/{key}"), page.t(japanese, english).to_owned(), key == list));
     let (paging, total) = (Paging::of(&page.query, rows.len()), rows.len());
+    let is_first = page.query.text("after").is_empty();
+    let is_whole = is_first && next.is_none();
+    let count = if is_whole {
+        page.t(format!("{total} 件"), format!("{total} found"))
+    } else {
+        page.t(
+            format!("一覧のこの部分に {total} 件（CSV は全件）"),
+            format!("{total} in this part of the list; the CSV file has all"),
+        )
+    };
+    let mut query = page.query.clone();
+    query.set("page", "");
     html! {
         (subtabs(tabs))
         form.actions.spaced.narrow role="search" {
             (input(page.t("名前や ID で絞り込む", "Filter by name or identifier"), "search", "q", &page.query))
             button.secondary { (page.t("絞り込む", "Filter")) }
         }
-        @if rows.is_empty() { (empty(page.t("該当するものはありません。", "There are none."))) } @else {
+        @if rows.is_empty() && is_whole { (empty(page.t("該当するものはありません。", "There are none."))) } @else {
             div.actions.apart {
-                p role="status" { (page.t(format!("{total} 件"), format!("{total} found"))) }
+                p role="status" { (count) }
                 a href=(page.link("format", "csv")) download { (page.t("CSV で保存", "Save as CSV")) }
             }
-            (table(&T::headings(page), paging.rows(rows).map(|row| row.row(page))))
+            @if !rows.is_empty() { (table(&T::headings(page), paging.rows(rows).map(|row| row.row(page)))) }
             (paging.links(page.language, &page.path, &page.query))
+        }
+        @if !is_whole {
+            nav.paging aria-label=(page.t("一覧の部分", "Parts of the list")) {
+                @if !is_first { a.button.secondary href=(query.link(&page.path, "after", "")) { (page.t("最初の部分へ", "First part")) } }
+                @if let Some(next) = next {
+                    a.button.secondary href=(query.link(&page.path, "after", &hex::encode(next.as_slice()))) { (page.t("次の部分へ", "Next part")) }
+                }
+            }
         }
     }
 }
@@ -199,6 +223,9 @@ fn named(name: Option<&str>, id: Markup) -> Markup {
 fn in_use(page: &Page) -> Markup {
     badge(Tone::Good, page.t("有効", "In use"))
 }
+
+/// Calls for one part of a list, each over 1,000 records. Where few records give a row, the part then stays short.
+const PAGES_READ_MAX: usize = 8;
 
 const LISTS: [(&str, &str, &str); 5] = [
     ("sessions", "セッション", "Open sessions"),

@@ -18,9 +18,10 @@ use warifu_client::connection::Connection;
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
 use warifu_desk::facts::Fallback;
-use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow};
 use warifu_protocol::{
-    InboxCommand, InboxEntry, InboxPage, InboxState, OfficerRole, OfficerSignature, OrderCommand, Posting, Sha256,
+    Blob, InboxCommand, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, ObjectVersion, OfficerRole,
+    OfficerSignature, OrderCommand, Posting, Sha256,
 };
 use warifu_testkit::{MockTls, Officers, name, order_body, unapproved};
 
@@ -34,6 +35,8 @@ use crate::pages::router;
 pub(super) const PASSPHRASE: &str = "correct horse+100%";
 pub(super) const HERE: &str = "127.0.0.1:7777";
 pub(super) const OWN_ORIGIN: &str = "http://127.0.0.1:7777";
+/// The coordinator has this many pages of 60 facilities.
+pub(super) const FACILITY_PAGES: u8 = 20;
 
 /// The inbox that the coordinator shows, and the changes that it has received.
 #[derive(Default)]
@@ -41,6 +44,9 @@ pub(super) struct Script {
     pub(super) entries: Vec<InboxEntry>,
     pub(super) received: Vec<InboxCommand>,
     pub(super) lookups: Vec<DirectoryQuery>,
+    /// If set, the entries lie this far apart, and each is a page of its own.
+    pub(super) changes_per_entry: Option<u64>,
+    pub(super) inbox_reads: usize,
 }
 
 /// The console of the operator `desk-1`.
@@ -174,8 +180,22 @@ impl Answer {
 fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
     type Shared = State<Arc<Mutex<Script>>>;
 
-    let read = async |State(script): Shared| {
-        Json(InboxPage { revision: 1, entries: script.lock().entries.clone(), next: None })
+    let read = async |State(script): Shared, Json(query): Json<InboxQuery>| {
+        let Script { entries, changes_per_entry, inbox_reads, .. } = &mut *script.lock();
+        *inbox_reads += 1;
+        let Some(step) = *changes_per_entry else {
+            return Json(InboxPage { revision: 1, entries: entries.clone(), next: None });
+        };
+        let placed = entries.iter().zip((0..).map(|number| number * step));
+        let mut found = placed.filter(|(entry, place)| {
+            *place >= query.from && (query.select == InboxSelection::All || entry.state.is_open())
+        });
+        let first = Vec::from_iter(found.next().map(|(entry, _)| entry.clone()));
+        Json(InboxPage {
+            revision: entries.len() as u64 * step,
+            entries: first,
+            next: found.next().map(|(_, place)| place),
+        })
     };
     let change = async |State(script): Shared, Json(command): Json<InboxCommand>| {
         let mut script = script.lock();
@@ -184,8 +204,24 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
         Json(InboxChanged { index: None })
     };
     let look_up = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
-        script.lock().lookups.push(query);
-        Json(DirectoryAnswer::Found(vec![Vec::new()]))
+        script.lock().lookups.push(query.clone());
+        Json(match query {
+            DirectoryQuery::Facilities { after } => {
+                let page = after.map_or(0, |after| after.0[0]);
+                let row = |number| FacilityRow {
+                    facility: name(&format!("clinic-{page}-{number}")),
+                    name: None,
+                    version: ObjectVersion(1),
+                    ended_at: None,
+                };
+                let next = (page + 1 < FACILITY_PAGES).then(|| Blob(vec![page + 1]));
+                DirectoryAnswer::Facilities { rows: (0..60).map(row).collect(), next }
+            }
+            DirectoryQuery::EndingCards { .. } => {
+                DirectoryAnswer::EndingCards { rows: Vec::new(), next: Some(Blob(vec![1])) }
+            }
+            _ => DirectoryAnswer::Found(vec![Vec::new()]),
+        })
     };
     let routes = Router::new()
         .route(paths::DIRECTORY, post(look_up))

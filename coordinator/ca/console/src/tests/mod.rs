@@ -3,3 +3,4 @@
 mod approval;
 mod fixture;
 mod guards;
+mod long_lists;

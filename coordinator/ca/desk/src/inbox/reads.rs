@@ -56,17 +56,36 @@ impl Inbox {
     /// Lists orders, oldest first.
     pub async fn list(&self, scope: Scope) -> Result<Vec<Item>, OrderError> {
         let mut items =
-            self.read(if scope == Scope::Open { InboxSelection::Open } else { InboxSelection::All }).await?;
+            self.read(if scope == Scope::Open { InboxSelection::Open } else { InboxSelection::All }, 0).await?;
         items.retain(|item| scope == Scope::All || item.state.is_open());
         block_void_bindings(&mut items);
         Ok(items)
+    }
+
+    /// Lists the open orders, and at least those ended ones that were posted within the inbox's latest `changes`, oldest
+    /// first. The flag is true if none is left out.
+    pub async fn list_recent(&self, changes: u64) -> Result<(Vec<Item>, bool), OrderError> {
+        let query = InboxQuery { select: InboxSelection::All, from: 0 };
+        let first = self.sites.client().read_inbox(&query).await.map_err(unsupported)?;
+        // An order's place is the revision at which it was posted.
+        let from = first.revision.saturating_sub(changes);
+        if first.next.is_none_or(|next| next >= from) {
+            return Ok((self.list(Scope::All).await?, true));
+        }
+        let mut items = self.read(InboxSelection::Open, 0).await?;
+        let recent = self.read(InboxSelection::All, from).await?;
+        let digests = BTreeSet::from_iter(recent.iter().map(|item| item.digest));
+        items.retain(|item| !digests.contains(&item.digest));
+        items.extend(recent);
+        block_void_bindings(&mut items);
+        Ok((items, false))
     }
 
     /// Returns the orders with these digests that the inbox has, in the given sequence.
     pub async fn find(&self, digests: &[Sha256]) -> Result<Vec<Item>, OrderError> {
         let mut items = Vec::with_capacity(digests.len());
         for part in digests.chunks(INBOX_COMMAND_ORDERS_MAX) {
-            let found = self.read(InboxSelection::Orders(part.to_vec())).await?;
+            let found = self.read(InboxSelection::Orders(part.to_vec()), 0).await?;
             let mut asked = part.iter();
             if !found.iter().all(|item| asked.any(|digest| *digest == item.digest)) {
                 return Err(false_entry(InboxFault::NotAskedFor));
@@ -117,8 +136,8 @@ impl Inbox {
         Ok(items)
     }
 
-    async fn read(&self, select: InboxSelection) -> Result<Vec<Item>, OrderError> {
-        let (mut query, mut items, mut seen) = (InboxQuery { select, from: 0 }, Vec::new(), BTreeSet::new());
+    async fn read(&self, select: InboxSelection, from: u64) -> Result<Vec<Item>, OrderError> {
+        let (mut query, mut items, mut seen) = (InboxQuery { select, from }, Vec::new(), BTreeSet::new());
         for _ in 0..PAGES_MAX {
             let page = self.sites.client().read_inbox(&query).await.map_err(unsupported)?;
             for entry in page.entries.into_iter().filter(|entry| seen.insert(entry.digest)) {

@@ -7,7 +7,7 @@ mod reference;
 
 pub use error::DirectoryError;
 pub use queries::{
-    ending_cards, facilities, find, find_all, look_up, look_up_to_stop, pending_bindings, sessions, terminals,
+    Listing, ending_cards, facilities, find, find_all, look_up, look_up_to_stop, pending_bindings, sessions, terminals,
 };
 pub(crate) use queries::{facilities_by_id, terminals_by_id};
 pub use reference::CredentialRef;

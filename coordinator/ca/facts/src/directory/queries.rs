@@ -1,5 +1,6 @@
 //! The queries, with their paging and retries.
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use warifu_api::retry::patiently;
@@ -85,49 +86,140 @@ fn answers(keys: &[Lookup], found: &[Vec<HolderRow>]) -> bool {
     keys.len() == found.len() && keys.iter().zip(found).all(|(key, rows)| rows.iter().all(|row| has(row, key)))
 }
 
+/// One of the directory's lists, to be read whole or in parts.
+pub struct Listing<T> {
+    query: Box<dyn Fn(Option<Blob>) -> DirectoryQuery + Send + Sync>,
+    page: fn(DirectoryAnswer) -> Page<T>,
+    order: fn(&T, &T) -> Ordering,
+}
+
+impl<T> Listing<T> {
+    /// Returns all rows, sorted.
+    pub async fn all(&self, client: &ApiClient) -> Result<Vec<T>, DirectoryError> {
+        let mut rows = list(client, &self.query, self.page).await?;
+        rows.sort_by(self.order);
+        Ok(rows)
+    }
+
+    /// Reads from `after` on, until it has `enough` wanted rows or has read `pages_max` pages. Returns these rows, sorted
+    /// among themselves, and the position of the rest.
+    pub async fn part(
+        &self,
+        client: &ApiClient,
+        mut after: Option<Blob>,
+        is_wanted: impl Fn(&T) -> bool,
+        enough: usize,
+        pages_max: usize,
+    ) -> Result<(Vec<T>, Option<Blob>), DirectoryError> {
+        let mut found = Vec::new();
+        for _ in 0..pages_max.min(PAGES_MAX) {
+            let (rows, next) =
+                (self.page)(ask(client, &(self.query)(after)).await?).ok_or(DirectoryError::Unexpected)?;
+            found.extend(rows.into_iter().filter(&is_wanted));
+            after = next;
+            if after.is_none() || found.len() >= enough {
+                break;
+            }
+        }
+        found.sort_by(self.order);
+        Ok((found, after))
+    }
+}
+
+impl Listing<SessionRow> {
+    /// The list of [`sessions`].
+    #[must_use]
+    pub fn sessions(facility: Option<&Name>) -> Self {
+        let (facility, at) = (facility.cloned(), now());
+        Self {
+            query: Box::new(move |after| DirectoryQuery::Sessions { facility: facility.clone(), at, after }),
+            page: |answer| {
+                if let DirectoryAnswer::Sessions { rows, next } = answer { Some((rows, next)) } else { None }
+            },
+            order: |one, other| (&one.person.holder, one.not_before).cmp(&(&other.person.holder, other.not_before)),
+        }
+    }
+}
+
+impl Listing<FacilityRow> {
+    /// The list of [`facilities`].
+    #[must_use]
+    pub fn facilities() -> Self {
+        Self {
+            query: Box::new(|after| DirectoryQuery::Facilities { after }),
+            page: facility_rows,
+            order: |_, _| Ordering::Equal,
+        }
+    }
+}
+
+impl Listing<TerminalRow> {
+    /// The list of [`terminals`].
+    #[must_use]
+    pub fn terminals(facility: Option<&Name>) -> Self {
+        let facility = facility.cloned();
+        Self {
+            query: Box::new(move |after| DirectoryQuery::Terminals { facility: facility.clone(), after }),
+            page: terminal_rows,
+            order: |one, other| (&one.facility, &one.name).cmp(&(&other.facility, &other.name)),
+        }
+    }
+}
+
+impl Listing<PendingRow> {
+    /// The list of [`pending_bindings`].
+    #[must_use]
+    pub fn pending_bindings() -> Self {
+        Self {
+            query: Box::new(|after| DirectoryQuery::PendingBindings { after }),
+            page: |answer| {
+                if let DirectoryAnswer::PendingBindings { rows, next } = answer { Some((rows, next)) } else { None }
+            },
+            order: |_, _| Ordering::Equal,
+        }
+    }
+}
+
+impl Listing<CardRow> {
+    /// The list of [`ending_cards`].
+    #[must_use]
+    pub fn ending_cards(before: UnixMillis) -> Self {
+        Self {
+            query: Box::new(move |after| DirectoryQuery::EndingCards { before, after }),
+            page: |answer| {
+                if let DirectoryAnswer::EndingCards { rows, next } = answer { Some((rows, next)) } else { None }
+            },
+            order: |one, other| {
+                let key = |CardRow { status, .. }: &CardRow| (!status.is_revoked, status.ends.is_none(), status.ends);
+                key(one).cmp(&key(other))
+            },
+        }
+    }
+}
+
 /// Lists the sessions that can sign now, by holder.
 pub async fn sessions(client: &ApiClient, facility: Option<&Name>) -> Result<Vec<SessionRow>, DirectoryError> {
-    let (facility, at) = (facility.cloned(), now());
-    let query = |after| DirectoryQuery::Sessions { facility: facility.clone(), at, after };
-    let mut rows = list(client, query, |answer| match answer {
-        DirectoryAnswer::Sessions { rows, next } => Some((rows, next)),
-        _ => None,
-    })
-    .await?;
-    rows.sort_by(|one, other| (&one.person.holder, one.not_before).cmp(&(&other.person.holder, other.not_before)));
-    Ok(rows)
+    Listing::sessions(facility).all(client).await
 }
 
 /// Lists all facilities, including those that have ended.
 pub async fn facilities(client: &ApiClient) -> Result<Vec<FacilityRow>, DirectoryError> {
-    list(client, |after| DirectoryQuery::Facilities { after }, facility_rows).await
+    Listing::facilities().all(client).await
 }
 
 /// Lists terminals by facility, including those that are retired.
 pub async fn terminals(client: &ApiClient, facility: Option<&Name>) -> Result<Vec<TerminalRow>, DirectoryError> {
-    let facility = facility.cloned();
-    let mut rows =
-        list(client, |after| DirectoryQuery::Terminals { facility: facility.clone(), after }, terminal_rows).await?;
-    rows.sort_by(|one, other| (&one.facility, &one.name).cmp(&(&other.facility, &other.name)));
-    Ok(rows)
+    Listing::terminals(facility).all(client).await
 }
 
 /// Lists the cards whose binding has not taken effect yet, the earliest first.
 pub async fn pending_bindings(client: &ApiClient) -> Result<Vec<PendingRow>, DirectoryError> {
-    let rows = |answer| match answer {
-        DirectoryAnswer::PendingBindings { rows, next } => Some((rows, next)),
-        _ => None,
-    };
-    list(client, |after| DirectoryQuery::PendingBindings { after }, rows).await
+    Listing::pending_bindings().all(client).await
 }
 
 /// Lists the cards that are revoked or end before this time, the earliest first. Those whose end is unknown come last.
 pub async fn ending_cards(client: &ApiClient, before: UnixMillis) -> Result<Vec<CardRow>, DirectoryError> {
-    let page =
-        |answer| if let DirectoryAnswer::EndingCards { rows, next } = answer { Some((rows, next)) } else { None };
-    let mut rows = list(client, |after| DirectoryQuery::EndingCards { before, after }, page).await?;
-    rows.sort_by_key(|CardRow { status, .. }| (!status.is_revoked, status.ends.is_none(), status.ends));
-    Ok(rows)
+    Listing::ending_cards(before).all(client).await
 }
 
 pub(crate) async fn facilities_by_id(client: &ApiClient, ids: &[Name]) -> Result<Vec<FacilityRow>, DirectoryError> {
