@@ -6,8 +6,8 @@ use warifu_protocol::text;
 use crate::page::{v1, v2};
 use crate::report::SignedReport;
 
-/// The largest file that is read. It has room for a year with 200,000 bindings and 20,000 revoked and destroyed keys.
-pub const REPORT_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// The largest file that is read. It has room for a year with 1,600,000 bindings and 160,000 revoked and destroyed keys.
+pub const REPORT_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 
 /// Both forms name their format within this many bytes, also in UTF-16.
 const HEAD_BYTES: usize = 1024;

@@ -10,7 +10,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{NOW, Signer, World, name, node, node_entry, session_key};
 
-use super::fixture::{PERIOD, count, history};
+use super::fixture::{PERIOD, count, facts, history, unsigned};
 use crate::Period;
 use crate::facts::{
     Activity, Binding, DefectKind, Ending, EndingKind, Holder, KeyCensus, RefusalOf, Sample, SampledSignature,
@@ -200,5 +200,20 @@ fn a_rule_without_cards_counts_although_it_was_lifted_in_the_period() {
     for (lifted, expected) in [(period.from.minus(1), false), (period.from.plus(1), true)] {
         let orders = [set(period.from.minus(DAY), 0), set(lifted, 12)];
         assert_eq!(crate::facts::Retained::of(&[], &orders, period).has_dropped_cards, expected);
+    }
+}
+
+#[test]
+fn a_file_has_room_for_a_year_of_twice_the_nation() {
+    let size = |bindings, ended_keys| {
+        let mut facts = facts();
+        facts.bindings = vec![facts.bindings; bindings].concat();
+        facts.endings = vec![facts.endings; ended_keys].concat();
+        let signed = unsigned(facts);
+        [signed.to_json().len(), signed.to_html().len()]
+    };
+    // The difference is 10 bindings and one ended key, beyond the rows that a page shows.
+    for (smaller, larger) in size(500, 10).into_iter().zip(size(510, 11)) {
+        assert!(smaller + (larger - smaller) * 160_000 < crate::REPORT_BYTES_MAX, "{smaller}, {larger}");
     }
 }
