@@ -93,6 +93,7 @@ fn reload(running: &Running, started_with: &Config, path: &Path) -> Result<Reloa
     let config = Config::load(path)?;
     let filter = config.log.parse_filter()?;
     running.replace_clients(&config.clients);
+    running.set_config_bytes(config.file_bytes);
     tracing::info!(clients = config.clients.len(), "the clients were replaced");
     Ok(Reloaded {
         applied: "the clients and the log filter",

@@ -10,8 +10,8 @@ use warifu_daemon::LogSettings;
 use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_protocol::{Name, NodeId, SpkiHash, text};
 
-/// Largest configuration file that is read: a thousand clients with facilities fit.
-pub const CONFIG_BYTES_MAX: u64 = 1024 * 1024;
+/// Largest configuration file that is read: 200,000 clients with one facility each take 30 MB.
+pub const CONFIG_BYTES_MAX: u64 = 80 * 1024 * 1024;
 
 /// Configuration of one coordinator. Relative paths are resolved from the file's directory.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
@@ -49,6 +49,9 @@ pub struct Config {
     /// The log.
     #[serde(default)]
     pub log: LogSettings,
+    /// The size of the file that this was loaded from.
+    #[serde(skip)]
+    pub file_bytes: u64,
 }
 
 /// A certificate and its private key, as paths of PEM files.
@@ -171,7 +174,7 @@ pub enum ConfigError {
         source: std::io::Error,
     },
     /// Larger than any configuration.
-    #[error("{} is larger than {CONFIG_BYTES_MAX} bytes", path.display())]
+    #[error("{} is larger than {CONFIG_BYTES_MAX} bytes; divide the clients among several coordinators", path.display())]
     TooLarge { path: PathBuf },
     /// Not TOML of the expected form.
     #[error("the configuration is invalid: {reason}")]
@@ -207,11 +210,12 @@ impl Config {
     /// Fails if the file cannot be read or is invalid.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let file = |source| ConfigError::File { path: path.to_owned(), source };
-        if std::fs::metadata(path).map_err(file)?.len() > CONFIG_BYTES_MAX {
+        let file_bytes = std::fs::metadata(path).map_err(file)?.len();
+        if file_bytes > CONFIG_BYTES_MAX {
             return Err(ConfigError::TooLarge { path: path.to_owned() });
         }
         let text = text::read_file(path).map_err(file)?;
-        let mut config = Self::from_toml(&text)?;
+        let mut config = Self { file_bytes, ..Self::from_toml(&text)? };
         config.resolve(path.parent().unwrap_or_else(|| Path::new("")));
         Ok(config)
     }
@@ -220,6 +224,7 @@ impl Config {
     #[must_use]
     pub fn needs_restart_for(&self, mut new: Self) -> bool {
         new.clients.clone_from(&self.clients);
+        new.file_bytes = self.file_bytes;
         new.log.filter.clone_from(&self.log.filter);
         new != *self
     }
@@ -354,5 +359,21 @@ mod tests {
         let client = format!("[[clients]]\nname = \"sre\"\nrole = \"operations\"\nspki = \"{}\"", "1".repeat(64));
         assert!(!needs_restart(format!("{MINIMAL}\n{client}\n[log]\nfilter = \"debug\"")));
         assert!(needs_restart(MINIMAL.replace("9100", "9101")));
+    }
+
+    #[test]
+    fn a_file_may_list_the_nations_facilities_and_has_a_limit() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let facilities = Vec::from_iter((0..100_000).map(|number| format!("131{number:07}")));
+        let text = format!(
+            "{MINIMAL}\n[[clients]]\nname = 'a'\nrole = 'platform'\nspki = '{:064}'\nfacilities = {facilities:?}",
+            0
+        );
+        std::fs::write(&file, &text).expect("it is written");
+        let config = Config::load(file.path()).expect("it is valid");
+        assert_eq!((config.clients[0].facilities.len(), config.file_bytes), (100_000, text.len() as u64));
+        assert!(!config.needs_restart_for(Config { clients: Vec::new(), file_bytes: 1, ..config.clone() }));
+        file.as_file().set_len(CONFIG_BYTES_MAX + 1).expect("it grows");
+        assert!(matches!(Config::load(file.path()), Err(ConfigError::TooLarge { .. })));
     }
 }

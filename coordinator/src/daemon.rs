@@ -169,6 +169,7 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
     let nodes = Nodes::start(cluster, config.name.clone(), calls, Arc::new(Metrics::new()), &background, &tasks);
     let stops = Stops::new(Arc::clone(&nodes), background.clone(), tasks.clone());
     let app = Arc::new(App::new(nodes, stops, clients, &config.limits));
+    app.nodes.metrics.set_config_bytes(config.file_bytes);
     app.set_https_chain(chain);
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app).log_readiness()));
 
@@ -210,6 +211,11 @@ impl Running {
     /// Replaces the clients. One that is no longer listed is refused from its next request on.
     pub fn replace_clients(&self, entries: &[ClientEntry]) {
         self.server_tls.clients.replace(entries);
+    }
+
+    /// Notes the size of a reloaded configuration.
+    pub(crate) fn set_config_bytes(&self, bytes: u64) {
+        self.stop.app.nodes.metrics.set_config_bytes(bytes);
     }
 
     /// Shuts down in this order: reports not ready, refuses new connections, finishes or aborts running requests, and

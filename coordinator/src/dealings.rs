@@ -3,9 +3,13 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep};
+use moka::policy::EvictionPolicy;
+use moka::sync::Cache;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep_until};
 use warifu_api::{DealKeyBody, Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, Job};
+use warifu_protocol::limits::DEALINGS_OPEN_MAX;
 use warifu_protocol::wire::{OrderCall, Read, View};
 use warifu_protocol::{
     Blob, Command, CredentialId, DealingKeyView, DealingView, DealtKey, Fault, KeyPacket, OrderId, Refusal, TestedKey,
@@ -16,10 +20,34 @@ use crate::limits::{DEALT_KEY_DEADLINE, PACKET_PAUSE};
 use crate::nodes::Nodes;
 use crate::signing::{gather, read_problem, sign_problem};
 
+/// The start of a read, and its result.
+type LatestRead = Option<(Instant, Result<Arc<DealingView>, Problem>)>;
+
+/// The latest read of each dealing. Requests for its keys share them, because each read carries all its keys.
+pub(crate) struct DealingReads(Cache<OrderId, Arc<Mutex<LatestRead>>>);
+
+impl DealingReads {
+    pub(crate) fn new() -> Self {
+        Self(Cache::builder().max_capacity(2 * DEALINGS_OPEN_MAX as u64).eviction_policy(EvictionPolicy::lru()).build())
+    }
+}
+
 impl Nodes {
+    /// Returns the result of a read that begins after this call. Reads are [`PACKET_PAUSE`] apart.
+    async fn poll_dealing(self: &Arc<Self>, order: OrderId) -> Result<Arc<DealingView>, Problem> {
+        let (called, shared) = (Instant::now(), self.dealing_reads.0.get_with(order, Arc::default));
+        let mut latest = shared.lock().await;
+        match &*latest {
+            Some((begun, view)) if *begun > called => return view.clone(),
+            Some((begun, _)) => sleep_until(*begun + PACKET_PAUSE).await,
+            None => {}
+        }
+        latest.insert((Instant::now(), self.dealing(order).await.map(Arc::new))).1.clone()
+    }
+
     /// Returns the progress of a dealing.
     pub(crate) async fn dealing(self: &Arc<Self>, order: OrderId) -> Result<DealingView, Problem> {
-        match self.read(&Read::Dealing(order)).await.map_err(|error| read_problem(&error))? {
+        match self.read_changing(&Read::Dealing(order)).await.map_err(|error| read_problem(&error))? {
             Some(View::Dealing(view)) if view.order == order => Ok(*view),
             Some(_) | None => {
                 let detail = "no node knows this dealing yet; a dealing has the identifier of its order";
@@ -48,7 +76,7 @@ impl Nodes {
             return Err(problem);
         }
         let (epoch, state) = loop {
-            let view = self.dealing(order).await;
+            let view = self.poll_dealing(order).await;
             if let Ok(view) = &view
                 && let Some(key) = view.keys.iter().find(|key| key.credential == credential)
             {
@@ -67,15 +95,14 @@ impl Nodes {
                 );
                 return Err(Problem::of(503, ProblemCode::PacketPending, Fault::Node, detail).retry_after(1));
             }
-            sleep(PACKET_PAUSE).await;
         };
         let signature = self.test_key(credential, epoch, &state).await?;
         self.log_once(Command::KeyTested(TestedKey { order, credential, signature })).await
     }
 
     async fn key_of(self: &Arc<Self>, order: OrderId, credential: CredentialId) -> Result<DealingKeyView, Problem> {
-        let view = self.dealing(order).await?;
-        let key = view.keys.into_iter().find(|key| key.credential == credential);
+        let view = self.poll_dealing(order).await?;
+        let key = view.keys.iter().find(|key| key.credential == credential).cloned();
         let key = key.ok_or_else(|| Problem::from(&Refusal::CredentialUnknown { credential }))?;
         if view.ended && !key.in_use {
             let detail =

@@ -58,6 +58,8 @@ pub const QUICK_DOCUMENT_BYTES_MAX: usize = 32 * 1024;
 
 /// Time for a node to answer a read.
 pub const READ_CALL_DEADLINE: Duration = Duration::from_millis(1_000);
+/// Time for the f + 1 nearest nodes to answer the read before a signature. After it, all nodes are asked.
+pub const NEAREST_READ_DEADLINE: Duration = Duration::from_millis(300);
 /// Time for a node to answer a query of facts. Every one of t nodes is needed, so a busy one gets longer than for a read.
 pub const FACTS_CALL_DEADLINE: Duration = Duration::from_secs(4);
 /// Time for nodes that disagree on a read to come to one state, as they do when an entry has reached all of them.
@@ -129,7 +131,7 @@ pub const AUDIT_CALL_DEADLINE: Duration = Duration::from_secs(10);
 /// Largest query that is relayed: the call, a card's certificate and its intermediates.
 pub const AUDIT_CALL_BYTES_MAX: usize = 64 * 1024;
 /// Pause before a node that has not applied the order yet is tried again.
-pub const PACKET_PAUSE: Duration = Duration::from_millis(200);
+pub const PACKET_PAUSE: Duration = Duration::from_millis(50);
 
 /// Interval between reads of the RSA key counts by number of share holders. Nodes recount every few seconds.
 pub const RSA_KEYS_EVERY: Duration = Duration::from_secs(10);

@@ -15,6 +15,7 @@ use warifu_protocol::transport::LinkStats;
 use warifu_protocol::wire::{SignAnswer, SignWork};
 use warifu_protocol::{NodeId, Threshold};
 
+use crate::config::CONFIG_BYTES_MAX;
 use crate::readiness::{Probe, Readiness};
 
 /// Upper bounds of latencies in seconds: fine where an idle cluster is, coarse up to the deadline.
@@ -67,6 +68,7 @@ pub(crate) struct Metrics {
     suite_keys: IntGaugeVec,
     suite_keys_unable: IntGaugeVec,
     certificate_expiry: IntGaugeVec,
+    limit_used: IntGaugeVec,
 }
 
 /// The latest that is known of a node of the roster.
@@ -208,6 +210,7 @@ impl Metrics {
             ),
             cluster_nodes: registry.gauge("cluster_nodes", "Nodes in the roster (n)"),
             cluster_threshold: registry.gauge("cluster_threshold", "Nodes needed for a signature (t)"),
+            limit_used: registry.gauges("limit_used_percent", "Use of a size limit: `configuration`", &["limit"]),
             signers_ready: registry.gauge("signers_ready", "Nodes that can be asked for a share now"),
             signing_possible: registry
                 .gauge("signing_possible", "1 when documents can be signed; `/readyz` lists the reasons if not"),
@@ -266,6 +269,10 @@ impl Metrics {
             self.set_members(&members);
             self.forget_all_but(&members);
         })
+    }
+
+    pub(crate) fn set_config_bytes(&self, bytes: u64) {
+        self.limit_used.with_label_values(&["configuration"]).set(whole(100 * bytes / CONFIG_BYTES_MAX));
     }
 
     fn set_readiness(&self, readiness: &Readiness) {

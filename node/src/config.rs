@@ -11,7 +11,6 @@ use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{NodeId, Sha256, text};
 
 use crate::kek::Pkcs11Settings;
-use crate::state::MARKS_KEPT;
 
 /// `warifu-node --config FILE`. Relative paths are taken from the file's own directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -209,9 +208,12 @@ pub struct RaftSection {
     #[serde(with = "humantime_serde")]
     pub election_max: Duration,
     /// Entries after which a snapshot is taken and the log before it may be dropped, but for a quarter as many. Default
-    /// 20,000, at most 32,768: a node that is sent a snapshot asks the others for their state at its position, which
-    /// they remember for twice as long.
+    /// 20,000, at most 32,768. With a large registry, the node raises both numbers itself.
     pub snapshot_entries: u64,
+    /// The largest snapshot that this node accepts, in bytes, at least 1 MiB. Default 16 GiB, which is not written, because
+    /// earlier releases refuse the setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot_bytes_max: Option<u64>,
 }
 
 impl Default for RaftSection {
@@ -221,6 +223,7 @@ impl Default for RaftSection {
             election_min: Duration::from_millis(600),
             election_max: Duration::from_millis(1200),
             snapshot_entries: 20_000,
+            snapshot_bytes_max: None,
         }
     }
 }
@@ -244,6 +247,9 @@ impl Default for BackgroundSection {
         Self { batch: 64, sign_latency_max: Duration::from_millis(30) }
     }
 }
+
+/// Half of the marks that a node of an earlier release keeps to vouch for snapshots.
+const SNAPSHOT_ENTRIES_MAX: u64 = 32_768;
 
 /// Largest configuration file that is read.
 const CONFIG_BYTES_MAX: u64 = 256 * 1024;
@@ -404,6 +410,9 @@ impl NodeConfig {
         if self.background.batch == 0 || self.background.batch > CEREMONY_CREDENTIALS_MAX {
             return wrong("background.batch", "must be 1 to 256, the maximum number of credentials in one ceremony");
         }
+        if raft.snapshot_bytes_max.is_some_and(|bytes| bytes < 1 << 20) {
+            return wrong("raft.snapshot_bytes_max", "must be at least 1048576 bytes");
+        }
         if raft.snapshot_entries == 0 {
             return wrong("raft.snapshot_entries", "must be greater than 0");
         }
@@ -423,7 +432,7 @@ impl NodeConfig {
             return wrong("node.journal", "must be outside node.data, or it is lost with the stores");
         }
         self.kek_source()?;
-        if raft.snapshot_entries > MARKS_KEPT / 2 {
+        if raft.snapshot_entries > SNAPSHOT_ENTRIES_MAX {
             return wrong("raft.snapshot_entries", "must be at most 32768, or other nodes cannot vouch for a snapshot");
         }
         Ok(())
@@ -492,6 +501,7 @@ mod tests {
             ("PLUS [raft]\nheartbeat = \"500ms\"", "raft.election_min"),
             ("PLUS [raft]\nelection_max = \"600ms\"", "raft.election_max"),
             ("PLUS [raft]\nsnapshot_entries = 0", "raft.snapshot_entries"),
+            ("PLUS [raft]\nsnapshot_bytes_max = 16", "raft.snapshot_bytes_max"),
             ("PLUS [archive]\nsegment_entries = 0", "archive.segment_entries"),
             ("PLUS [archive]\nsegment_age = \"0s\"", "archive.segment_age"),
             ("PLUS [archive]\nkeys = \"data/archive/keys\"", "archive.keys"),

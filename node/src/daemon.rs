@@ -202,6 +202,7 @@ impl Node {
             heartbeat: config.raft.heartbeat,
             snapshot_every: config.raft.snapshot_entries,
             entries_kept: config.raft.snapshot_entries / 4,
+            snapshot_bytes_max: config.raft.snapshot_bytes_max.unwrap_or(crate::raft::SNAPSHOT_BYTES_MAX),
             bootstrap: founder.then(|| members(&genesis)),
             writes: Some(metrics.raft_writes.clone()),
             ..RaftConfig::new(id, data.join("raft"))

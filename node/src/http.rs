@@ -8,9 +8,10 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use warifu_core::registry::{Registry as _, consent_rule, crls_missing};
+use warifu_core::registry::{Registry as _, consent_rule, crls_missing, inbox_used_percent};
 use warifu_daemon::health;
 use warifu_metrics::whole;
+use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::transport::PeerClient;
 use warifu_protocol::{NodeId, WitnessedLog};
 
@@ -75,6 +76,7 @@ impl Pages {
         metrics.raft_leader.set(i64::from(raft.is_leader));
         metrics.raft_leader_known.set(i64::from(raft.leader.is_some()));
         metrics.raft_term.set(whole(raft.term));
+        metrics.limit_used.with_label_values(&["snapshot"]).set(whole(self.raft.snapshot_used_percent()));
         metrics.members_changing.set(i64::from(!self.orders.work().is_settled()));
         let status = self.orders.status();
         metrics.confirmed.set(i64::from(status.confirmed));
@@ -104,6 +106,8 @@ impl Pages {
         }
         if let Ok(view) = self.state.view() {
             metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());
+            let inbox = cluster.officers.iter().filter_map(|officer| inbox_used_percent(&view, &officer.id).ok());
+            metrics.limit_used.with_label_values(&["inbox"]).set(whole(inbox.max().unwrap_or(0)));
             let counted = |pending: Result<usize, _>| whole(pending.unwrap_or(0));
             metrics.bindings_pending.set(counted(view.pending_bindings(PENDING_COUNTED_MAX)));
             metrics.destructions_pending.set(counted(view.pending_destructions(PENDING_COUNTED_MAX)));
@@ -178,11 +182,14 @@ impl Pages {
         let metrics = &self.metrics;
         let gauges = [&metrics.crl_fresh_seconds, &metrics.crls, &metrics.crls_stale];
         gauges.iter().for_each(|gauge| gauge.reset());
+        let mut all = 0;
         for of_ca in crls {
             let Freshness { count, stale, until } = of_ca.look(policy, now);
             let left = whole(until.0).saturating_sub(whole(now.0)) / 1000;
             let values = [left, whole(count), whole(stale)];
             gauges.iter().zip(values).for_each(|(gauge, value)| gauge.with_label_values(&[&of_ca.issuer]).set(value));
+            all += whole(count);
         }
+        metrics.limit_used.with_label_values(&["crls"]).set(100 * all / i64::from(CRLS_MAX));
     }
 }

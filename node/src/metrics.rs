@@ -9,6 +9,7 @@ use warifu_core::ceremony::RsaRefreshProgress;
 use warifu_metrics::{GaugeVec, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry, whole};
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::RefreshProgress;
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 
 /// All metrics of a node.
 #[derive(Clone)]
@@ -184,6 +185,10 @@ pub struct NodeMetrics {
     pub disk_size: IntGaugeVec,
     /// Bytes of each store's file.
     pub store_bytes: IntGaugeVec,
+    /// The use of each limit that grows with the service.
+    pub limit_used: IntGaugeVec,
+    /// 1 while destructions wait for the next day's KEK rotation.
+    pub shredding_deferred: IntGauge,
 }
 
 /// The metrics of appends to the Raft log.
@@ -208,7 +213,11 @@ const BUCKETS: [f64; 13] = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 
 
 impl NodeMetrics {
     /// Takes how many RSA keys rest on how many sites.
-    pub fn set_rsa_keys(&self, keys: BTreeMap<u8, u64>) {
+    pub fn set_rsa_keys(&self, groups: &[KeyGroup]) {
+        let mut keys = BTreeMap::new();
+        for group in groups.iter().filter(|group| group.algorithm == KeyAlgorithm::Rsa) {
+            *keys.entry(u8::try_from(group.holders.len()).unwrap_or(u8::MAX)).or_default() += group.keys;
+        }
         *self.rsa_keys_set.lock() = keys;
     }
 
@@ -452,6 +461,10 @@ impl NodeMetrics {
                 "destructions_pending",
                 "Revoked credentials that will be destroyed automatically after the policy's delay",
             ),
+            shredding_deferred: gauge(
+                "shredding_deferred",
+                "1 while the deleted shares of destroyed keys wait for the next day's KEK rotation",
+            ),
             cluster_nodes: gauge("cluster_nodes", "Nodes in the roster (n)"),
             cluster_threshold: gauge("cluster_threshold", "Nodes needed for a signature (t)"),
             replacements_need_consent: gauge(
@@ -491,6 +504,7 @@ impl NodeMetrics {
             ),
             disk_size: gauges("disk_size_bytes", "Size of the file system of a directory", &["directory"]),
             store_bytes: gauges("store_bytes", "Size of a store's file", &["store"]),
+            limit_used: gauges("limit_used_percent", "Use of a size limit: `snapshot`, `inbox` or `crls`", &["limit"]),
             registry,
         }
     }

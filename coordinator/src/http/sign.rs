@@ -1,11 +1,12 @@
 //! The handler that signs documents.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Json;
 use axum::extract::State;
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 use warifu_api::limits::DOCUMENTS_MAX;
 use warifu_api::{DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
 use warifu_protocol::Fault;
@@ -49,13 +50,16 @@ pub(super) async fn sign(
     let permits = Arc::new((of_body, of_documents));
     let mut tasks = Vec::with_capacity(count);
     let mut addresses = Vec::with_capacity(count);
+    let mut reads = BTreeMap::<_, Arc<OnceCell<()>>>::new();
     for document in documents {
-        addresses.push((document.request.request.session, document.request.request.seq));
+        let session = document.request.request.session;
+        let read = Arc::clone(reads.entry(session).or_default());
+        addresses.push((session, document.request.request.seq));
         let (nodes, views, client) = (Arc::clone(&app.nodes), Arc::clone(&app.views), Arc::clone(&caller.client));
         let permits = Arc::clone(&permits);
         let signing = async move {
             let since = Instant::now();
-            let result = sign_document(&nodes, &views, document, |facility| client.has_facility(facility)).await;
+            let result = sign_document(&nodes, &views, document, &read, |facility| client.has_facility(facility)).await;
             client.window.document_took(since.elapsed());
             drop(permits);
             result

@@ -25,6 +25,7 @@ use super::probe::keep_status;
 use super::roster::keep_roster;
 use super::rsa_keys::keep_rsa_keys;
 use crate::clock::Clock;
+use crate::dealings::DealingReads;
 use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
 use crate::metrics::{Member, Metrics};
 use crate::readiness::{Probe, Readiness};
@@ -59,6 +60,7 @@ pub(crate) struct Nodes {
     pub(crate) pools_used: Notify,
     /// RSA signatures that may be gathered now.
     pub(crate) rsa_turns: Semaphore,
+    pub(crate) dealing_reads: DealingReads,
     /// The active CRLs, once enough nodes have agreed on them.
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
     /// RSA keys by the number of nodes that have their shares, once enough nodes have agreed on them.
@@ -106,6 +108,7 @@ impl Nodes {
             metrics,
             pools_used: Notify::new(),
             rsa_turns: Semaphore::new(turns.clamp(*RSA_TURNS.start(), *RSA_TURNS.end())),
+            dealing_reads: DealingReads::new(),
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
             consent_rule: Mutex::default(),

@@ -5,13 +5,16 @@ use std::sync::Arc;
 use warifu_protocol::DealingKeyView;
 
 use futures::StreamExt;
+use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use warifu_protocol::directory::{DirectoryAnswer, HolderRow};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 
 use super::fleet::{Nodes, encode};
-use crate::limits::{READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE, READ_TRANSFER_DEADLINE};
+use crate::limits::{
+    NEAREST_READ_DEADLINE, READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE, READ_TRANSFER_DEADLINE,
+};
 
 /// A failed read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -54,6 +57,30 @@ impl Nodes {
                 return round.agreed(self.facts.honest_quorum());
             }
             sleep(READ_SETTLE_PAUSE).await;
+        }
+    }
+
+    /// Reads without waiting for the nodes to agree if f + 1 do, for a caller that polls an object which keeps changing.
+    pub(crate) async fn read_changing(self: &Arc<Self>, read: &Read) -> Result<Option<View>, ReadError> {
+        let until = Instant::now() + READ_SETTLE;
+        loop {
+            let agreed = self.read_round(read).await.agreed(self.facts.honest_quorum());
+            if matches!(agreed, Ok(Some(_))) || Instant::now() >= until {
+                return agreed;
+            }
+            sleep(READ_SETTLE_PAUSE).await;
+        }
+    }
+
+    /// Asks only the f + 1 nearest nodes, and returns the object if they all have it alike. It may be outdated.
+    pub(crate) async fn read_nearest(&self, read: Read) -> Option<View> {
+        let (order, call) = (self.fleet.lock().by_health(self.clock.now()), OrderCall::Read(read));
+        let asked =
+            order.get(..self.facts.honest_quorum())?.iter().map(|node| self.ask(*node, &call, NEAREST_READ_DEADLINE));
+        let mut replies = try_join_all(asked).await.ok()?;
+        match replies.pop().filter(|last| replies.iter().all(|reply| reply == last))? {
+            OrderReply::View(view) => view,
+            _ => None,
         }
     }
 
@@ -114,7 +141,7 @@ impl Round {
 fn newness(view: Option<&View>) -> u64 {
     match view {
         None => 0,
-        Some(View::Credential(view)) => 1 + view.version.0,
+        Some(View::Credential(view) | View::SessionWithCredential(_, view)) => 1 + view.version.0,
         Some(View::ObjectVersion(version)) => 1 + version.0,
         Some(View::History(events)) => 1 + events.last().map_or(0, |event| event.index),
         Some(View::Session(view)) => 1 + u64::from(view.closed),

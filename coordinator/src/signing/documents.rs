@@ -4,6 +4,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Instant;
 
+use tokio::sync::OnceCell;
 use warifu_api::{CsrAnswer, DocumentToSign, Problem, ProblemCode, SignResult};
 use warifu_coordinator_core::{DocumentJob, Job, SignFailure, Signed};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
@@ -22,11 +23,12 @@ use warifu_document::signature::check_prescription_inside;
 /// A credential may change once while one of its documents is signed. More changes mean that the nodes disagree.
 const VIEWS_MAX: u32 = 2;
 
-/// Signs one document if its session is at one of these facilities.
+/// Signs one document if its session is at one of these facilities. A request's documents of one session share `read`.
 pub(crate) async fn sign_document(
     nodes: &Arc<Nodes>,
     views: &Arc<Views>,
     document: DocumentToSign,
+    read: &OnceCell<()>,
     facility: impl Fn(&Name) -> bool,
 ) -> SignResult {
     let DocumentToSign { xml, request, accept_unverified_prescription } = document;
@@ -38,6 +40,7 @@ pub(crate) async fn sign_document(
             let detail = format!("the request's signature has {size} bytes, more than {SIGNATURE_BYTES_MAX}");
             return Err(Problem::of(400, ProblemCode::Malformed, Fault::Request, detail));
         }
+        read.get_or_init(|| views.prefetch(session)).await;
         let statement = views.statement(session, facility).await?;
         let is_doctor_checked = request.request.kind == DocumentKind::Dispensing && !accept_unverified_prescription;
         let cluster = is_doctor_checked.then(|| nodes.cluster());

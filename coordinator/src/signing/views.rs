@@ -57,6 +57,22 @@ impl Views {
         Self { nodes, sessions, credentials }
     }
 
+    /// Fills both caches for a session with one read. If that fails, they are filled from all nodes when they are used.
+    pub(crate) async fn prefetch(&self, session: SessionId) {
+        if self.sessions.get(&session).is_some_and(|statement| self.credentials.contains_key(&statement.credential)) {
+            return;
+        }
+        if let Some(View::SessionWithCredential(found, credential)) =
+            self.nodes.read_nearest(Read::SessionWithCredential(session)).await
+        {
+            self.remember(found.statement);
+            // A cached view may be newer. A key that is unusable is reported when it is needed.
+            if !self.credentials.contains_key(&credential.credential) {
+                let _ = self.keep(*credential);
+            }
+        }
+    }
+
     /// The statement that opened a session at one of these facilities; any other session does not exist for the caller.
     pub(crate) async fn statement(
         &self,
@@ -140,12 +156,15 @@ impl Views {
         {
             return Ok(Arc::clone(view));
         }
-        let view = match (self.credential(credential).await, kept) {
-            (Ok(view), _) => view,
+        match (self.credential(credential).await, kept) {
+            (Ok(view), _) => self.keep(view),
             // The nodes that still respond may be enough to sign.
-            (Err(_), Some(kept)) => return Ok(kept),
-            (Err(problem), None) => return Err(problem),
-        };
+            (Err(_), Some(kept)) => Ok(kept),
+            (Err(problem), None) => Err(problem),
+        }
+    }
+
+    fn keep(&self, view: CredentialView) -> Result<Arc<SigningView>, Problem> {
         let Some(package) = &view.public_key_package else {
             let (state, needs) = (view.state.to_string(), "a generated key".to_owned());
             return Err(Problem::from(&Refusal::CredentialState { state, needs }));
@@ -155,7 +174,7 @@ impl Views {
             .map_err(|error| {
                 Problem::of(503, ProblemCode::KeyUnusable, Fault::Cluster, error.to_string()).retry_after(1)
             })?;
-        let CredentialView { version, epoch, subject, certificate, .. } = view;
+        let CredentialView { credential, version, epoch, subject, certificate, .. } = view;
         let asked_at = Mutex::new(self.nodes.clock.now());
         let view = Arc::new(SigningView { version, epoch, key: Arc::new(key), subject, certificate, asked_at });
         // A certificate is about to come where there is none; no node would say that the view is old.

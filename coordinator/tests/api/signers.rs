@@ -125,3 +125,19 @@ async fn a_view_that_cannot_be_read_anew_serves_for_a_while_before_the_next_try(
     let pauses = u64::try_from(started.elapsed().as_millis()).unwrap() / LACKING_VIEW_LIFE_MILLIS;
     assert!(tries <= pauses, "{tries} tries in the time of {pauses} pauses");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cold_batch_costs_one_read_at_two_nodes_unless_they_differ() {
+    for fault in [None, Some(Fault::LiesBeforeSigning)] {
+        let fixture = must_fixture_with_session().await;
+        fixture.sites.faults(1..=5, fault);
+        *fixture.sites.delay.lock() = Duration::from_millis(10);
+        let reads = || (1..=5).map(|node| fixture.sites.credential_reads(node)).sum::<u64>();
+        let (before, documents) = (reads(), Vec::from_iter((1..=8).map(|seq| fixture.document(seq))));
+        for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
+            must_be_signed(&fixture, document, &result);
+        }
+        must_sign(&fixture, &fixture.document(9)).await;
+        assert_eq!(reads() - before == 2, fault.is_none(), "{} reads", reads() - before);
+    }
+}

@@ -118,17 +118,22 @@ pub const DEALING_MILLIS_MAX: u64 = 200_000;
 pub const INBOX_COMMAND_ORDERS_MAX: usize = 64;
 /// Largest order in the inbox, without its signatures. The rest of a log entry is room for them.
 pub const INBOX_ORDER_BYTES_MAX: usize = LOG_ENTRY_BYTES_MAX - 16 * 1024;
-/// Orders of one officer in the inbox, including those that have ended. Further ones are refused, and other officers
-/// are not affected.
+/// Open orders of one officer in the inbox. Further ones are refused, and other officers are not affected.
 pub const INBOX_ORDERS_PER_OFFICER_MAX: u64 = 10_000;
 /// Bytes of these orders: a binding has about 3 KB.
 pub const INBOX_BYTES_PER_OFFICER_MAX: u64 = 32 * 1024 * 1024;
+/// Orders of one officer in the inbox, including those that have ended: more than two for each of Japan's holders.
+pub const INBOX_KEPT_ORDERS_MAX: u64 = 2_000_000;
+/// Bytes of these orders, which every snapshot carries. A binding that has ended has none.
+pub const INBOX_KEPT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// Time for which the inbox keeps an order after its expiry, so that officers see its outcome after a weekend.
 pub const INBOX_KEPT_MILLIS: u64 = 3 * 24 * 60 * 60 * 1000;
 /// Largest sealed packet of a dealing: 256 seeds of 32 bytes.
 pub const KEY_PACKET_BYTES_MAX: usize = 12 * 1024;
 /// Keys of which a site that lost its shares asks another in one call.
-pub const SHARES_ASKED_MAX: usize = 16;
+pub const SHARES_ASKED_MAX: usize = 256;
+/// The same before [`crate::since::LARGE_REPAIRS_SINCE`].
+pub const SHARES_ASKED_MAX_RELEASED: usize = 16;
 /// Attempts at one repair before it is given up; the node that lacks the shares asks again later.
 pub const REPAIR_ATTEMPTS_MAX: u32 = 8;
 /// Repairs of one node that are open at once: one that is worked on and one whose messages travel. A further one is

@@ -55,6 +55,13 @@ pub const BACKUP_POINTS_SINCE: u16 = 4;
 /// in use.
 pub const VOID_BINDINGS_SINCE: u16 = 4;
 
+/// Version of log entries from whose use on every node gives shares of [`crate::limits::SHARES_ASKED_MAX`] keys at once.
+pub const LARGE_REPAIRS_SINCE: u16 = 4;
+
+/// Version of log entries from whose use on only open orders count towards
+/// [`crate::limits::INBOX_ORDERS_PER_OFFICER_MAX`]. It goes by the version in use.
+pub const OPEN_ORDERS_COUNTED_SINCE: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {
@@ -194,6 +201,7 @@ impl Read {
             | Self::ConsentRule
             | Self::Backups
             | Self::SignerRevocations(_)
+            | Self::SessionWithCredential(_)
             | Self::Generation
             | Self::Directory(crate::directory::DirectoryQuery::EndingCards { .. })
             | Self::OriginProofs(_) => 4,

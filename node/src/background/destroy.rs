@@ -13,11 +13,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, Registry as _, StateStoreError};
-use warifu_protocol::{CredentialId, DestructionReceipt};
+use warifu_protocol::{CredentialId, DestructionReceipt, UnixMillis};
 
 use crate::clock;
 use crate::kek::KekGeneration;
-use crate::local::{LocalStoreError, Mark, Shredded};
+use crate::local::{LocalStore, LocalStoreError, Mark, Shredded};
 use crate::service::NodeContext;
 use crate::store::StoreError;
 
@@ -31,6 +31,10 @@ const SHREDDED_MAX: usize = 1 << 20;
 /// From the first deletion to the shredding, which takes in all that come in between: it seals everything that lives
 /// anew.
 const SHRED_AFTER: Duration = Duration::from_secs(5);
+/// Destructions cause one rotation in this time, because each reseals and backs up all shares. A rotation for another
+/// reason ends the wait, so an administrator can hurry the receipts.
+const SHRED_EVERY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
 /// Pause before a shredding that failed is tried again.
 const SHRED_RETRY: Duration = Duration::from_secs(60);
 
@@ -78,7 +82,7 @@ impl DestroyService {
         let service = Arc::clone(self);
         let found = crate::blocking::run(move || service.found()).await;
         let Ok(found) = found else { return Ok(()) };
-        let Found { destroyed, any_waits } = found?;
+        let Found { destroyed, any_waits, has_rotated_today } = found?;
         if let Some((through, _)) = destroyed.last() {
             let through = *through;
             let credentials = destroyed.into_iter().map(|(_, credential)| credential).collect();
@@ -89,7 +93,8 @@ impl DestroyService {
             return Ok(());
         }
         let due = *shred_at.get_or_insert(Instant::now() + SHRED_AFTER);
-        if Instant::now() < due {
+        self.context.metrics.shredding_deferred.set(has_rotated_today.into());
+        if Instant::now() < due || has_rotated_today {
             return Ok(());
         }
         let local = Arc::clone(&self.context.local);
@@ -121,6 +126,9 @@ impl DestroyService {
         for step in waiting.chunks(STEP) {
             self.context.local.record_gone(step.iter().copied().map(say).collect()).await?;
         }
+        let local = Arc::clone(&self.context.local);
+        let note = move || local.set_mark(Mark::DestructionGeneration, shredded.current.0.into());
+        crate::blocking::run(note).await.map_err(|_| StoreError::Closed)??;
         *shred_at = None;
         Ok(())
     }
@@ -129,8 +137,20 @@ impl DestroyService {
         let through = self.context.local.destroyed_through()?;
         let failed = |error: StateStoreError| StoreError::Corrupt { what: "the registry", detail: error.reason };
         let destroyed = self.context.state.view()?.destroyed_after(through, STEP).map_err(failed)?;
-        Ok(Found { destroyed, any_waits: !self.context.local.unshredded(1)?.is_empty() })
+        let any_waits = !self.context.local.unshredded(1)?.is_empty();
+        Ok(Found {
+            destroyed,
+            any_waits,
+            has_rotated_today: any_waits && has_rotated_today(&self.context.local, clock::now())?,
+        })
     }
+}
+
+/// Returns true if destructions made the current KEK generation, less than a day ago.
+fn has_rotated_today(local: &LocalStore, now: UnixMillis) -> Result<bool, LocalStoreError> {
+    let current = local.kek_status()?.current.map(|generation| u64::from(generation.0));
+    let is_recent = local.generation_made_at()?.is_some_and(|at| now.distance(at) < SHRED_EVERY_MILLIS);
+    Ok(is_recent && current == Some(local.mark(Mark::DestructionGeneration)?))
 }
 
 /// The work that a scan found.
@@ -139,6 +159,7 @@ struct Found {
     destroyed: Vec<(u64, CredentialId)>,
     /// True if some shares are deleted but not shredded.
     any_waits: bool,
+    has_rotated_today: bool,
 }
 
 /// A rotation whose receipts are not signed yet.
@@ -156,5 +177,29 @@ impl Rotated {
         destroyed.sort_unstable();
         destroyed.dedup();
         retired.range(..*current).next().is_none() && (saved == 0 || saved >= current.0.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::ClusterId;
+
+    use super::*;
+    use crate::kek::FileKek;
+    use crate::store::DatabaseOptions;
+
+    #[test]
+    fn the_wait_for_the_next_rotation_ends_after_a_day() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let (path, kek) =
+            (directory.path().join("local.redb"), Arc::new(FileKek::init(&directory.path().join("kek"))?));
+        let local =
+            LocalStore::open(&path, DatabaseOptions::default(), kek, warifu_testkit::node(1), ClusterId::new([7; 32]))?;
+        let now = clock::now();
+        assert!(!has_rotated_today(&local, now)?);
+        local.set_mark(Mark::DestructionGeneration, 1)?;
+        assert!(has_rotated_today(&local, now.plus(SHRED_EVERY_MILLIS / 2))?);
+        assert!(!has_rotated_today(&local, now.plus(SHRED_EVERY_MILLIS))?);
+        Ok(())
     }
 }

@@ -46,6 +46,8 @@ pub enum Mark {
     CompleteGeneration,
     /// The KEK generation below which the saved keys have none; 0 if no keys are saved.
     SavedGeneration,
+    /// The KEK generation that the latest attested destructions made.
+    DestructionGeneration,
 }
 
 impl Mark {
@@ -69,6 +71,7 @@ impl Mark {
             Self::CompletePoint => "complete-point",
             Self::CompleteGeneration => "complete-generation",
             Self::SavedGeneration => "saved-generation",
+            Self::DestructionGeneration => "destruction-generation",
         }
     }
 }

@@ -27,12 +27,12 @@ const _: () = assert!(APPEND_BYTES_MAX + 2 * ENTRY_BYTES_MAX < Role::Raft.frame_
 /// heartbeats, because neither a slow fsync nor a full queue on the link is a lost peer.
 pub(super) const APPEND_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Time for a follower to check and install a snapshot once it has arrived.
+/// Time for a follower to check and install a snapshot once it has arrived, for each started GiB.
 pub(super) const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(600);
 
-/// Largest snapshot that is accepted, in bytes: more than twice what a million credentials need. It is also what one
-/// lying member can make a node store.
-pub(super) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
+/// The default of [`RaftConfig::snapshot_bytes_max`]: five times what 800,000 RSA keys need, because ended keys keep
+/// their records.
+pub const SNAPSHOT_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
 
 /// The maximum lead over its own term that a node accepts in a request or response. Elections raise terms one by one,
 /// about once a second at worst, so honest nodes are never this far apart; without the limit a Byzantine node could
@@ -54,10 +54,12 @@ pub struct RaftConfig {
     pub election_max: Duration,
     /// Pause between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// Entries after which a snapshot is made and the log before it may be purged.
+    /// The least number of entries after which a snapshot is made and the log before it may be purged.
     pub snapshot_every: u64,
     /// Entries that are kept although a snapshot has them, so that a node that was away shortly needs none.
     pub entries_kept: u64,
+    /// Largest snapshot that is accepted, in bytes. It is also what one lying member can make a node store.
+    pub snapshot_bytes_max: u64,
     /// First members, when the cluster is new. All nodes give the same. A node that joins later, or on a new store,
     /// gives none: it waits to be added.
     pub bootstrap: Option<BTreeMap<NodeId, RosterNode>>,
@@ -79,6 +81,7 @@ impl RaftConfig {
             heartbeat: Duration::from_millis(150),
             snapshot_every: 20_000,
             entries_kept: 5_000,
+            snapshot_bytes_max: SNAPSHOT_BYTES_MAX,
             bootstrap: None,
             writes: None,
         }
@@ -106,8 +109,9 @@ impl RaftConfig {
             heartbeat_interval: millis(self.heartbeat),
             install_snapshot_timeout: millis(SNAPSHOT_DEADLINE),
             max_payload_entries: ENTRIES_PER_APPEND_MAX as u64,
-            snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(self.snapshot_every),
-            max_in_snapshot_log_to_keep: self.entries_kept,
+            // The module `compaction` decides both.
+            snapshot_policy: openraft::SnapshotPolicy::Never,
+            max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: self.snapshot_every.saturating_add(self.entries_kept),
             enable_pre_vote: Some(true),
             quorum_loss_probe_interval: Some(millis(self.probe())),

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
 
+use super::compaction::Compaction;
 use super::config::RaftConfig;
 use super::inspect::InspectEntries;
 use super::liveness::LeaderLiveness;
@@ -39,6 +40,7 @@ struct Inner<S: ReplicatedState, I> {
     inspector: Arc<I>,
     client: PeerClient,
     snapshots: Arc<SnapshotDirectory>,
+    snapshot_bytes_max: u64,
     state: Arc<S>,
     liveness: Arc<LeaderLiveness>,
     silence_max: Duration,
@@ -151,6 +153,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             .map_err(|error| raft_error(&error))?;
         let mut background = JoinSet::new();
         background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends));
+        let compaction = Compaction { snapshot_every: config.snapshot_every, entries_kept: config.entries_kept };
+        background.spawn(compaction.run(raft.clone(), Arc::clone(&snapshots)));
         background.spawn(renewal::renew_when_refused(raft.clone(), renewal));
         let handle = Self {
             inner: Arc::new(Inner {
@@ -161,6 +165,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
                 inspector,
                 client,
                 snapshots,
+                snapshot_bytes_max: config.snapshot_bytes_max,
                 state,
                 liveness,
                 silence_max,
@@ -192,6 +197,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             proposals: Arc::clone(&self.inner.proposals),
             inspector: Arc::clone(&self.inner.inspector),
             snapshots: Arc::clone(&self.inner.snapshots),
+            snapshot_bytes_max: self.inner.snapshot_bytes_max,
             state: Arc::clone(&self.inner.state),
             liveness: Arc::clone(&self.inner.liveness),
         }
@@ -273,6 +279,12 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     pub async fn snapshot_now(&self) {
         // If raft has stopped there is nothing to make one of.
         let _ = self.inner.raft.trigger().snapshot().await;
+    }
+
+    /// Returns the size of the kept snapshot, in percent of what this node would accept.
+    #[must_use]
+    pub fn snapshot_used_percent(&self) -> u64 {
+        100 * self.inner.snapshots.current_bytes() / self.inner.snapshot_bytes_max
     }
 
     /// Purges the log up to this index, as far as a snapshot has it.

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures::{Stream, TryStreamExt as _, stream};
 use openraft::alias::LogIdOf;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, RaftLogStorage};
@@ -239,6 +240,21 @@ fn set(transaction: &WriteTransaction, name: &str, bytes: &[u8]) -> Result<(), S
     Ok(())
 }
 
+/// Returns the first index of a range, and the one after its last.
+fn ends(range: &impl RangeBounds<u64>) -> (u64, u64) {
+    let start = match range.start_bound() {
+        Bound::Included(&start) => start,
+        Bound::Excluded(&before) => before.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let end = match range.end_bound() {
+        Bound::Included(&last) => last.saturating_add(1),
+        Bound::Excluded(&end) => end,
+        Bound::Unbounded => u64::MAX,
+    };
+    (start, end)
+}
+
 fn io_error(error: StoreError) -> io::Error {
     io::Error::other(error)
 }
@@ -248,17 +264,22 @@ impl RaftLogReader<TypeConfig> for RaftLog {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, io::Error> {
-        let start = match range.start_bound() {
-            Bound::Included(&start) => start,
-            Bound::Excluded(&before) => before.saturating_add(1),
-            Bound::Unbounded => 0,
-        };
-        let end = match range.end_bound() {
-            Bound::Included(&last) => last.saturating_add(1),
-            Bound::Excluded(&end) => end,
-            Bound::Unbounded => u64::MAX,
-        };
+        let (start, end) = ends(&range);
         self.read_entries(start, end, usize::MAX).await
+    }
+
+    /// Reads in pieces, because a node that catches up may have a day of entries to apply.
+    async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = Result<Entry, io::Error>> + OptionalSend {
+        let ((start, end), log) = (ends(&range), &*self);
+        let pieces = stream::try_unfold(start, move |from| async move {
+            let piece = log.read_entries(from, end, TAIL_BYTES_MAX).await?;
+            let next = piece.last().map(|last| last.log_id.index + 1);
+            Ok::<_, io::Error>(next.map(|next| (stream::iter(piece.into_iter().map(Ok)), next)))
+        });
+        Box::pin(pieces.try_flatten())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {

@@ -7,6 +7,7 @@
 //! [`RaftHandle::start`] runs a node over a [`ReplicatedState`]; [`RaftService`] answers the other nodes' requests.
 
 mod append_queue;
+mod compaction;
 mod config;
 mod handle;
 mod heartbeats;
@@ -29,7 +30,7 @@ mod types;
 #[cfg(test)]
 mod tests;
 
-pub use config::{ENTRY_BYTES_MAX, RaftConfig};
+pub use config::{ENTRY_BYTES_MAX, RaftConfig, SNAPSHOT_BYTES_MAX};
 pub use handle::{RaftHandle, RaftStartError, RaftStatus};
 pub use inspect::{InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload};
 pub use on_disk::entries_on_disk;

@@ -185,7 +185,7 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
                 .await
                 .map_err(|error| RPCError::from(NetworkError::from_string(format!("snapshot file: {error}"))))?;
             let head = messages::encode(&SnapshotHead { vote, meta: snapshot.meta.clone(), bytes });
-            let deadline = option.hard_ttl().max(SNAPSHOT_DEADLINE);
+            let deadline = option.hard_ttl().max(SNAPSHOT_DEADLINE * (1 + (bytes >> 30) as u32));
             let reply = self.client.call_streaming(target, Role::Raft, &head, &mut file, deadline).await;
             if matches!(reply, Err(CallError::Refused { refusal: RpcRefusal::Denied { .. }, .. })) {
                 self.renewal.refused(&vote, &snapshot.meta);

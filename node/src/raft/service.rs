@@ -12,7 +12,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeader
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::{BodyError, BodyStream, RpcRefusal};
 
-use super::config::{SNAPSHOT_BYTES_MAX, TERM_LEAD_MAX};
+use super::config::TERM_LEAD_MAX;
 use super::inspect::{InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload, examine};
 use super::liveness::LeaderLiveness;
 use super::messages::{self, ProposeReply, RaftRequest, SnapshotHead};
@@ -31,6 +31,7 @@ pub struct RaftService<S: ReplicatedState, I> {
     pub(super) proposals: Arc<propose::Proposals>,
     pub(super) inspector: Arc<I>,
     pub(super) snapshots: Arc<SnapshotDirectory>,
+    pub(super) snapshot_bytes_max: u64,
     pub(super) state: Arc<S>,
     pub(super) liveness: Arc<LeaderLiveness>,
 }
@@ -105,8 +106,10 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
     ) -> Result<Vec<u8>, RpcRefusal> {
         let head: SnapshotHead = messages::decode(&head).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
         self.check_snapshot(from, &head)?;
-        if head.bytes > SNAPSHOT_BYTES_MAX {
-            return Err(RpcRefusal::TooLarge { limit: SNAPSHOT_BYTES_MAX });
+        let limit = self.snapshot_bytes_max;
+        if head.bytes > limit {
+            tracing::error!(%from, bytes = head.bytes, limit, "refused a snapshot that is too large; raise `raft.snapshot_bytes_max` and restart this node");
+            return Err(RpcRefusal::TooLarge { limit });
         }
         let Some(_receiving) = self.snapshots.receive(from) else {
             return Err(RpcRefusal::denied("a snapshot from this sender is already being received"));

@@ -92,6 +92,11 @@ impl SnapshotDirectory {
         self.current.lock().clone()
     }
 
+    /// Returns the size of the kept snapshot, or 0 if there is none.
+    pub(super) fn current_bytes(&self) -> u64 {
+        self.current().and_then(|(_, file)| file.path.metadata().ok()).map_or(0, |file| file.len())
+    }
+
     /// Begins to receive a snapshot of this sender; nothing while another one of it is under way.
     pub(super) fn receive(&self, from: NodeId) -> Option<Receiving<'_>> {
         // Made only when it is true: to drop one that is not would end the other.

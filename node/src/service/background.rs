@@ -16,7 +16,8 @@ use crate::local::{LocalStore, LocalStoreError, ShareStatus, SweepCursor};
 use crate::state::StateView;
 use crate::store::StoreError;
 
-/// Rest between two searches for shares of ended epochs.
+/// Rest after a page without shares of ended epochs, and after the last page. A pass over 800,000 keys takes four hours.
+/// A refresh of RSA keys deletes its old shares itself.
 const SWEEP_REST_MILLIS: u64 = 10_000;
 
 /// The search for shares of ended epochs.
@@ -100,7 +101,7 @@ impl CeremonyService {
                 if swept.destroyed > 0 {
                     tracing::warn!(credentials = swept.destroyed, "deleted leftover shares of destroyed credentials");
                 }
-                if swept.is_last {
+                if swept.is_last || swept.superseded + swept.destroyed == 0 {
                     sweep.rest_until = now.plus(SWEEP_REST_MILLIS);
                 }
             }

@@ -10,7 +10,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys, bind};
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
-use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, StepBudget};
+use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, Scans, StepBudget};
 use warifu_protocol::health::KeyGroup;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, OrderReply, PacketAnswer};
@@ -37,6 +37,9 @@ const TICK: Duration = Duration::from_millis(250);
 const PROPOSING_MAX: usize = 64;
 /// Shortest pause before a step that makes a beginning which was held.
 const HELD_MIN: Duration = Duration::from_millis(5);
+
+/// Pause before the step that reads stored shares back. It doubles while every step stores, as with a failing disk.
+const READ_BACK_PAUSE: Duration = Duration::from_millis(1);
 
 /// This node's part in ceremonies.
 pub struct CeremonyService {
@@ -178,7 +181,10 @@ impl CeremonyService {
             let service = Arc::clone(&self);
             let take = move || -> Option<()> {
                 let view = service.context.current_view()?;
-                service.ceremonies.take_shares(of, &shares, &view).ok()
+                let started = Instant::now();
+                service.ceremonies.take_shares(of, &shares, &view).ok()?;
+                service.bulk.pace.worked(clock::now(), started.elapsed());
+                Some(())
             };
             self.bulk.thread.run(take).await;
             self.again.notify_one();
@@ -187,7 +193,7 @@ impl CeremonyService {
 
     /// Works until `stop` says so.
     pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
-        let (mut proposing, mut pause) = (JoinSet::new(), TICK);
+        let (mut proposing, mut pause, mut read_back_pause) = (JoinSet::new(), TICK, READ_BACK_PAUSE);
         loop {
             tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => return,
@@ -206,10 +212,15 @@ impl CeremonyService {
             let service = Arc::clone(&self);
             let Step { effects, is_busy, held } =
                 self.bulk.thread.run(move || service.step()).await.unwrap_or_default();
+            let stores = effects.iter().any(|effect| matches!(effect, CeremonyEffect::StorePending { .. }));
             self.perform_all(effects, &mut proposing).await;
             self.bulk.pace.step_ended(clock::now(), is_busy);
             self.context.metrics.background_percent.set(self.bulk.pace.percent());
             pause = held.map_or(TICK, |held| held.clamp(HELD_MIN, TICK));
+            if stores {
+                pause = pause.min(read_back_pause);
+            }
+            read_back_pause = if stores { TICK.min(2 * read_back_pause) } else { READ_BACK_PAUSE };
         }
     }
 
@@ -221,21 +232,26 @@ impl CeremonyService {
         let held = pace.held(now);
         let starts = usize::from(held.is_zero());
         let may_ask = starts > 0 && !self.asking.is_under_way();
-        let budget = StepBudget { starts, may_ask, leads: self.orders.leads(), batch: self.batch };
-        let CeremoniesStep { effects, starts_wait, is_counting, failures } =
-            self.ceremonies.step(gate, now, &view, local.as_ref(), &mut OsRng, budget);
+        // A state that is not confirmed may lack any number of keys.
+        let groups = gate.is_open().then(|| self.context.state.key_groups()).flatten();
+        let scans = Scans::of(groups.as_deref(), self.context.identity.node());
+        let budget = StepBudget { starts, may_ask, leads: self.orders.leads(), batch: self.batch, scans };
+        let CeremoniesStep { effects, starts_wait, is_scanning, failures } =
+            self.ceremonies.step(gate, now, &view, local.as_ref(), &mut OsRng, budget, &super::AllCores);
+        if is_scanning && failures.is_empty() {
+            self.again.notify_one();
+        }
         for (what, cause) in failures {
             tracing::error!(error = &*cause as &dyn std::error::Error, "{what}");
         }
         if gate.is_open() {
             self.sweep_shares(clock::now());
         }
-        if is_counting {
-            self.again.notify_one();
-        }
+
         let (missing, due) = self.ceremonies.missing_and_due();
-        // The census also has the RSA keys. A state that is not confirmed may lack any number of keys.
-        let groups = gate.is_open().then(|| self.context.state.key_groups()).flatten();
+        if let Some(groups) = &groups {
+            metrics.set_rsa_keys(groups);
+        }
         let lacked =
             |group: &KeyGroup| if group.holders.contains(&self.context.identity.node()) { 0 } else { group.keys };
         let missing = missing.max(groups.map_or(1, |groups| groups.iter().map(lacked).sum()));
@@ -244,7 +260,7 @@ impl CeremonyService {
             metrics.refreshes_due.set(i64::try_from(due + rsa.due).unwrap_or(i64::MAX));
             metrics.set_rsa_refresh(rsa);
         }
-        metrics.set_rsa_keys(self.ceremonies.rsa_keys_by_sites());
+
         let is_open = |open: Result<bool, _>| open.unwrap_or_default();
         let is_busy = !effects.is_empty()
             || is_open(view.open_ceremonies(1).map(|open| !open.is_empty()))

@@ -310,6 +310,13 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             state.credential(*id)?.map(|record| View::Credential(Box::new(record.view(*id, &stores))))
         }
         Read::Session(id) => state.session(*id)?.map(|record| View::Session(Box::new(record.view()))),
+        Read::SessionWithCredential(id) => {
+            let Some(session) = state.session(*id)? else { return Ok(None) };
+            let (id, stores) = (session.statement.credential, state.store_numbers()?);
+            state
+                .credential(id)?
+                .map(|record| View::SessionWithCredential(Box::new(session.view()), Box::new(record.view(id, &stores))))
+        }
         Read::OpenSessions(id) => match state.credential(*id)? {
             Some(_) => Some(View::OpenSessions(state.open_sessions(*id)?)),
             None => None,

@@ -43,9 +43,8 @@ const MARKS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("marks"
 /// crash may come between the two commits.
 const OUTCOMES: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("outcomes");
 
-/// Marks that are kept. A leader's snapshot is at most the configured number of entries behind, which may be half of
-/// this.
-pub const MARKS_KEPT: u64 = 65_536;
+/// Marks that are kept, about 100 MB. A leader's snapshot is at most a quarter as many entries behind.
+pub const MARKS_KEPT: u64 = 1 << 21;
 
 /// One entry to apply.
 #[derive(Debug, Clone)]

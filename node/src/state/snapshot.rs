@@ -257,6 +257,10 @@ fn load<R: Read>(view: &WriteView<'_>, mut reader: PairReader<R>, run_bytes: usi
         }
         if bytes >= run_bytes || reader.ended {
             run.sort_unstable();
+            // redb gives a page of its own to each key that is inserted just before a large value, such as the cluster record.
+            if let Some((last, value_hash)) = run.pop() {
+                view.put(&last, &value_hash)?;
+            }
             run.drain(..).try_for_each(|(entry, value_hash)| view.put(&entry, &value_hash))?;
             bytes = 0;
         }
@@ -451,5 +455,17 @@ mod tests {
             let error = reader(&[(key, value)]).page().expect_err("larger than any real one");
             assert!(matches!(error, SnapshotError::Malformed { reason: "it has a field that is too long" }), "{error}");
         }
+    }
+
+    #[test]
+    fn an_installed_snapshot_fills_its_pages() -> anyhow::Result<()> {
+        let mut pairs = vec![(registry::key(table::CLUSTER, &[]), vec![1; 20_000])];
+        pairs.extend((0..PAGE).map(|id| (registry::key(table::FACILITY, &[&id.to_be_bytes()]), vec![2; 100])));
+        let database = redb::Builder::new().create_with_backend(redb::backends::InMemoryBackend::new())?;
+        let transaction = database.begin_write()?;
+        load(&WriteView::open(&transaction)?, reader(&pairs), RUN_BYTES)?;
+        let stats = transaction.stats()?;
+        assert!(stats.leaf_pages() * (stats.page_size() as u64) < 3 * stats.stored_bytes(), "{stats:?}");
+        Ok(())
     }
 }

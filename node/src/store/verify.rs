@@ -8,6 +8,7 @@ use std::os::unix::fs::FileExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use redb::{ReadableDatabase as _, StorageBackend};
@@ -47,8 +48,14 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
     let overlay = Overlay::new(file).map_err(|error| open(error.into()))?;
     // What the engine does with bytes that it never wrote is not promised; a panic says as much as an error.
     let checked = catch_unwind(AssertUnwindSafe(|| {
-        let mut database = redb::Builder::new().set_cache_size(CACHE_BYTES).create_with_backend(overlay)?;
-        if !database.check_integrity()? {
+        let repaired = Arc::new(AtomicBool::new(false));
+        let note = Arc::clone(&repaired);
+        let mut database = redb::Builder::new()
+            .set_cache_size(CACHE_BYTES)
+            .set_repair_callback(move |_| note.store(true, Ordering::Relaxed))
+            .create_with_backend(overlay)?;
+        // The repair after a crash has made the same check.
+        if !repaired.load(Ordering::Relaxed) && !database.check_integrity()? {
             return Ok(None);
         }
         Ok::<_, redb::Error>(Some(last_commit(&database.begin_read()?)?))

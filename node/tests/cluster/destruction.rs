@@ -8,9 +8,13 @@ use anyhow::{Context as _, bail};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::kek::FileKek;
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
-use warifu_protocol::{Command, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts};
+use warifu_protocol::{
+    Command, CredentialId, Enrolment, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts,
+};
 
-use crate::cluster::signing::{CREDENTIAL, enrol, until_credential, until_generated_at};
+use crate::cluster::keys::give_key;
+use crate::cluster::signing::{CREDENTIAL, doctor, enrol, until_credential, until_generated_at};
+use crate::cluster::stops::gone;
 use crate::cluster::support::{TestCluster, node_id};
 use crate::support::thief::Thief;
 
@@ -81,7 +85,7 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
     cluster.write(node_id(2), 3).await?;
     for node in all {
         until_credential(&cluster, node, "destroyed", |view| view.state == CredentialState::Destroyed).await?;
-        let gone = crate::cluster::stops::gone(&cluster, node, stop.id()).await?;
+        let gone = gone(&cluster, node, stop.id()).await?;
         check_gone(id, nodes, &stop, &gone)?;
         assert_eq!(gone.body.destroyed, [1]);
     }
@@ -94,5 +98,31 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
             "node {node}: nothing opens, on its disk or in its backup"
         );
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_destructions_of_a_day_share_one_rotation() -> anyhow::Result<()> {
+    let (mut cluster, node) = (TestCluster::start(3, 2).await?, node_id(1));
+    let destroy = async |cluster: &TestCluster, number: u8| {
+        let credential = CredentialId::new([number; 16]);
+        give_key(cluster, number, Enrolment { credential, ..doctor()? }).await?;
+        let order = cluster.order(10 + number, OrderCommand::Destroy { credential }, 2);
+        let stop = StopCommand::Order(order.clone());
+        cluster.until_proposed(node, Command::Order(order)).await?.outcome?;
+        cluster.call(node, &OrderCall::Stop(Box::new(stop.clone()))).await?;
+        anyhow::Ok(stop.id())
+    };
+    assert_eq!(gone(&cluster, node, destroy(&cluster, 1).await?).await?.body.destroyed, [1]);
+    let second = destroy(&cluster, 2).await?;
+    // Nothing must happen, so there is no condition to wait for: this is longer than a node waits before a first rotation.
+    tokio::time::sleep(Duration::from_secs(7)).await;
+    let third = destroy(&cluster, 3).await?;
+    cluster.stop_node(node).await?;
+    cluster.start_node(node, false);
+    cluster.until(node, "confirmed", |status| status.confirmed).await?;
+    admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::RotateKek).await?;
+    let [second, third] = [gone(&cluster, node, second).await?, gone(&cluster, node, third).await?];
+    assert_eq!(second.body.at, third.body.at);
     Ok(())
 }

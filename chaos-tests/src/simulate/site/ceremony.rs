@@ -4,7 +4,8 @@ use frost_ed25519::keys::dkg::round2;
 use warifu_core::ceremony::{CeremonyEffect, bind};
 use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _};
 use warifu_core::signer::{KeyShare, ShareRecord};
-use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Parcel, StepBudget};
+use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Parcel, Scans, StepBudget};
+use warifu_node::service::AllCores;
 use warifu_node::state::mark;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, CredentialState, OrderReply};
 use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, Sha256, StateRoot};
@@ -39,9 +40,9 @@ impl World {
         }
         let Process { ceremonies, gate, dice, .. } = process;
         let shown = branch(&self.log.forks, place.node, state);
-        let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: REPAIR_BATCH };
+        let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: REPAIR_BATCH, scans: Scans::ALL };
         let CeremoniesStep { mut effects, failures, .. } =
-            cost::of_arithmetic(|| ceremonies.step(gate, now, &shown, shares, &mut dice.0, budget));
+            cost::of_arithmetic(|| ceremonies.step(gate, now, &shown, shares, &mut dice.0, budget, &AllCores));
         // What a step seals are seeds of a refresh, and no shares for the next caller.
         process.one_time_keys.take_sealed();
         let mut over = Vec::new();

@@ -343,6 +343,7 @@ impl World {
             | Read::ConsentRule
             | Read::Backups
             | Read::SignerRevocations(_)
+            | Read::SessionWithCredential(_)
             | Read::Generation
             | Read::OriginProofs(_)
             | Read::ObjectVersion(_)

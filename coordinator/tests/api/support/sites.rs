@@ -47,6 +47,8 @@ pub enum Fault {
     FalseCommitments,
     /// It answers reads with another credential's certificate and a higher version.
     LiesOnReads,
+    /// Its answer to the read before a signature differs from every other.
+    LiesBeforeSigning,
     /// It knows of no credential.
     KnowsNoCredential,
     /// It is not confirmed.
@@ -393,14 +395,20 @@ impl Sites {
             }
             OrderCall::Read(read) => {
                 let mut view = self.read(&read);
-                if matches!(read, Read::Credential(_)) {
+                if matches!(read, Read::Credential(_) | Read::SessionWithCredential(_)) {
                     self.site(node).lock().credential_reads += 1;
                     view = view.filter(|_| fault != Some(Fault::KnowsNoCredential));
                 }
-                if matches!(read, Read::Session(_)) {
+                if matches!(read, Read::Session(_) | Read::SessionWithCredential(_)) {
                     view = view.filter(|_| fault != Some(Fault::HeardOfNoSession));
                 }
-                if let (Some(Fault::LiesOnReads), Some(View::Credential(view))) = (fault, &mut view) {
+                if let (Some(Fault::LiesBeforeSigning), Some(View::SessionWithCredential(_, view))) = (fault, &mut view)
+                {
+                    view.version.0 += u64::from(node.get());
+                }
+                if let (Some(Fault::LiesOnReads), Some(View::Credential(view) | View::SessionWithCredential(_, view))) =
+                    (fault, &mut view)
+                {
                     view.certificate = Some(vec![6; 6].into());
                     view.version.0 += 50;
                 }
@@ -467,6 +475,10 @@ impl Sites {
                     statement: statement.clone(),
                     closed: *closed,
                 }))
+            }),
+            Read::SessionWithCredential(id) => registry.sessions.get(id).map(|(statement, closed)| {
+                let session = SessionView { session: *id, statement: statement.clone(), closed: *closed };
+                View::SessionWithCredential(Box::new(session), Box::new(credential))
             }),
             Read::OpenSessions(id) => (credential.credential == *id).then(|| {
                 let open = registry.sessions.iter().filter(|(_, (_, is_closed))| !is_closed);

@@ -34,10 +34,14 @@ impl Backlog {
         self.walk.counts()
     }
 
-    /// Whether it is in the middle of counting, so that the next look may follow at once.
-    #[must_use]
-    pub const fn is_counting(&self) -> bool {
-        self.walk.is_counting()
+    /// Returns true once after a look that the next may follow at once.
+    pub fn take_goes_on(&mut self) -> bool {
+        self.walk.take_goes_on()
+    }
+
+    /// Notes that no share is missing.
+    pub const fn idle(&mut self) {
+        self.walk.idle();
     }
 
     /// Notes that shares were repaired.

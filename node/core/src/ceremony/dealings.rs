@@ -76,8 +76,8 @@ pub struct Dealings<M: OneTimeKeys = SystemKeys> {
 struct Open<K> {
     key: K,
     public: Blob,
-    /// Shares that were made and not seen on the disk yet.
-    made: BTreeMap<CredentialId, ShareRecord>,
+    /// Shares that were not seen on the disk yet, with the key that they were checked against.
+    made: BTreeMap<CredentialId, (KeyState, Shares)>,
     /// Keys whose shares were read back from the disk in full, with the time of their last report. Each key has its
     /// own time, because the dealer waits for a new key, and a report that repeats a logged key is refused whole.
     read_back: BTreeMap<CredentialId, Option<UnixMillis>>,
@@ -146,7 +146,7 @@ impl<M: OneTimeKeys> Dealings<M> {
             seeds.and_then(|seeds| Shares::from_packet(&key, own.get(), &seeds).map_err(|error| error.to_string()));
         match shares {
             Ok(shares) => {
-                open.made.insert(packet.credential, ShareRecord::of_rsa(packet.credential, &shares));
+                open.made.insert(packet.credential, (key, shares));
                 Ok(PacketAnswer::Taken)
             }
             Err(reason) => refused(&reason),
@@ -196,7 +196,7 @@ impl<M: OneTimeKeys> Dealings<M> {
             let mut ready = open.look(state, order, &record, own, shares)?;
             ready.retain(|key| is_due(open.read_back.get(key).copied().flatten(), now, PROPOSE_RETRY_MILLIS));
             if !open.made.is_empty() {
-                let shares = open.made.values().cloned().collect();
+                let shares = open.made.iter().map(|(id, (_, shares))| ShareRecord::of_rsa(*id, shares)).collect();
                 effects.push(CeremonyEffect::StorePending { ceremony: CeremonyId::from(order), attempt: 1, shares });
             }
             if !ready.is_empty() {
@@ -237,7 +237,11 @@ impl<K> Open<K> {
                 let Ok(key) = KeyState::decode(public.as_slice()) else { continue };
                 // What the disk gives, not what was written: a site that says too early that it is ready may leave the
                 // key with too few shares.
-                if stored.rsa_bytes().is_none_or(|bytes| Shares::read_back(bytes, &key).is_err()) {
+                let is_right = |bytes| match self.made.get(&credential) {
+                    Some((checked, shares)) => *checked == key && shares.is_stored_as(bytes),
+                    None => Shares::read_back(bytes, &key).is_ok(),
+                };
+                if !stored.rsa_bytes().is_some_and(is_right) {
                     continue;
                 }
                 unread.insert(None);

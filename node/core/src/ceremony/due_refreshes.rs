@@ -36,6 +36,17 @@ impl DueRefreshes {
         self.walk.counts()
     }
 
+    /// Returns true once after a look that the next may follow at once.
+    pub fn take_goes_on(&mut self) -> bool {
+        self.walk.take_goes_on()
+    }
+
+    /// Notes that no key can be due.
+    pub fn idle(&mut self) {
+        self.walk.idle();
+        self.rules = None;
+    }
+
     /// Looks at one page, and gives the command that opens a refresh of up to `limit` keys; without a limit keys are
     /// counted only.
     ///
@@ -50,15 +61,12 @@ impl DueRefreshes {
         state: &S,
         limit: Option<usize>,
     ) -> Result<Option<Command>, StateStoreError> {
-        let rules = RefreshRules::read(state)?;
+        let rules = RefreshRules::read(state)?.for_scans();
         if rules.is_idle() {
-            self.walk.idle(now);
+            self.idle();
             return Ok(None);
         }
-        if self.rules.as_ref().is_none_or(|before| rules.makes_others_due_than(before)) {
-            self.walk.again();
-            self.rules = Some(rules.clone());
-        }
+        self.walk.follow(&mut self.rules, &rules);
         if self.walk.rests(now) {
             return Ok(None);
         }

@@ -10,13 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use warifu_protocol::canonical::{TAG_SHARES_PACKET, postcard_message};
-use warifu_protocol::limits::SHARES_ASKED_MAX;
-use warifu_protocol::since::TERMS_SINCE;
+use warifu_protocol::limits::{SHARES_ASKED_MAX, SHARES_ASKED_MAX_RELEASED};
+use warifu_protocol::since::{LARGE_REPAIRS_SINCE, TERMS_SINCE};
 use warifu_protocol::wire::CeremonyReply;
 use warifu_protocol::{
     Blob, CeremonyId, ClusterId, Command, CredentialId, Epoch, NodeId, Refusal, Sha256, SharesFound, UnixMillis,
 };
-use warifu_threshold::rsa::{KeyState, Members, RepairShare, Shares, SiteSet};
+use warifu_threshold::rsa::{KeyState, RepairShare, Shares, SiteSet, refresh};
 
 use super::dealings::{OneTimeKeys, SystemKeys};
 use super::effect::{CeremonyEffect, CeremonyError};
@@ -26,13 +26,20 @@ use super::terms;
 use super::walk::{PAGE, rests};
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket as _;
-use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, log_version, site_set};
+use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, log_version};
 use crate::signer::{KeyShare, ShareRecord};
 
 /// Rest after a search that found nothing missing.
 const REST_MILLIS: u64 = 10_000;
 /// Time for a holder to answer, after which another is asked.
 const ANSWER_MILLIS: u64 = 5_000;
+
+/// Questions that follow each other within this time grow: twice the keys would still be answered in time.
+const QUICK_MILLIS: u64 = ANSWER_MILLIS / 3;
+
+/// The [`refresh::weight`] of the keys that are gathered at once: 256 keys of 2048 bits at 3 of 5. It bounds the size of an
+/// answer and the time of a step.
+const WEIGHT_MAX: u32 = 4 * refresh::WEIGHT_MAX;
 
 type Key = (CredentialId, Epoch);
 
@@ -52,28 +59,25 @@ pub struct RsaRepairs<M: OneTimeKeys = SystemKeys> {
     asked: Option<Asked<M::Key>>,
     /// Raised with each question, so that all holders have their turn.
     turn: usize,
-    /// Keys in the next question: halved when an answer does not come in time, as on a slow link, and doubled when it does.
+    /// Keys that are gathered at once: halved when an answer does not come in time, as on a slow link, and doubled when it
+    /// comes quickly.
     keys_asked: usize,
-    said_at: Option<UnixMillis>,
-    /// Keys in use by the number of sites that have their shares: of this pass, and of the last one.
-    counting: BTreeMap<u8, u64>,
-    counted: BTreeMap<u8, u64>,
+    /// The time of the last question that was answered, until the next is asked.
+    answered_at: Option<UnixMillis>,
+    /// Holders that left their last question unanswered. They are asked last, because each such question costs seconds.
+    silent: BTreeSet<NodeId>,
+    /// The number of the last report, and its time.
+    said: Option<(u64, UnixMillis)>,
 }
 
 struct Gathered {
     shares: Shares,
-    members: Members,
+    /// The key that the shares were checked against.
+    public: KeyState,
     /// Whether all of them were read back from the disk.
     is_kept: bool,
     /// The holders that were asked for them.
     tried: SiteSet,
-}
-
-impl Gathered {
-    /// Whether the state still has the sharing that the search found.
-    fn is_of(&self, public: &KeyState) -> bool {
-        self.members == public.members() && self.shares.is_of(public)
-    }
 }
 
 struct Asked<K> {
@@ -96,17 +100,24 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             put_aside: BTreeSet::new(),
             asked: None,
             turn: 0,
-            keys_asked: SHARES_ASKED_MAX,
-            said_at: None,
-            counting: BTreeMap::new(),
-            counted: BTreeMap::new(),
+            keys_asked: SHARES_ASKED_MAX_RELEASED,
+            answered_at: None,
+            silent: BTreeSet::new(),
+            said: None,
         }
     }
 
-    /// RSA keys in use by the number of sites that have their shares, as last counted.
+    /// Notes that this node lacks no share. The next search begins at once, with the first credential.
+    pub fn idle(&mut self) {
+        (self.after, self.rest_until, self.asked) = (None, UnixMillis(0), None);
+        self.partial.clear();
+        self.put_aside.clear();
+    }
+
+    /// Returns true in the middle of a pass, while nothing is being gathered.
     #[must_use]
-    pub const fn keys_by_sites(&self) -> &BTreeMap<u8, u64> {
-        &self.counted
+    pub fn is_searching(&self) -> bool {
+        self.partial.is_empty() && self.after.is_some()
     }
 
     /// Returns the number of keys that were deferred and still lack shares on this node.
@@ -115,7 +126,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         self.put_aside.len() as u64
     }
 
-    /// Looks for what this node lacks, and asks a holder for it.
+    /// Looks for what this node lacks, and asks a holder for it. Further keys are taken up only if `may_start`.
     ///
     /// # Errors
     /// Only when this node's store fails.
@@ -124,9 +135,10 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         now: UnixMillis,
         state: &S,
         shares: &impl OpenShare,
+        may_start: bool,
     ) -> Result<Vec<CeremonyEffect>, CeremonyError> {
         let stores = state.store_numbers()?;
-        if self.partial.is_empty() {
+        if may_start && self.partial.is_empty() {
             self.search(now, state, &stores, shares)?;
         }
         let own = self.identity.node();
@@ -139,12 +151,13 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 self.put_aside.remove(&key.0);
                 continue;
             };
-            let Some(public) = record.key.as_ref().and_then(|key| key.rsa()).filter(|public| gathered.is_of(public))
+            let Some(public) =
+                record.key.as_ref().and_then(|key| key.rsa()).filter(|public| gathered.public == *public)
             else {
                 continue;
             };
             if gathered.shares.is_complete(&public) {
-                let read_back = |stored: ShareRecord| Some(Shares::read_back(stored.rsa_bytes()?, &public).is_ok());
+                let read_back = |stored: ShareRecord| Some(gathered.shares.is_stored_as(stored.rsa_bytes()?));
                 gathered.is_kept =
                     gathered.is_kept || shares.open_record(key.0, key.1).and_then(read_back) == Some(true);
                 if gathered.is_kept {
@@ -153,8 +166,9 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                     store.push(ShareRecord::of_rsa(key.0, &gathered.shares));
                 }
             } else {
-                let holders = stores.share_nodes(&record.share_nodes);
-                if site_set(&holders).is_subset(gathered.tried) && !self.awaits_answer(now) {
+                let mut holders = stores.share_nodes(&record.share_nodes);
+                holders.retain(|holder| !gathered.tried.contains(holder.get()));
+                if holders.is_empty() && !self.awaits_answer(now) {
                     if self.put_aside.insert(key.0) {
                         tracing::warn!(credential = %key.0, "no node supplied the missing shares of an RSA key; the repair will be retried");
                     }
@@ -172,9 +186,10 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 shares: store,
             });
         }
-        if !found.is_empty() && is_due(self.said_at, now, PROPOSE_RETRY_MILLIS) {
-            self.said_at = Some(now);
-            let number = state.node(own)?.map_or(0, |record| record.next_share_report_seq());
+        let number = state.node(own)?.map_or(0, |record| record.next_share_report_seq());
+        let said_at = self.said.filter(|(said, _)| *said == number).map(|(_, at)| at);
+        if !found.is_empty() && is_due(said_at, now, PROPOSE_RETRY_MILLIS) {
+            self.said = Some((number, now));
             effects.push(CeremonyEffect::Propose(Command::SharesFound(
                 self.identity.sign(SharesFound { number, shares: found }),
             )));
@@ -194,7 +209,8 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         state: &S,
     ) -> Result<(), CeremonyError> {
         let Some(asked) = self.asked.take_if(|asked| asked.from == from) else { return Ok(()) };
-        self.keys_asked = (self.keys_asked * 2).min(SHARES_ASKED_MAX);
+        self.answered_at = Some(asked.at);
+        self.silent.remove(&from);
         let own = self.identity.node();
         for (key, sealed) in asked.keys.iter().zip(reply) {
             let record = state.credential(key.0)?;
@@ -203,11 +219,14 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 .and_then(|record| record.key.as_ref()?.rsa())
                 .filter(|public| public.epoch() == key.1.0);
             let (Some(public), Some(gathered)) = (public, self.partial.get_mut(key)) else { continue };
-            if !gathered.is_of(&public) {
+            if gathered.public != public {
                 continue;
             }
             let terms = repair_terms(state, key.0, &public)?;
             for (set, sealed) in common_sets(&public, own, from).into_iter().zip(sealed) {
+                if gathered.shares.has(set) {
+                    continue;
+                }
                 let context = context(self.identity.cluster(), *key, set, (from, own), terms);
                 let Ok(plaintext) = asked.key.open(&context, sealed.as_slice()) else { continue };
                 if let Ok(share) = RepairShare::decode(&plaintext) {
@@ -279,40 +298,39 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             return Ok(());
         }
         let own = self.identity.node();
+        let cluster = state.cluster()?;
+        let keys_max =
+            if log_version(state)? >= LARGE_REPAIRS_SINCE { self.keys_asked } else { SHARES_ASKED_MAX_RELEASED };
+        let mut weight_left = WEIGHT_MAX;
         let page = state.credentials(self.after, PAGE)?;
         let is_last = page.len() < PAGE;
         for (id, record) in page {
             self.after = Some(id);
-            if record.needs_shares() && record.is_rsa() {
-                let sites = u8::try_from(stores.share_nodes(&record.share_nodes).len()).unwrap_or(u8::MAX);
-                *self.counting.entry(sites).or_default() += 1;
-            }
+
             if !lacks(&record, own, stores) {
                 self.put_aside.remove(&id);
                 continue;
             }
             let Some(public) = record.key.as_ref().and_then(|key| key.rsa()) else { continue };
             let kept = shares.open_record(id, record.epoch).and_then(|record| record.open().ok());
-            if !terms::rsa_key_fits(&state.cluster()?, record.epoch, &public, kept.as_ref()) {
+            if !terms::rsa_key_fits(&cluster, record.epoch, &public, kept.as_ref()) {
                 self.put_aside.insert(id);
                 continue;
             }
+            weight_left = weight_left.saturating_sub(refresh::weight(public.key().size(), public.members()));
             // What is whole on the disk need not be asked for.
             let kept = kept.and_then(KeyShare::rsa).and_then(|mut kept| kept.check(&public).is_ok().then_some(kept));
             if let Some(shares) = kept.or_else(|| Shares::empty(&public, own.get()).ok()) {
-                self.partial.insert(
-                    (id, record.epoch),
-                    Gathered { shares, members: public.members(), is_kept: false, tried: SiteSet::EMPTY },
-                );
+                self.partial
+                    .insert((id, record.epoch), Gathered { shares, public, is_kept: false, tried: SiteSet::EMPTY });
             }
-            if self.partial.len() >= SHARES_ASKED_MAX {
+            if self.partial.len() >= keys_max || weight_left == 0 {
                 return Ok(());
             }
         }
         if is_last {
             self.after = None;
             self.rest_until = now.plus(REST_MILLIS);
-            self.counted = std::mem::take(&mut self.counting);
         }
         Ok(())
     }
@@ -325,11 +343,17 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         let waits = self.awaits_answer(now);
         let holders =
             lacking.first().map(|(_, holders)| holders.clone()).filter(|holders| !waits && !holders.is_empty())?;
-        if self.asked.is_some() {
+        if let Some(late) = &self.asked {
+            self.silent.insert(late.from);
             self.keys_asked = self.keys_asked.div_ceil(2);
+        } else if self.answered_at.take().is_some_and(|at| now.distance(at) < QUICK_MILLIS)
+            && lacking.len() >= self.keys_asked
+        {
+            self.keys_asked = (2 * self.keys_asked).min(SHARES_ASKED_MAX);
         }
         self.turn = self.turn.wrapping_add(1);
-        let from = *holders.get(self.turn % holders.len())?;
+        let in_turn = holders.iter().cycle().skip(self.turn % holders.len()).take(holders.len());
+        let from = *in_turn.min_by_key(|holder| self.silent.contains(holder))?;
         let keys: Vec<Key> = lacking
             .into_iter()
             .filter(|(_, holders)| holders.contains(&from))
@@ -396,6 +420,8 @@ mod tests {
             keys.len()
         };
         assert_eq!([0, 1, 2, 3, 4, 5].map(|turn| ask(&mut repairs, turn)), [16, 8, 4, 2, 1, 1]);
+        repairs.answered(node(2), &[], &MemoryStore::default()).expect("the store works");
+        assert_eq!(ask(&mut repairs, 6), 1, "the answer was slow");
         repairs.answered(node(2), &[], &MemoryStore::default()).expect("the store works");
         assert_eq!(ask(&mut repairs, 6), 2);
     }

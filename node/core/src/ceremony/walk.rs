@@ -2,7 +2,7 @@
 
 use warifu_protocol::{CredentialId, UnixMillis};
 
-use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers};
+use crate::registry::{CredentialRecord, RefreshRules, Registry, StateStore, StateStoreError, StoreNumbers};
 
 /// Credentials that one look reads: some milliseconds of work.
 pub const PAGE: usize = 512;
@@ -10,6 +10,12 @@ pub const PAGE: usize = 512;
 pub(super) const REST_BUSY_MILLIS: u64 = 1_000;
 /// Rest after a pass that found nothing: what comes to be to do, shows no later than that.
 pub(super) const REST_IDLE_MILLIS: u64 = 10_000;
+
+/// Rest for each page of a count, so that counting takes a few percent of a core however many credentials there are.
+const REST_PER_PAGE_MILLIS: u64 = 100;
+/// Passes of several pages that find nothing double their rest, up to this. They are a safeguard only: [`Walk::follow`]
+/// notices whatever makes a key due, unless that key was being made at that moment.
+const REST_MAX_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// Whether a rest of at most `millis` goes on. A clock that was set back must not make it longer than it is.
 pub(crate) fn rests(now: UnixMillis, until: UnixMillis, millis: u64) -> bool {
@@ -26,7 +32,13 @@ pub(super) struct Walk {
     found: u64,
     /// Whether `found` was counted. Until then nobody may take it for nothing.
     is_known: bool,
-    rest_until: UnixMillis,
+    /// The end of the last pass, and the rest that it takes in any case.
+    ended: (UnixMillis, u64),
+    /// Passes of several pages in a row that found nothing.
+    empty_passes: u32,
+    /// Full pages that this pass has read.
+    pages: u64,
+    goes_on: bool,
 }
 
 /// The criteria by which a scan selects credentials.
@@ -41,7 +53,17 @@ pub(super) struct Wanted<F> {
 
 impl Walk {
     pub(super) const fn new() -> Self {
-        Self { after: None, counts: true, seen: 0, found: 0, is_known: false, rest_until: UnixMillis(0) }
+        Self {
+            after: None,
+            counts: true,
+            seen: 0,
+            found: 0,
+            is_known: false,
+            ended: (UnixMillis(0), 0),
+            empty_passes: 0,
+            pages: 0,
+            goes_on: false,
+        }
     }
 
     /// Returns the last count, less the credentials that were handled since. It is at least 1 while the count is
@@ -70,18 +92,34 @@ impl Walk {
         self.counts
     }
 
-    /// Whether it is in the middle of a pass that only counts.
-    pub(super) const fn is_counting(&self) -> bool {
-        self.counts && self.after.is_some()
+    /// Notes the rules that make keys due now. An order starts a new count, and any other change ends a long rest.
+    /// Returns true if a new count starts.
+    pub(super) fn follow(&mut self, known: &mut Option<RefreshRules>, rules: &RefreshRules) -> bool {
+        let before = known.replace(rules.clone());
+        if before.as_ref().is_none_or(|before| rules.makes_others_due_than(before)) {
+            self.again();
+            return true;
+        }
+        if before.as_ref() != Some(rules) {
+            self.empty_passes = 0;
+        }
+        false
+    }
+
+    /// Returns true once after a page that gave no work and was not the last: the next look may follow at once.
+    pub(super) fn take_goes_on(&mut self) -> bool {
+        std::mem::take(&mut self.goes_on)
     }
 
     pub(super) fn rests(&self, now: UnixMillis) -> bool {
-        rests(now, self.rest_until, REST_IDLE_MILLIS)
+        let (ended, least) = self.ended;
+        let rest = least.saturating_mul(2_u64.saturating_pow(self.empty_passes)).min(REST_MAX_MILLIS);
+        rests(now, ended.plus(rest), rest)
     }
 
     /// There is nothing to be found.
-    pub(super) const fn idle(&mut self, now: UnixMillis) {
-        *self = Self { is_known: true, rest_until: now.plus(REST_IDLE_MILLIS), ..Self::new() };
+    pub(super) const fn idle(&mut self) {
+        *self = Self { is_known: true, ..Self::new() };
     }
 
     /// Looks at one page. Gives what is wanted: ascending, held by the same nodes, in no ceremony.
@@ -120,11 +158,14 @@ impl Walk {
         }
         if is_last {
             self.end_pass(now, wanted.limit.is_some());
+        } else {
+            self.pages += 1;
+            self.goes_on = batch.is_empty();
         }
         Ok(batch)
     }
 
-    const fn end_pass(&mut self, now: UnixMillis, asks: bool) {
+    fn end_pass(&mut self, now: UnixMillis, asks: bool) {
         self.after = None;
         let any = self.seen > 0;
         if self.counts {
@@ -134,10 +175,11 @@ impl Walk {
         let rest = match (any && asks, self.counts) {
             (true, true) => 0,
             (true, false) => REST_BUSY_MILLIS,
-            (false, _) => REST_IDLE_MILLIS,
+            (false, _) => REST_IDLE_MILLIS.max(self.pages * REST_PER_PAGE_MILLIS),
         };
+        let is_empty = self.counts && !any && self.pages > 0;
+        self.empty_passes = if is_empty { self.empty_passes.saturating_add(1) } else { 0 };
         self.counts = !(self.counts && any && asks);
-        self.seen = 0;
-        self.rest_until = now.plus(rest);
+        (self.seen, self.pages, self.ended) = (0, 0, (now, rest));
     }
 }

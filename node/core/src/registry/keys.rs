@@ -159,6 +159,8 @@ pub mod table {
     pub const INBOX_USAGE: u8 = 0x75;
     /// The number of changes to the inbox.
     pub const INBOX_REVISION: u8 = 0x76;
+    /// Each officer's open orders in the inbox.
+    pub const INBOX_OPEN_USAGE: u8 = 0x77;
     /// The identity keys of the sites that demand consent to replacements; without a node, the log index since which
     /// that rule holds.
     pub const CONSENT_DEMAND: u8 = 0x78;

@@ -25,7 +25,7 @@ use crate::recovery::{Plan, Restrictions, store_of};
 /// Records that are changed at once, which bounds memory.
 const PAGE: usize = 1000;
 /// The tables of work that was under way, and of the old stores.
-const DROPPED: [u8; 20] = [
+const DROPPED: [u8; 21] = [
     table::OPEN_SESSION,
     table::REPAIR,
     table::REPAIR_MESSAGE,
@@ -42,6 +42,7 @@ const DROPPED: [u8; 20] = [
     table::INBOX_COMPLETE,
     table::INBOX_EXPIRY,
     table::INBOX_USAGE,
+    table::INBOX_OPEN_USAGE,
     table::CONSENT_GIVEN,
     table::CEREMONY_ORDER,
     table::NODE,

@@ -3,10 +3,9 @@
 //! Each part has a lock of its own: steps compute for long, and answers to other nodes and acknowledgements wait only
 //! for the part that they concern.
 
-use std::collections::BTreeMap;
-
 use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, Remembered, SecretBinding};
 use warifu_protocol::{
     Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, NodeSigned, Refusal, RepairPartKind,
@@ -16,6 +15,7 @@ use warifu_protocol::{
 use super::gate::Gate;
 use super::own_shares::{OwnShares, ShareCheck};
 use super::pending_starts::PendingStarts;
+use super::share_batch::MapItems;
 use crate::ceremony::repair::Repairs;
 use crate::ceremony::{
     Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, DueRsaRefreshes, Imports, OneTimeKeys,
@@ -63,6 +63,32 @@ pub struct StepBudget {
     pub leads: bool,
     /// Credentials in one repair or refresh that is asked for.
     pub batch: usize,
+    pub scans: Scans,
+}
+
+/// The scans of all credentials that may find work. The shell knows that from its count of keys.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Scans {
+    pub ed25519_repairs: bool,
+    pub ed25519_refreshes: bool,
+    pub rsa_repairs: bool,
+}
+
+impl Scans {
+    /// For a shell that does not count keys.
+    pub const ALL: Self = Self { ed25519_repairs: true, ed25519_refreshes: true, rsa_repairs: true };
+
+    /// Derives a node's scans from the count. Until that is complete, repairs wait for it.
+    #[must_use]
+    pub fn of(groups: Option<&[KeyGroup]>, node: NodeId) -> Self {
+        let of = |algorithm| groups.into_iter().flatten().filter(move |group| group.algorithm == algorithm);
+        let lacks = |algorithm| of(algorithm).any(|group| !group.holders.contains(&node));
+        Self {
+            ed25519_repairs: lacks(KeyAlgorithm::Ed25519),
+            ed25519_refreshes: groups.is_none() || of(KeyAlgorithm::Ed25519).next().is_some(),
+            rsa_repairs: lacks(KeyAlgorithm::Rsa),
+        }
+    }
 }
 
 /// The output of one step.
@@ -72,8 +98,8 @@ pub struct CeremoniesStep {
     pub effects: Vec<CeremonyEffect>,
     /// Whether something was not begun because no more might be.
     pub starts_wait: bool,
-    /// Whether the next step may follow at once, to go on counting what this node lacks.
-    pub is_counting: bool,
+    /// Whether the next step may follow at once, to go on with a scan.
+    pub is_scanning: bool,
     /// The activities that cannot continue on this node, each with its cause. The others continue.
     pub failures: Vec<(&'static str, Cause)>,
 }
@@ -135,13 +161,14 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         local: &impl OwnShares,
         rng: &mut impl CryptoRngCore,
         budget: StepBudget,
+        mapper: &impl MapItems,
     ) -> CeremoniesStep {
         let mut step = CeremoniesStep::default();
         if !gate.is_open() {
             self.rsa_refreshes.lock().forget();
             return step;
         }
-        let StepBudget { starts, may_ask, leads, batch } = budget;
+        let StepBudget { starts, may_ask, leads, batch, scans } = budget;
         {
             let mut dkg = self.dkg.lock();
             dkg.allow_starts(starts);
@@ -150,11 +177,22 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         }
         step.take("an import cannot continue on this node", self.imports.lock().step(now, state));
         step.take("a dealing cannot continue on this node", self.dealings.lock().step(now, state, local));
-        step.take("cannot request lost shares of RSA keys", self.rsa_repairs.lock().step(now, state, local));
+        {
+            let mut repairs = self.rsa_repairs.lock();
+            if scans.rsa_repairs {
+                step.take("cannot request lost shares of RSA keys", repairs.step(now, state, local, starts > 0));
+                step.is_scanning |= starts > 0 && repairs.is_searching();
+            } else {
+                repairs.idle();
+            }
+        }
         {
             let mut refreshes = self.rsa_refreshes.lock();
             refreshes.allow_starts(starts);
-            step.take("a refresh of RSA keys cannot continue on this node", refreshes.step(now, state, local, rng));
+            step.take(
+                "a refresh of RSA keys cannot continue on this node",
+                refreshes.step(now, state, local, rng, mapper),
+            );
             step.starts_wait |= refreshes.starts_wait();
         }
         {
@@ -165,20 +203,25 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         }
         {
             let mut backlog = self.backlog.lock();
-            if may_ask || backlog.counts() {
+            if !scans.ed25519_repairs {
+                backlog.idle();
+            } else if may_ask || backlog.counts() {
                 let missing = backlog
                     .next(now, state, batch)
                     .map(|missing| (!missing.is_empty()).then(|| self.repairs.lock().ask(missing)));
                 step.take("cannot scan for missing shares", missing.map(propose));
             }
-            step.is_counting = backlog.is_counting();
+            step.is_scanning |= backlog.take_goes_on();
         }
         {
             let mut due = self.due.lock();
-            if may_ask || due.counts() {
+            if !scans.ed25519_refreshes {
+                due.idle();
+            } else if may_ask || due.counts() {
                 let refresh = due.next(now, state, leads.then_some(batch));
                 step.take("cannot scan for keys that are due for a refresh", refresh.map(propose));
             }
+            step.is_scanning |= due.take_goes_on();
         }
         {
             let mut due = self.rsa_due.lock();
@@ -186,6 +229,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
                 let start = due.next(now, state, leads.then_some(batch));
                 step.take("cannot scan for RSA keys that are due for a refresh", start.map(propose));
             }
+            step.is_scanning |= due.take_goes_on();
         }
         let mut own_shares = self.own_shares.lock();
         let looked = own_shares.look(now, self.identity.node(), state, local);
@@ -326,12 +370,6 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         if matches!(command, Command::RepairConfirmed(_)) {
             self.backlog.lock().repaired(stored);
         }
-    }
-
-    /// RSA keys in use by the number of sites that have their shares, when they were last counted.
-    #[must_use]
-    pub fn rsa_keys_by_sites(&self) -> BTreeMap<u8, u64> {
-        self.rsa_repairs.lock().keys_by_sites().clone()
     }
 
     /// Returns the progress of the refresh of RSA keys.

@@ -23,7 +23,7 @@ mod shred_watch;
 pub use admission::{Admission, AdmissionError};
 pub use applied::{OwnStart, Watcher};
 pub use audit_write::{AuditWrite, SpendOutcome};
-pub use ceremonies::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, StepBudget};
+pub use ceremonies::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, Scans, StepBudget};
 pub use confirming::{ANSWER_MILLIS, ConfirmStep, Confirming, RETRY_MILLIS};
 pub use hold_record::{HoldEnd, HoldRecord};
 pub use own_shares::OwnShares;

@@ -17,6 +17,10 @@ use crate::signer::KeyShare;
 /// Shares that one look opens: some milliseconds of work.
 const PAGE: usize = 128;
 
+/// The rest after a page without findings is this part of the rest between passes. In the daemon that is 12 s, so a pass
+/// over 800,000 keys takes a day.
+const PAGE_REST_DIVISOR: u64 = 300;
+
 /// This node's own shares, on its disk.
 pub trait OwnShares: OpenShare {
     /// Why they cannot be looked at: no word on any share.
@@ -86,7 +90,8 @@ impl ShareCheck {
             }
         }
         self.found = missing;
-        if rests(now, self.rest_until, self.rest_millis) {
+        let findings = self.lost.len() + self.found.len();
+        if findings >= CEREMONY_CREDENTIALS_MAX || rests(now, self.rest_until, self.rest_millis) {
             return Ok(());
         }
         let page = state.credentials(self.after, PAGE)?;
@@ -109,6 +114,8 @@ impl ShareCheck {
         if is_last {
             self.after = None;
             self.rest_until = now.plus(self.rest_millis);
+        } else if self.lost.len() + self.found.len() == findings {
+            self.rest_until = now.plus(self.rest_millis / PAGE_REST_DIVISOR);
         }
         Ok(())
     }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use warifu_core::registry::{Registry as _, encode, inbox_page, next_to_submit, table};
+use warifu_core::registry::{Registry as _, encode, inbox_page, inbox_used_percent, next_to_submit, table};
 use warifu_protocol::limits::{
-    INBOX_BYTES_PER_OFFICER_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_KEPT_MILLIS, INBOX_ORDER_BYTES_MAX,
-    INBOX_ORDERS_PER_OFFICER_MAX,
+    INBOX_BYTES_PER_OFFICER_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_KEPT_BYTES_MAX, INBOX_KEPT_MILLIS,
+    INBOX_KEPT_ORDERS_MAX, INBOX_ORDER_BYTES_MAX, INBOX_ORDERS_PER_OFFICER_MAX,
 };
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -265,13 +265,34 @@ fn a_batch_is_listed_in_sequence_expires_and_leaves_nothing_behind() {
 
 #[test]
 fn an_officer_who_fills_the_inbox_does_not_block_the_others() {
-    for nearly_full in [(INBOX_ORDERS_PER_OFFICER_MAX - 1, 0), (1, INBOX_BYTES_PER_OFFICER_MAX - 100)] {
+    for (counter, nearly_full) in [
+        (table::INBOX_OPEN_USAGE, (INBOX_ORDERS_PER_OFFICER_MAX - 1, 0)),
+        (table::INBOX_OPEN_USAGE, (1, INBOX_BYTES_PER_OFFICER_MAX - 100)),
+        (table::INBOX_USAGE, (INBOX_KEPT_ORDERS_MAX - 1, 0)),
+        (table::INBOX_USAGE, (1, INBOX_KEPT_BYTES_MAX - 100)),
+    ] {
         let mut world = upgraded(World::founded());
-        world.put(table::INBOX_USAGE, b"op-1", encode(&nearly_full));
+        world.put(counter, b"op-1", encode(&nearly_full));
+        assert_eq!(inbox_used_percent(&world.store, &name("op-1")), Ok(99));
         let [last, surplus] = [1, 2].map(|number| facility(&mut world, number));
         world.must(post(&world, &last, "op-1"));
         world.refuses("beyond the bound", "inbox-refused", post(&world, &surplus, "op-1"));
         world.must(post(&world, &surplus, "op-2"));
+    }
+}
+
+#[test]
+fn ended_orders_leave_the_limit_of_open_ones_from_version_4_on() {
+    for (version, percent) in [(3_u16, 100), (4, 99)] {
+        let mut world = upgraded(World::founded());
+        world.put(table::LOG_VERSION, &[], encode(&version));
+        for counter in [table::INBOX_USAGE, table::INBOX_OPEN_USAGE] {
+            world.put(counter, b"op-1", encode(&(INBOX_ORDERS_PER_OFFICER_MAX - 1, 0_u64)));
+        }
+        let last = facility(&mut world, 1);
+        world.must(post(&world, &last, "op-1"));
+        world.must(decline(&world, &last, "op-1"));
+        assert_eq!(inbox_used_percent(&world.store, &name("op-1")), Ok(percent));
     }
 }
 

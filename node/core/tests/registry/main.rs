@@ -19,6 +19,7 @@ mod imports;
 mod inbox;
 mod intermediates;
 mod malformed;
+mod many_keys;
 mod named_holders;
 mod new_keys;
 mod nodes;

@@ -4,13 +4,14 @@ use warifu_core::ceremony::{CeremonyEffect, RsaRepairs, SystemKeys, bind};
 use warifu_core::registry::{
     Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, VoidCause, encode, site_set, table,
 };
+use warifu_core::signer::ShareRecord;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, SecretBinding};
 use warifu_protocol::{
     Blob, Command, DealtKey, Epoch, KeyMaking, KeyPacket, KeyToDeal, ObjectVersion, OrderBody, OrderCommand, OrderId,
     Sha256, seal_packet,
 };
 use warifu_testkit::{name, node};
-use warifu_threshold::rsa::Members;
+use warifu_threshold::rsa::{Members, Shares};
 
 use crate::rsa_sites::{DEALT, KEYS, Sites, nodes};
 use crate::support::{Steps as _, enrolment};
@@ -132,7 +133,11 @@ fn no_share_is_given_or_replaced_for_another_key_or_sharing() {
         let mut all = lacking();
         forge_key(&mut all, key, threshold, members);
         let mut repairs = RsaRepairs::new(all.sites[&4].identity.clone(), SystemKeys);
-        assert_eq!(repairs.step(all.world.now, &all.world.store, &all.sites[&4].disk), Ok(Vec::new()), "{members:?}");
+        assert_eq!(
+            repairs.step(all.world.now, &all.world.store, &all.sites[&4].disk, true),
+            Ok(Vec::new()),
+            "{members:?}"
+        );
         let ask = CeremonyCall::Shares { keys: vec![(all.keys[0], DEALT)], sealing: Blob::default() };
         assert_eq!(all.call(4, 1, ask), CeremonyReply::Shares(vec![Vec::new()]), "{members:?}");
     }
@@ -149,7 +154,7 @@ fn a_repaired_share_opens_only_under_its_senders_terms() {
         all.world.put(table::CLUSTER, &[], encode(&cluster));
         let (mut repairs, mut stored) = (RsaRepairs::new(all.sites[&4].identity.clone(), SystemKeys), false);
         for _ in 0..5 {
-            for effect in repairs.step(all.world.now, &view, &all.sites[&4].disk).unwrap() {
+            for effect in repairs.step(all.world.now, &view, &all.sites[&4].disk, true).unwrap() {
                 stored |= matches!(effect, CeremonyEffect::StorePending { .. });
                 if let CeremonyEffect::AskShares { of, keys, sealing } = effect
                     && let CeremonyReply::Shares(shares) = all.call(4, of.get(), CeremonyCall::Shares { keys, sealing })
@@ -203,4 +208,39 @@ fn a_dealt_key_is_taken_only_as_ordered_and_for_the_whole_roster() {
         assert!(!takes(&mut all, &seeds), "order {place}");
     }
     assert!(takes(&mut all, &seeds));
+
+    let is_ready = |all: &mut Sites| {
+        all.step(1);
+        !all.world.store.dealing_key(id, credential).unwrap().unwrap().ready.is_empty()
+    };
+    assert!(!is_ready(&mut all), "the shares are only stored");
+    let other = KEYS[0].deal(dealt.order.members(), &mut all.rng);
+    let other_state = other.order.check(record.epoch.0).unwrap();
+    let shares = Shares::from_packet(&other_state, 1, &other.packets[&1]).unwrap();
+    all.site(1).disk.0.insert((credential, record.epoch), ShareRecord::of_rsa(credential, &shares));
+    assert!(!is_ready(&mut all), "the disk gave back other shares");
+    let mut key = truth.dealing_key(id, credential).unwrap().unwrap();
+    key.state = Some(Blob(other_state.encode()));
+    all.world.put(table::DEALING_KEY, &[id.as_ref(), credential.as_ref()].concat(), encode(&key));
+    assert!(!is_ready(&mut all), "the state has other marks than the shares were checked against");
+    all.world.store = truth;
+    assert!(is_ready(&mut all));
+}
+
+#[test]
+fn repaired_shares_are_reported_only_if_disk_and_state_still_fit_them() {
+    type Change = fn(&mut Sites);
+    let changes: [(Change, bool); 3] = [
+        (|_| {}, true),
+        (|all| all.site(4).disk.0 = all.sites[&3].disk.0.clone(), false),
+        (|all| forge_key(all, 0, 3, &[1, 2, 3, 4, 5]), false),
+    ];
+    for (number, (change, is_reported)) in changes.into_iter().enumerate() {
+        let mut all = lacking();
+        all.site(4).disk.0.clear();
+        all.run_until(|all| !all.sites[&4].disk.0.is_empty());
+        change(&mut all);
+        all.step(4);
+        assert_eq!(all.world.credential(all.keys[0]).share_nodes.len() == 5, is_reported, "change {number}");
+    }
 }

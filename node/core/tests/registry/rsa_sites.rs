@@ -17,7 +17,7 @@ use warifu_core::registry::{
 };
 use warifu_core::signer::{self, CheckContext, KeyShare, MonotonicMillis, ShareRecord};
 use warifu_core::site::gate::{Confirmed, Gate};
-use warifu_core::site::{Ceremonies, OwnShares, Parcel, StepBudget};
+use warifu_core::site::{Ceremonies, MapItems, OwnShares, Parcel, Scans, StepBudget};
 use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, CeremonySecret, SignAnswer, SignItem, SignWork, SignerCommitments,
 };
@@ -41,6 +41,14 @@ pub(crate) static KEYS: [LazyLock<SecretKey>; 2] = [LazyLock::new(|| generate(1)
 
 fn generate(seed: u64) -> SecretKey {
     SecretKey::generate(KeySize::Rsa2048, &mut ChaCha20Rng::seed_from_u64(seed))
+}
+
+pub(crate) struct InTurn;
+
+impl MapItems for InTurn {
+    fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
+        items.into_iter().map(map).collect()
+    }
 }
 
 /// A site's sealed shares.
@@ -278,9 +286,16 @@ impl Sites {
         if site.sweeps {
             site.disk.0.retain(|(id, epoch), _| !world.store.is_epoch_over(&world.credential(*id), *epoch).unwrap());
         }
-        let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: 64 };
-        let step =
-            site.ceremonies.step(&site.gate, self.world.now, &self.world.store, &site.disk, &mut self.rng, budget);
+        let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: 64, scans: Scans::ALL };
+        let step = site.ceremonies.step(
+            &site.gate,
+            self.world.now,
+            &self.world.store,
+            &site.disk,
+            &mut self.rng,
+            budget,
+            &InTurn,
+        );
         assert!(step.failures.is_empty(), "{:?}", step.failures);
         for effect in step.effects {
             match (self.mischief)(&self.sites[&number].identity, effect) {

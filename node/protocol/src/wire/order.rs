@@ -97,6 +97,8 @@ pub enum Read {
     Backups,
     /// As [`Self::Revocations`], for signing certificates only, with the dates of routine revocations.
     SignerRevocations(Vec<RevocationQuery>),
+    /// A session and its credential, which is all that a coordinator needs for a signature.
+    SessionWithCredential(SessionId),
 }
 
 /// By what a credential is looked for.
@@ -287,4 +289,6 @@ pub enum View {
     Backups(crate::backup::Backups),
     /// The answer to [`Read::SignerRevocations`].
     SignerRevocations(Vec<SignerRevocation>),
+    /// A session and its credential.
+    SessionWithCredential(Box<SessionView>, Box<CredentialView>),
 }

@@ -81,6 +81,10 @@ async fn a_batch_for_replication_is_bounded_in_bytes_but_never_empty() {
     assert_eq!(log.limited_get_log_entries(0, 8).await.unwrap().len(), 3);
     log.blocking_append([normal(1, 8, super::config::APPEND_BYTES_MAX * 2)]).await.unwrap();
     assert_eq!(log.limited_get_log_entries(8, 9).await.unwrap().len(), 1);
+
+    log.blocking_append((9..20).map(|index| normal(1, index, super::ENTRY_BYTES_MAX))).await.unwrap();
+    let streamed: Vec<Entry> = futures::TryStreamExt::try_collect(log.entries_stream(1..19).await).await.unwrap();
+    assert!(streamed.iter().map(|entry| entry.log_id.index).eq(1..19), "applying gets all pieces");
 }
 
 fn id(term: u64, index: u64) -> LogId {

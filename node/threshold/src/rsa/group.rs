@@ -3,6 +3,8 @@
 //! That leaves nothing to choose in the sign of a part, an image or a proof: -1 is the one element of small order
 //! that everybody knows.
 
+use std::sync::OnceLock;
+
 use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
 use crypto_bigint::{BoxedUint, CtAssign as _, CtEq as _, CtLt as _, MontyForm, MontyMultiplier as _, Odd, Word};
 use warifu_modexp::SecretExponent;
@@ -31,13 +33,15 @@ impl Element {
 /// The numbers modulo N. What multiplication needs of N is computed once.
 pub(super) struct Group {
     size: KeySize,
-    parameters: BoxedMontyParams,
+    modulus: Odd<BoxedUint>,
+    /// For arithmetic on public numbers. They are made when first needed, which a node that signs never does.
+    parameters: OnceLock<BoxedMontyParams>,
 }
 
 impl Group {
     /// `modulus` has the length and width of `size`.
-    pub(super) fn new(size: KeySize, modulus: Odd<BoxedUint>) -> Self {
-        Self { size, parameters: BoxedMontyParams::new_vartime(modulus) }
+    pub(super) const fn new(size: KeySize, modulus: Odd<BoxedUint>) -> Self {
+        Self { size, modulus, parameters: OnceLock::new() }
     }
 
     pub(super) const fn size(&self) -> KeySize {
@@ -45,8 +49,12 @@ impl Group {
     }
 
     /// N, from the very copy that powers are computed with.
-    pub(super) fn modulus(&self) -> &Odd<BoxedUint> {
-        self.parameters.modulus()
+    pub(super) const fn modulus(&self) -> &Odd<BoxedUint> {
+        &self.modulus
+    }
+
+    fn parameters(&self) -> &BoxedMontyParams {
+        self.parameters.get_or_init(|| BoxedMontyParams::new_vartime(self.modulus.clone()))
     }
 
     fn negative(&self, value: &BoxedUint) -> BoxedUint {
@@ -78,7 +86,7 @@ impl Group {
     }
 
     fn form(&self, value: &BoxedUint) -> BoxedMontyForm {
-        BoxedMontyForm::new(value.clone(), &self.parameters)
+        BoxedMontyForm::new(value.clone(), self.parameters())
     }
 
     /// `base` to the power of a share or a sum of shares, which the caller knows to be no longer than a share may be.
@@ -106,7 +114,7 @@ impl Group {
     }
 
     pub(super) fn product<'a>(&self, factors: impl IntoIterator<Item = &'a Element>) -> Element {
-        let one = BoxedMontyForm::one(&self.parameters);
+        let one = BoxedMontyForm::one(self.parameters());
         self.element(factors.into_iter().fold(one, |product, factor| product.mul(&self.form(&factor.0))).retrieve())
     }
 
@@ -133,6 +141,8 @@ const TEETH: u32 = 5;
 /// on.
 pub(super) struct Comb<'a> {
     group: &'a Group,
+    /// Made anew from the copy of the modulus that the key's id covers, because the exponents are secret.
+    parameters: BoxedMontyParams,
     /// Entry j is the product of base^(2^(i * spacing)) over the bits i of j.
     table: Vec<BoxedMontyForm>,
     spacing: u32,
@@ -142,8 +152,9 @@ impl<'a> Comb<'a> {
     /// For exponents of at most `bits` bits.
     pub(super) fn new(group: &'a Group, base: &Element, bits: u32) -> Self {
         let spacing = bits.div_ceil(TEETH);
-        let mut table = vec![BoxedMontyForm::one(&group.parameters)];
-        let mut tooth = group.form(&base.0);
+        let parameters = BoxedMontyParams::new_vartime(group.modulus.clone());
+        let mut table = vec![BoxedMontyForm::one(&parameters)];
+        let mut tooth = BoxedMontyForm::new(base.0.clone(), &parameters);
         for place in 0..TEETH {
             if place > 0 {
                 tooth = (0..spacing).fold(tooth, |tooth, _| tooth.square());
@@ -151,12 +162,12 @@ impl<'a> Comb<'a> {
             let more: Vec<_> = table.iter().map(|entry| entry.mul(&tooth)).collect();
             table.extend(more);
         }
-        Self { group, table, spacing }
+        Self { group, parameters, table, spacing }
     }
 
     /// Takes the same time for all exponents.
     pub(super) fn power(&self, exponent: &BoxedUint) -> Element {
-        let parameters = &self.group.parameters;
+        let parameters = &self.parameters;
         let mut multiplier = <BoxedMontyForm as MontyForm>::Multiplier::from(parameters);
         let mut power = Zeroizing::new(BoxedMontyForm::one(parameters));
         let mut factor = power.clone();

@@ -47,7 +47,7 @@ pub struct SignatureInvalid;
 
 /// An RSA public key with the exponent 65537.
 ///
-/// A clone costs nothing; what arithmetic needs of the modulus is computed when the key is made.
+/// A clone costs nothing.
 #[derive(Clone)]
 pub struct PublicKey(Arc<Key>);
 

@@ -268,18 +268,31 @@ impl Dealing {
     /// # Errors
     /// `received` is incomplete, or of another site or attempt. The seeds are wiped all the same.
     pub fn into_pieces(self, received: &Seeds) -> Result<Vec<Piece>, RefreshError> {
+        self.into_piece_makers(received)?.into_iter().map(|make| make()).collect()
+    }
+
+    /// As [`Self::into_pieces`], but leaves each key's arithmetic to the caller, who may spread it over several cores.
+    ///
+    /// # Errors
+    /// `received` is of another site or attempt.
+    pub fn into_piece_makers(
+        self,
+        received: &Seeds,
+    ) -> Result<Vec<impl FnOnce() -> Result<Piece, RefreshError> + Send>, RefreshError> {
         let Self { attempt, dealer, seeds, keys } = self;
         drop(seeds);
         if (received.attempt, received.site) != (attempt, dealer) {
             return Err(RefreshError::Mismatch);
         }
-        let sets = attempt.members.share_sets_used_by(dealer, attempt.dealers);
-        let piece = |(key, remainder): (PublicKey, BoxedUint)| {
-            let shares = received.sums(&key)?;
-            let images = sets.iter().map(|set| (*set, key.group().power(key.base(), &shares[set]))).collect();
-            Ok(Piece { attempt, dealer, key, remainder, images })
+        let maker = |(key, remainder): (PublicKey, BoxedUint)| {
+            move || {
+                let sets = attempt.members.share_sets_used_by(dealer, attempt.dealers);
+                let shares = received.sums(&key)?;
+                let images = sets.iter().map(|set| (*set, key.group().power(key.base(), &shares[set]))).collect();
+                Ok(Piece { attempt, dealer, key, remainder, images })
+            }
         };
-        keys.into_iter().map(piece).collect()
+        Ok(keys.into_iter().map(maker).collect())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crypto_bigint::CtEq as _;
 use zeroize::{ZeroizeOnDrop, Zeroizing};
 
 use super::decode::{DecodeError, Reader};
@@ -162,6 +163,19 @@ impl Shares {
         let comb = Comb::new(state.key().group(), state.key().base(), self.size.share_bits());
         self.shares.retain(|set, share| sets.contains(set) && state.fits_mark(*set, &comb.power(share)));
         Ok(sets.into_iter().filter(|set| !self.shares.contains_key(set)).collect())
+    }
+
+    /// Returns true if the share of this set is present.
+    #[must_use]
+    pub fn has(&self, set: SiteSet) -> bool {
+        self.shares.contains_key(&set)
+    }
+
+    /// Returns true if `stored` encodes exactly these shares. For shares that were checked against their marks before they
+    /// were stored, it does the work of [`Self::read_back`] without an exponentiation.
+    #[must_use]
+    pub fn is_stored_as(&self, stored: &[u8]) -> bool {
+        self.encode().as_slice().ct_eq(stored).to_bool()
     }
 
     /// Whether there is one for each set that the site is in. Their marks are another matter.

@@ -5,6 +5,7 @@
 //! cluster abandons them, and they must be dealt again.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, stream};
@@ -15,6 +16,7 @@ use warifu_protocol::{
     Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyPacket, KeyToDeal, Name, NodeId, OrderBody,
     OrderCommand, seal_packet,
 };
+use warifu_threshold::rsa::refresh::weight;
 use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
 
 use super::error::{AttachmentKind, OrderError, joined};
@@ -23,7 +25,7 @@ use super::file::OrderFile;
 use super::send::send_order;
 use crate::facts::Sites;
 use crate::progress::{Activity, Progress};
-use crate::rsa_keys::KeysInMemory;
+use crate::rsa_keys::{KeysInMemory, in_parallel};
 
 /// Submits an order that deals keys, and deals them. May be repeated as long as the cluster waits for them.
 ///
@@ -50,9 +52,12 @@ pub(super) async fn submit_dealing(
     let activity = Activity::start(progress, "the nodes are generating one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
     let recipients = Recipients::await_all(client, body, cluster, until, progress).await?;
+    let bodies = in_parallel(&wanted, |(to_deal, key)| recipients.split(to_deal.enrolment.credential, key));
     let calls =
-        Vec::from_iter(wanted.iter().map(|(to_deal, key)| recipients.deal(client, &to_deal.enrolment, key, until)));
-    let mut dealt = stream::iter(calls).buffer_unordered(AT_ONCE);
+        wanted.iter().zip(bodies).map(|((to_deal, _), body)| recipients.deal(client, &to_deal.enrolment, body, until));
+    let heaviest = wanted.iter().map(|(_, key)| weight(key.public_key().size(), recipients.members)).fold(1, u32::max);
+    let at_once = (WEIGHT_AT_ONCE / heaviest).clamp(*AT_ONCE.start(), *AT_ONCE.end());
+    let mut dealt = stream::iter(Vec::from_iter(calls)).buffer_unordered(at_once as usize);
     let (mut done, mut faults) = (0, Vec::new());
     while let Some((holder, outcome)) = dealt.next().await {
         match outcome {
@@ -143,7 +148,7 @@ impl<'a> Recipients<'a> {
                 let (faults, minutes) = (joined(&faults, "; "), DEALING_MILLIS_MAX.div_ceil(60_000));
                 progress.warn(&format!("a dealing needs every node, and waits up to {minutes} minutes: {faults}"));
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(KEYS_PAUSE).await;
         };
         let numbers: Vec<u8> = dealing.nodes.iter().map(|node| node.get()).collect();
         let sites = SiteSet::new(&numbers).map_err(RequestFault::Sites)?;
@@ -151,22 +156,22 @@ impl<'a> Recipients<'a> {
         Ok(Self { cluster, dealing, members })
     }
 
-    /// Splits one key, and delivers its shares until it is in use.
+    /// Delivers one key's shares until it is in use.
     async fn deal(
         &self,
         client: &ApiClient,
         enrolment: &Enrolment,
-        key: &SecretKey,
+        body: Result<DealKeyBody, OrderError>,
         until: Instant,
     ) -> (Name, Result<(), OrderError>) {
-        (enrolment.holder.clone(), self.try_deal(client, enrolment.credential, key, until).await)
+        (enrolment.holder.clone(), self.try_deal(client, enrolment.credential, body, until).await)
     }
 
     async fn try_deal(
         &self,
         client: &ApiClient,
         credential: CredentialId,
-        key: &SecretKey,
+        body: Result<DealKeyBody, OrderError>,
         until: Instant,
     ) -> Result<(), OrderError> {
         match self.dealing.keys.iter().find(|known| known.credential == credential) {
@@ -174,7 +179,7 @@ impl<'a> Recipients<'a> {
             Some(known) if known.state.is_some() => return Err(RequestFault::DealingUnfinished.into()),
             Some(_) | None => {}
         }
-        let body = self.split(credential, key)?;
+        let body = body?;
         loop {
             match client.deal_key(self.dealing.order, &body).await {
                 Ok(_) => return Ok(()),
@@ -238,9 +243,13 @@ fn may_be_repeated(error: &ApiError) -> bool {
     }
 }
 
-/// The number of keys that are dealt concurrently: the nodes work on one while this process splits another. More would
-/// delay signatures in the meantime.
-const AT_ONCE: usize = 2;
+/// The number of keys that are dealt concurrently, so that they share the nodes' disk writes and reports. More would take
+/// the streams that logins need.
+const AT_ONCE: RangeInclusive<u32> = 2..=32;
+/// The [`weight`] of these keys: a third of a second for a node, well within its time for a packet.
+const WEIGHT_AT_ONCE: u32 = 192;
+/// The pause before the one-time keys are read again. The nodes log them in about this time.
+const KEYS_PAUSE: Duration = Duration::from_millis(100);
 /// A running node generates its one-time key well within this time.
 const WARN_AFTER: Duration = Duration::from_secs(10);
 /// The pause before a request is repeated.

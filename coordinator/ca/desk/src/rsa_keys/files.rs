@@ -87,7 +87,7 @@ pub(super) fn read_key(path: &Path, passphrases: &Passphrases) -> Result<SecretK
 }
 
 /// Runs `work` on all processors. Key derivation and the checks for weak keys are slow for each file.
-pub(super) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub(crate) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let (part, work) = (items.len().div_ceil(threads).max(1), &work);
     thread::scope(|scope| {

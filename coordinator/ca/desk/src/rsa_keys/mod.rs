@@ -29,6 +29,7 @@ use std::path::PathBuf;
 
 pub use batch::{KeyBatch, KeyFiles};
 pub use error::{CipherName, FilePart, KeyFault, KeyFileError, OtherKey, Place, RsaKeyError};
+pub(crate) use files::in_parallel;
 pub use in_memory::KeysInMemory;
 pub(crate) use in_memory::key_to_deal;
 pub use passphrase::{KeyPassphrase, KeyPassphraseError};

@@ -49,6 +49,11 @@ impl DueRsaRefreshes {
         self.walk.counts() && self.found.is_empty()
     }
 
+    /// Returns true once after a look that the next may follow at once.
+    pub fn take_goes_on(&mut self) -> bool {
+        self.walk.take_goes_on()
+    }
+
     /// Looks at one page, and gives the command that starts an attempt with up to `limit` keys. Without a limit it only
     /// counts.
     ///
@@ -60,15 +65,14 @@ impl DueRsaRefreshes {
         state: &S,
         limit: Option<usize>,
     ) -> Result<Option<Command>, StateStoreError> {
-        let rules = RefreshRules::read(state)?;
+        let rules = RefreshRules::read(state)?.for_scans();
         if rules.is_idle_for_rsa() || !FeatureGate::RsaRefresh.is_in(log_version(state)?) {
-            self.walk.idle(now);
+            self.walk.idle();
+            self.rules = None;
             return Ok(None);
         }
-        if self.rules.as_ref().is_none_or(|before| rules.makes_others_due_than(before)) {
-            self.walk.again();
+        if self.walk.follow(&mut self.rules, &rules) {
             self.found.clear();
-            self.rules = Some(rules.clone());
         }
         let batch = if limit.is_some() {
             // The start is judged by its entry's time, which lags behind the leader's clock.

@@ -21,6 +21,7 @@ use crate::registry::{
     MemberKeys, Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError,
 };
 use crate::signer::{KeyShare, ShareRecord};
+use crate::site::MapItems;
 
 /// A member waits this part of a step's time for its seeds, 5 s by default. It then names the dealer that withholds them,
 /// before the overdue step would name the dealers that wait for the same seeds.
@@ -144,11 +145,12 @@ impl<K: OpenPacket> Member<K> {
         &mut self,
         around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
+        mapper: &impl MapItems,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<Option<RsaRefreshMessage>, StateStoreError> {
         // If the state store fails on the way, the secrets are gone and the attempt is aborted.
         let stage = std::mem::replace(&mut self.stage, Stage::Aborting(RsaRefreshFault::Own));
-        self.stage = Stage::or_abort(self.advance(stage, around, maker))?;
+        self.stage = Stage::or_abort(self.advance(stage, around, maker, mapper))?;
         let (epoch, step) = (around.record.epoch, around.record.step);
         match &self.stage {
             Stage::Storing { shares, .. } => {
@@ -180,6 +182,7 @@ impl<K: OpenPacket> Member<K> {
         stage: Stage<K>,
         around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
+        mapper: &impl MapItems,
     ) -> Result<Stage<K>, Stop> {
         let step = around.record.step;
         let next = match stage {
@@ -214,24 +217,30 @@ impl<K: OpenPacket> Member<K> {
                     }
                     return Ok(Stage::Seeds { key, dealing, seeds, since });
                 }
-                let pieces = dealing.map(|dealing| dealing.into_pieces(&seeds)).transpose()?;
-                let pieces = pieces.map(|pieces| pieces.iter().map(|piece| Blob(piece.encode())).collect());
+                let pieces = dealing.map(|dealing| {
+                    let makers = dealing.into_piece_makers(&seeds)?;
+                    mapper
+                        .map_items(makers, |make| make().map(|piece| Blob(piece.encode())))
+                        .into_iter()
+                        .collect::<Result<_, _>>()
+                });
+                let pieces = pieces.transpose()?;
                 Stage::Pieces { seeds, pieces }
             }
             Stage::Pieces { seeds, .. } if matches!(step, RsaRefreshStep::Confirm { .. }) => {
                 self.check_terms(around)?;
-                let (candidates, shares) = around.new_shares(&seeds)?.into_iter().unzip();
+                let (candidates, shares) = around.new_shares(&seeds, mapper)?.into_iter().unzip();
                 return Ok(Stage::Storing { seeds, candidates, shares });
             }
             Stage::Storing { seeds, candidates, shares } => {
-                if !around.read_back(&seeds, &candidates)? {
+                if !around.read_back(&seeds, &candidates, mapper)? {
                     return Ok(Stage::Storing { seeds, candidates, shares });
                 }
                 Stage::Confirming(Sha256::new(around.attempt.outcome(candidates.iter().map(Candidate::state))))
             }
             waiting @ (Stage::Pieces { .. } | Stage::Confirming(_) | Stage::Aborting(_)) => return Ok(waiting),
         };
-        self.advance(next, around, maker)
+        self.advance(next, around, maker, mapper)
     }
 
     /// Checks that no snapshot has changed the attempt since this member began.
@@ -317,7 +326,7 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
     }
 
     /// Checks that the new shares make up each key, and gives this member's.
-    fn new_shares(&self, seeds: &Seeds) -> Result<Vec<(Candidate, ShareRecord)>, Stop> {
+    fn new_shares(&self, seeds: &Seeds, mapper: &impl MapItems) -> Result<Vec<(Candidate, ShareRecord)>, Stop> {
         let made = |(id, candidate): (CredentialId, Option<Candidate>)| {
             let wrong_key = || Stop::Abort(RsaRefreshFault::Key(id));
             let candidate = candidate.ok_or_else(wrong_key)?;
@@ -327,15 +336,18 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
                 Err(error) => Err(error.into()),
             }
         };
-        self.record.keys.iter().map(|(id, _)| *id).zip(self.state.rsa_candidates(self.record)?).map(made).collect()
+        let keys = self.record.keys.iter().map(|(id, _)| *id).zip(self.state.rsa_candidates(self.record)?);
+        mapper.map_items(keys.collect(), made).into_iter().collect()
     }
 
     /// Whether the disk has the new shares of every key yet. Those that it has must fit their marks.
-    fn read_back(&self, seeds: &Seeds, candidates: &[Candidate]) -> Result<bool, Stop> {
-        for ((id, _), candidate) in self.record.keys.iter().zip(candidates) {
-            let Some(stored) = self.shares.open_record(*id, self.record.epoch) else { return Ok(false) };
-            seeds.read_back(candidate, stored.rsa_bytes().unwrap_or_default())?;
-        }
+    fn read_back(&self, seeds: &Seeds, candidates: &[Candidate], mapper: &impl MapItems) -> Result<bool, Stop> {
+        let stored = self.record.keys.iter().map(|(id, _)| self.shares.open_record(*id, self.record.epoch));
+        let Some(stored) = stored.collect::<Option<Vec<_>>>() else { return Ok(false) };
+        let checked = mapper.map_items(candidates.iter().zip(&stored).collect(), |(candidate, stored)| {
+            seeds.read_back(candidate, stored.rsa_bytes().unwrap_or_default())
+        });
+        checked.into_iter().try_for_each(|ready| ready.map(drop))?;
         Ok(true)
     }
 }

@@ -19,6 +19,7 @@ use crate::identity::NodeIdentity;
 use crate::registry::{
     Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError, site_set,
 };
+use crate::site::MapItems;
 
 /// Pieces are proposed again only after this long. They have some 100 KB, and copies would choke a slow link.
 const PIECES_RETRY_MILLIS: u64 = 4 * PROPOSE_RETRY_MILLIS;
@@ -75,6 +76,7 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
         state: &S,
         shares: &impl OpenShare,
         rng: &mut impl CryptoRngCore,
+        mapper: &impl MapItems,
     ) -> Result<Vec<CeremonyEffect>, CeremonyError> {
         let mut effects = Vec::new();
         let open = state.rsa_refresh()?;
@@ -105,7 +107,7 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
             }
         }
         if let Some(member) = &mut self.member
-            && let Some(message) = member.step(&around, &self.maker, &mut effects)?
+            && let Some(message) = member.step(&around, &self.maker, mapper, &mut effects)?
         {
             effects.extend(self.propose(now, record.epoch, message));
         }

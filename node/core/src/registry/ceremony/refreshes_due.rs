@@ -91,6 +91,14 @@ impl RefreshRules {
         })
     }
 
+    /// Rounds the time down to a hundredth of the longest age. Keys then come of age in groups, at all nodes alike, and
+    /// scans rest in between.
+    #[must_use]
+    pub fn for_scans(self) -> Self {
+        let now = if self.after_millis == 0 { 0 } else { self.now.0 - self.now.0 % self.after_millis.div_ceil(100) };
+        Self { now: UnixMillis(now), ..self }
+    }
+
     /// Whether no Ed25519 key can be due.
     #[must_use]
     pub fn is_idle(&self) -> bool {

@@ -1,9 +1,6 @@
 //! The commands that change the inbox.
 
-use warifu_protocol::limits::{
-    APPROVALS_MAX, INBOX_BYTES_PER_OFFICER_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_ORDER_BYTES_MAX,
-    INBOX_ORDERS_PER_OFFICER_MAX,
-};
+use warifu_protocol::limits::{APPROVALS_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_ORDER_BYTES_MAX};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     Approval, ClusterRecord, Consent, Declining, Endorsement, InboxCommand, InboxEntry, InboxState, NodeId, NodeSigned,
@@ -98,11 +95,11 @@ fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, postin
     let standing = check_signatures(context.cluster, order)?;
     let entry = InboxEntry { state: standing, ..new_entry(order, *batch, Some(by.clone()), context.now) };
     entries::write(state, None, entry, context.now)?;
-    let usage = entries::usage(state, &by.officer)?;
-    if usage.orders > INBOX_ORDERS_PER_OFFICER_MAX || usage.bytes > INBOX_BYTES_PER_OFFICER_MAX {
+    if let Some((entries::Usage { orders, bytes }, are_open)) = entries::exceeded(state, &by.officer)? {
+        let (kind, end) = if are_open { ("open orders", "applied or declined") } else { ("orders", "removed") };
         return Err(refused(format!(
-            "it holds at most {INBOX_ORDERS_PER_OFFICER_MAX} orders and {INBOX_BYTES_PER_OFFICER_MAX} bytes of officer \
-             {}; let another officer post these orders, use order files, or wait until older ones are removed",
+            "it holds at most {orders} {kind} and {bytes} bytes of officer {}; let another officer post these orders, \
+             use order files, or wait until older ones are {end}",
             by.officer
         )));
     }

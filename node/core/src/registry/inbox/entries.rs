@@ -4,9 +4,14 @@
 //! `Done` or `Declined`; reads derive the other states.
 
 use serde::{Deserialize, Serialize};
-use warifu_protocol::limits::INBOX_KEPT_MILLIS;
+use warifu_protocol::limits::{
+    INBOX_BYTES_PER_OFFICER_MAX, INBOX_KEPT_BYTES_MAX, INBOX_KEPT_MILLIS, INBOX_KEPT_ORDERS_MAX,
+    INBOX_ORDERS_PER_OFFICER_MAX,
+};
+use warifu_protocol::since::OPEN_ORDERS_COUNTED_SINCE;
 use warifu_protocol::{InboxEntry, InboxState, Name, OrderCertificates, Sha256, UnixMillis};
 
+use crate::registry::log_version;
 use crate::registry::reader::{encode, key, read, table};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
@@ -47,8 +52,41 @@ pub(super) fn places<S: StateStore>(
     state.scan(&placed(index, from), &[index + 1], limit)?.iter().map(|(key, _)| place_in(key)).collect()
 }
 
-pub(super) fn usage<S: StateStore>(state: &S, officer: &Name) -> Result<Usage, StateStoreError> {
-    Ok(read(state, &usage_key(officer))?.unwrap_or_default())
+/// Returns the tables in which officers' entries are counted, each with its limit.
+fn quotas<S: StateStore>(state: &S) -> Result<&'static [(u8, Usage)], StateStoreError> {
+    const OPEN: Usage = Usage { orders: INBOX_ORDERS_PER_OFFICER_MAX, bytes: INBOX_BYTES_PER_OFFICER_MAX };
+    const KEPT: Usage = Usage { orders: INBOX_KEPT_ORDERS_MAX, bytes: INBOX_KEPT_BYTES_MAX };
+    Ok(if log_version(state)? >= OPEN_ORDERS_COUNTED_SINCE {
+        &[(table::INBOX_OPEN_USAGE, OPEN), (table::INBOX_USAGE, KEPT)]
+    } else {
+        &[(table::INBOX_USAGE, OPEN)]
+    })
+}
+
+/// Returns the limit that an officer has exceeded, if any, and whether it counts only open orders.
+pub(super) fn exceeded<S: StateStore>(state: &S, officer: &Name) -> Result<Option<(Usage, bool)>, StateStoreError> {
+    for &(counter, limit) in quotas(state)? {
+        let used = usage(state, counter, officer)?;
+        if used.orders > limit.orders || used.bytes > limit.bytes {
+            return Ok(Some((limit, counter == table::INBOX_OPEN_USAGE)));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns an officer's use of the limit that she is nearest to, in percent.
+///
+/// # Errors
+/// When the store fails.
+pub fn inbox_used_percent<S: StateStore>(state: &S, officer: &Name) -> Result<u64, StateStoreError> {
+    quotas(state)?.iter().try_fold(0, |most: u64, &(counter, limit)| {
+        let used = usage(state, counter, officer)?;
+        Ok(most.max(used.orders / (limit.orders / 100)).max(used.bytes / (limit.bytes / 100)))
+    })
+}
+
+fn usage<S: StateStore>(state: &S, counter: u8, officer: &Name) -> Result<Usage, StateStoreError> {
+    Ok(read(state, &usage_key(counter, officer))?.unwrap_or_default())
 }
 
 /// Stores an entry at its place, or as a new one.
@@ -112,12 +150,18 @@ fn count<S: StateStore>(
 ) -> Result<(), StateStoreError> {
     let Some(poster) = &entry.posted_by else { return Ok(()) };
     let size = entry.order.as_ref().map_or(0, |order| encode(&order.body).len() as u64);
-    let before = usage(state, &poster.officer)?;
-    let after = Usage { orders: change(before.orders, 1), bytes: change(before.bytes, size) };
-    if after == Usage::default() {
-        state.delete(usage_key(&poster.officer));
-    } else {
-        state.put(usage_key(&poster.officer), encode(&after));
+    // An order that was open before its counter existed is subtracted too, so the count is low until it next reaches 0.
+    for &(counter, _) in quotas(state)? {
+        if counter == table::INBOX_OPEN_USAGE && !entry.state.is_open() {
+            continue;
+        }
+        let before = usage(state, counter, &poster.officer)?;
+        let after = Usage { orders: change(before.orders, 1), bytes: change(before.bytes, size) };
+        if after == Usage::default() {
+            state.delete(usage_key(counter, &poster.officer));
+        } else {
+            state.put(usage_key(counter, &poster.officer), encode(&after));
+        }
     }
     Ok(())
 }
@@ -130,8 +174,8 @@ fn expiry_key(entry: &InboxEntry, place: u64) -> Vec<u8> {
     key(table::INBOX_EXPIRY, &[&entry.not_after.0.to_be_bytes(), &place.to_be_bytes()])
 }
 
-fn usage_key(officer: &Name) -> Vec<u8> {
-    key(table::INBOX_USAGE, &[officer.as_str().as_bytes()])
+fn usage_key(counter: u8, officer: &Name) -> Vec<u8> {
+    key(counter, &[officer.as_str().as_bytes()])
 }
 
 fn place_in(key: &[u8]) -> Result<u64, StateStoreError> {

@@ -7,6 +7,6 @@ mod reads;
 
 pub(super) use changes::{apply, note_applied, note_consented};
 pub(super) use entries::clear_ended;
-pub use entries::inbox_revision;
+pub use entries::{inbox_revision, inbox_used_percent};
 pub(super) use new_keys::{deal_new_keys, order_new_keys};
 pub use reads::{inbox_page, inbox_progress, next_to_submit};
