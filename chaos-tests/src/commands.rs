@@ -26,6 +26,7 @@ impl Commands {
         let environment = vec![
             ("WARIFU_GENESIS", cluster.genesis_file()),
             ("WARIFU_CA", cluster.ca_file()),
+            ("XDG_STATE_HOME", cluster.directory().join("desk-state")),
             ("WARIFU_CERT", files.certificate.clone()),
             ("WARIFU_KEY", files.key.clone()),
         ];

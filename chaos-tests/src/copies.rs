@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use tokio::task::block_in_place;
 use warifu_core::registry::{CredentialRecord, Registry as _, StateStore as _, table};
-use warifu_node::state::{PairWriter, StateDatabase};
+use warifu_node::state::{PairWriter, StateDatabase, StateView};
 use warifu_node::store::DatabaseOptions;
 use warifu_protocol::CredentialId;
 use warifu_protocol::canonical::sha256;
@@ -27,6 +27,15 @@ pub(crate) async fn add_copies(
     fixture: &mut Fixture,
     copies: impl FnOnce(CredentialRecord) -> anyhow::Result<Pairs>,
 ) -> anyhow::Result<()> {
+    let physician = fixture.credential();
+    add_pairs(fixture, |state| copies(state.credential(physician)?.context("the physician is not enrolled")?)).await
+}
+
+/// Stops the nodes, and writes the pairs that `make` returns into their registries.
+pub(crate) async fn add_pairs(
+    fixture: &mut Fixture,
+    make: impl FnOnce(&StateView) -> anyhow::Result<Pairs>,
+) -> anyhow::Result<()> {
     let applied = fixture.cluster.node_status(node(1)).await.context("node 1 is down")?.applied;
     stop_in_step(fixture).await?;
     block_in_place(|| {
@@ -34,16 +43,18 @@ pub(crate) async fn add_copies(
         let options = DatabaseOptions { cache_bytes: 256 << 20 };
         let database =
             StateDatabase::open(&first.join("data/state.redb"), options, Arc::new(cluster.genesis().clone()))?;
-        let mut pairs =
-            copies(database.view()?.credential(fixture.credential())?.context("the physician is not enrolled")?)?;
+        let mut pairs = make(&database.view()?)?;
         pairs.append(&mut database.view()?.scan(&[table::HASHED_FROM], &[u8::MAX], usize::MAX)?);
-        pairs.sort_unstable();
+        // The sort is stable, so a new pair replaces an old one.
+        pairs.sort_by(|left, right| left.0.cmp(&right.0));
+        pairs.dedup_by(|later, earlier| later.0 == earlier.0);
         let file = first.join("holders");
         let mut snapshot = PairWriter::new(File::create(&file)?)?;
         pairs.into_iter().try_for_each(|(key, value)| snapshot.pair(&key, &value))?;
         snapshot.finish()?;
         database.install_snapshot(move || File::open(&file), applied, database.position()?)?;
         drop(database);
+        std::fs::remove_file(first.join("holders"))?;
         cluster.genesis().body().nodes[1..].iter().try_for_each(|other| copy_registry(cluster.directory(), other.id))
     })
 }

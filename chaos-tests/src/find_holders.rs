@@ -157,22 +157,27 @@ async fn time(client: &ApiClient, name: &'static str, search: &Search, rounds: u
     })
 }
 
+/// Returns a holder's name in Latin letters, and in Japanese.
+pub(crate) fn names(number: u32) -> (String, HolderNames) {
+    let place = number as usize;
+    let [first, second, given] = [FIRST[place % 8], SECOND[place / 8 % 8], GIVEN[place / 64 % 8]];
+    let japanese = |script: usize| Some(format!("{}{} {}", first[script], second[script], given[script]));
+    (format!("{} {}{}", given[2], first[2], second[2]), HolderNames { kanji: japanese(0), kana: japanese(1) })
+}
+
 /// Returns the pairs of the registry for these holders.
 fn holders_like(mut record: CredentialRecord, numbers: std::ops::Range<u32>) -> anyhow::Result<Pairs> {
     let mut pairs = Vec::new();
     record.state = CredentialState::Revoked;
     for number in numbers {
         let id = copy_id(number);
-        let place = number as usize;
-        let [first, second, given] = [FIRST[place % 8], SECOND[place / 8 % 8], GIVEN[place / 64 % 8]];
-        let japanese = |script: usize| Some(format!("{}{} {}", first[script], second[script], given[script]));
-        let latin = format!("{} {}{}", given[2], first[2], second[2]);
+        let (latin, names) = names(number);
         record.holder = format!("dr-{number:06}").parse()?;
         record.subject = SubjectFields::new("JP", None, latin, (100_000 + number).to_string())?;
         pairs.extend([
             (key(table::CREDENTIAL, &[id.as_ref()]), encode(&record)),
             (key(table::HOLDER, &[record.holder.as_str().as_bytes()]), encode(&id)),
-            (key(table::HOLDER_NAMES, &[id.as_ref()]), encode(&HolderNames { kanji: japanese(0), kana: japanese(1) })),
+            (key(table::HOLDER_NAMES, &[id.as_ref()]), encode(&names)),
         ]);
     }
     Ok(pairs)

@@ -15,6 +15,7 @@ mod key_queue;
 pub mod ledger;
 pub mod measure;
 pub mod mutants;
+pub mod nation;
 mod numbers;
 pub mod open_loop;
 mod plot;

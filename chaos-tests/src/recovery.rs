@@ -64,8 +64,8 @@ struct Measurement {
 #[derive(Debug, Serialize)]
 pub(crate) struct Cost {
     step: &'static str,
-    seconds: f64,
-    peak_bytes: u64,
+    pub(crate) seconds: f64,
+    pub(crate) peak_bytes: u64,
 }
 
 pub async fn run(options: &Options) -> anyhow::Result<Report> {

@@ -19,6 +19,7 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 
 use crate::command::Progress;
 use crate::commands::{Commands, text};
+use crate::measure::Memory;
 
 /// How often bulk work is looked at.
 const POLL: Duration = Duration::from_millis(200);
@@ -325,6 +326,12 @@ pub(crate) fn numbered_holder(word: &str, number: u64) -> anyhow::Result<NewHold
 fn enrolment(number: u32) -> anyhow::Result<Enrolment> {
     let NewHolder { holder, subject } = numbered_holder("bulk", number.into())?;
     Ok(Enrolment { credential: CredentialId::new(rand::random()), holder, subject })
+}
+
+/// Returns the most memory that a running node has had.
+pub(crate) fn peak_bytes_of(cluster: &LocalCluster) -> anyhow::Result<u64> {
+    let mut processes = cluster.running().filter_map(|site| cluster.node_process(site));
+    processes.try_fold(0, |most, process| Ok(Memory::of(process)?.peak_bytes.max(most)))
 }
 
 /// A gauge or counter of a node, if it answers.

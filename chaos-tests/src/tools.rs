@@ -11,7 +11,7 @@ use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupte
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::simulate::{ReplayError, ReplayOptions};
 use crate::{
-    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants,
+    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants, nation,
     raft_lines, recovery, runbooks, sign_latency, simulate, state_size, torment, years,
 };
 
@@ -27,6 +27,7 @@ enum Tool {
     Years(years::Options),
     Runbooks(runbooks::Options),
     Mutants(mutants::Options),
+    Nation(nation::Options),
     SignLatency(sign_latency::Options),
     GatewayHolders(gateway_holders::Options),
     Custody(custody::Options),
@@ -72,6 +73,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         Tool::Runbooks(options) => run_until_interrupted(&options.common, runbooks::run(&options)),
         Tool::SignLatency(options) => run_until_interrupted(&options.cluster.common, sign_latency::run(&options)),
         Tool::GatewayHolders(options) => run_until_interrupted(&options.cluster.common, gateway_holders::run(&options)),
+        Tool::Nation(options) => run_until_interrupted(&options.cluster.common, nation::run(&options)),
         Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
         Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),
         Tool::FindHolders(options) => run_until_interrupted(&options.cluster.common, find_holders::run(&options)),

@@ -29,7 +29,7 @@ pub(super) struct Trial {
 pub(super) type Arithmetic<'a> = &'a (dyn Fn() -> anyhow::Result<()> + Sync);
 
 /// Signatures a second that all processors make together in `time`.
-pub(super) fn floor(sign: Arithmetic<'_>, processors: usize, time: Duration) -> anyhow::Result<f64> {
+pub(crate) fn floor(sign: Arithmetic<'_>, processors: usize, time: Duration) -> anyhow::Result<f64> {
     sign()?;
     let (made, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
     let start = Instant::now();

@@ -77,7 +77,7 @@ impl fmt::Display for Goal {
             Bound::AtLeast(least) => format!("at least {least}"),
             Bound::AtMost(most) => format!("at most {most}"),
         };
-        write!(f, "{:<52}{:>7.1}  {bound:<14}{}", self.what, self.measured, if self.met { "met" } else { "MISSED" })
+        write!(f, "{:<52}{:>7.2}  {bound:<14}{}", self.what, self.measured, if self.met { "met" } else { "MISSED" })
     }
 }
 

@@ -49,14 +49,14 @@ pub struct Rsa {
 }
 
 /// A key in shares, of which the first t sites make signatures.
-pub(super) struct Trial {
+pub(crate) struct Trial {
     state: KeyState,
     signers: SiteSet,
     shares: Vec<Shares>,
 }
 
 /// The processor time of each step of one signature.
-pub(super) struct Steps {
+pub(crate) struct Steps {
     parts: Vec<Duration>,
     public_part: Duration,
     combination: Duration,
@@ -68,7 +68,7 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
 }
 
 impl Trial {
-    pub(super) fn new(nodes: u8, threshold: u8) -> anyhow::Result<Self> {
+    pub(crate) fn new(nodes: u8, threshold: u8) -> anyhow::Result<Self> {
         let sites: Vec<u8> = (1..=nodes).collect();
         let dealt = SecretKey::generate(KeySize::Rsa2048, &mut OsRng)
             .deal(Members::new(threshold, SiteSet::new(&sites)?)?, &mut OsRng);
@@ -79,7 +79,7 @@ impl Trial {
         Ok(Self { shares: shares.collect::<anyhow::Result<_>>()?, state, signers })
     }
 
-    pub(super) fn sign(&self, message: &[u8]) -> anyhow::Result<Steps> {
+    pub(crate) fn sign(&self, message: &[u8]) -> anyhow::Result<Steps> {
         let (gathering, public_part) = timed(|| Gathering::new(&self.state, self.signers, message));
         let (mut gathering, mut parts) = (gathering?, Vec::new());
         for shares in &self.shares {

@@ -17,8 +17,8 @@ use super::holder::{copy_registry, deal_to};
 use super::options::Options;
 use super::run::PROGRESS;
 use crate::fixture::Fixture;
-use crate::measure::Memory;
 use crate::open_loop::{Load, Phase};
+use crate::site::peak_bytes_of;
 
 /// Time for any one step. The longest is a snapshot on its way to another site, which a leader gives ten minutes.
 const DEADLINE: Duration = Duration::from_secs(1_800);
@@ -54,7 +54,7 @@ pub(super) async fn measure(fixture: &mut Fixture, options: &Options) -> anyhow:
     // Each has more state than log, so this first start makes a snapshot, and is not the one that is measured.
     PROGRESS.tell("starting three nodes")?;
     start(&mut fixture.cluster, &loaded).await?;
-    let mut peak_bytes = peak(&fixture.cluster)?;
+    let mut peak_bytes = peak_bytes_of(&fixture.cluster)?;
     fixture.cluster.kill_node(loaded[0]);
     let ready_seconds = start(&mut fixture.cluster, &loaded[..1]).await?;
     PROGRESS.tell(&format!("a killed node is ready after {ready_seconds:.1} s; signing"))?;
@@ -74,7 +74,7 @@ pub(super) async fn measure(fixture: &mut Fixture, options: &Options) -> anyhow:
         .tell(&format!("during snapshots of {snapshot_seconds:.1} s: {beside_snapshot}; a fourth node catches up"))?;
 
     let catching_up_seconds = start(cluster, &[late]).await?;
-    peak_bytes = peak_bytes.max(peak(cluster)?);
+    peak_bytes = peak_bytes.max(peak_bytes_of(cluster)?);
     Ok(Daemons { ready_seconds, catching_up_seconds, snapshot_seconds, alone, beside_snapshot, peak_bytes })
 }
 
@@ -118,11 +118,6 @@ async fn wait(cluster: &mut LocalCluster, since: Instant, what: &str) -> anyhow:
     ensure!(since.elapsed() < DEADLINE, "a node took more than {DEADLINE:?} {what}");
     sleep(LOOK_EVERY).await;
     Ok(cluster.check_processes()?)
-}
-
-fn peak(cluster: &LocalCluster) -> anyhow::Result<u64> {
-    let mut processes = cluster.running().filter_map(|site| cluster.node_process(site));
-    processes.try_fold(0, |most, process| Ok(Memory::of(process)?.peak_bytes.max(most)))
 }
 
 impl fmt::Display for Daemons {
