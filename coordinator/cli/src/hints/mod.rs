@@ -29,6 +29,7 @@ impl Hint for CommandError {
             Self::AgentClient(AgentClientError::ErrorBody { body }) if body.is(Code::PrescriptionUnverified) => {
                 Some(client::ACCEPT_UNVERIFIED)
             }
+            Self::NotDispensed(_) => Some(client::ACCEPT_UNVERIFIED),
             Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),
             Self::Application(ApplicationError::CheckNeeded { .. }) => {
                 Some("read it with `warifu registrar show`, then say what you checked with `--checked TEXT`")

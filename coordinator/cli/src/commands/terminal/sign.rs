@@ -7,11 +7,9 @@ use serde::Serialize;
 use warifu_api::{ApiClient, ProblemCode};
 use warifu_client::clock::now;
 use warifu_client::cluster::{load_cluster, load_genesis};
-use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::terminal::{Draft, Numbering, Prepared, SessionFile, SignedDocument, TerminalError, trust_anchors};
-use warifu_client::verify::{Concern, Objection, Verifier, VerifyOptions};
-use warifu_document::signature::check_prescription_inside;
+use warifu_client::verify::{Concern, Objection, TrustReport, Verifier, VerifyOptions};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::{DocumentId, DocumentKind, Name, Request, SessionId, UnixMillis};
@@ -131,18 +129,19 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     let intermediates = read_intermediates(&args.intermediates)?;
     let anchors = trust_anchors(&file.secret.anchors)?;
     let is_unverified = kind == DocumentKind::Dispensing && args.accept_unverified_prescription;
-    if is_unverified && let Err(problem) = check_prescription_inside(xml.as_bytes(), &[]) {
-        console.print(format!("Accepted because of --accept-unverified-prescription: {}.", chain(&problem)));
-    }
     if kind == DocumentKind::Dispensing {
         let verifier = Verifier::new(VerifyOptions::default(), &file.secret.anchors);
         let mut reports = [verifier.verify(xml.as_bytes())];
         verifier.check_revocation_at(&client, &mut reports, now()).await;
+        let has_broken_chain = reports[0].signatures.iter().any(|one| matches!(one.trust, TrustReport::Refused { .. }));
         match reports[0].before_dispensing(false) {
             Ok(concerns) => concerns.iter().for_each(|concern| console.warn(concern.texts()[2])),
-            // Preparing the request refuses it, and names the fault.
-            Err(Objection { concern: Concern::Unverified, .. }) => {}
-            Err(Objection { detail, .. }) if is_unverified => console.warn(detail),
+            Err(Objection { concern: Concern::Revoked, detail }) if is_unverified => console.warn(detail),
+            Err(Objection { detail, .. }) if is_unverified => {
+                console.print(format!("Accepted because of --accept-unverified-prescription: {detail}."));
+            }
+            // Preparing the request names every fault of the document or the signature, but checks no chain.
+            Err(Objection { concern: Concern::Unverified, .. }) if !has_broken_chain => {}
             Err(Objection { detail, .. }) => return Err(CommandError::NotDispensed(detail)),
         }
     }

@@ -8,8 +8,9 @@ use warifu_client::clock::now;
 use warifu_client::files::files_in;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::directory::Naming;
-use warifu_protocol::{DocumentKind, Fault, OrderCommand};
+use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
 use warifu_testkit::{DAY, HOUR, eventually};
+use warifu_trial::pki::signing_validity;
 
 use super::hospital::{Hospital, Served};
 use super::*;
@@ -58,6 +59,11 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let line =
         format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
     ensure!(desk.ends(1, &words(&line))?.err.contains("is revoked"));
+    fs::write(desk.path("record"), sample::new_dispensing(&dated_before_its_ca(&run)?)?)?;
+    ensure!(desk.ends(1, &words(&line))?.err.contains("the dispensing is not signed"));
+    ensure!(
+        desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out.contains("Accepted because")
+    );
 
     run.cluster.kill_coordinator(0);
     hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;
@@ -65,6 +71,15 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let report = report.to_string();
     ensure!(report.contains("Revocation was not checked") && !report.contains("\"checks\""), "{report}");
     Ok(())
+}
+
+/// Returns a prescription whose certificate the pinned CA did sign, so that only the check of the chain fails.
+fn dated_before_its_ca(run: &Running) -> anyhow::Result<String> {
+    let mut doctor = Ca::new("Unused").rsa_doctor(1, "試験 医師");
+    doctor.signing_time = UnixMillis(now().minus(3 * DAY).0.next_multiple_of(1000));
+    let validity = signing_validity(doctor.signing_time);
+    doctor.certificate = run.cluster.hpki.issue_signing_certificate(&doctor.csr(), &["Medical Doctor"], validity)?;
+    Ok(signed_prescription(&doctor))
 }
 
 fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Result<Served> {

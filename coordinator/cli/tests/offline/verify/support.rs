@@ -6,9 +6,9 @@ use der::Decode as _;
 use rcgen::{CertificateParams, DnType, KeyPair, KeyUsagePurpose, PublicKeyData as _, SigningKey as _};
 use warifu_client::verify::{Report, VerifyOptions, verify};
 use warifu_document::{canonical_digest, embed, sample};
-use warifu_pki::{Certificate, CertificateKey, encode_hc_roles};
+use warifu_pki::{Certificate, CertificateKey, assemble_csr, encode_hc_roles, render_csr};
 use warifu_prescription::{SignatureFields, render, uri};
-use warifu_protocol::{AnchorKind, DocumentKind, RequestHash, UnixMillis};
+use warifu_protocol::{AnchorKind, DocumentKind, RequestHash, SubjectFields, UnixMillis};
 use warifu_testkit::{hc_roles, policies};
 
 pub(crate) const PRESCRIPTION_ID: &str = "0b7a3c52-6f0e-4a5e-9f0d-3a1f5b2c4d6e";
@@ -105,6 +105,12 @@ pub(crate) struct Signer {
 impl Signer {
     pub(crate) fn spki(&self) -> Vec<u8> {
         self.key.subject_public_key_info()
+    }
+
+    pub(crate) fn csr(&self) -> Vec<u8> {
+        let subject = SubjectFields::new("JP", None, "Taro Shiken", "1").unwrap();
+        let info = render_csr(&subject, &CertificateKey::parse_spki(&self.spki()).unwrap()).info;
+        assemble_csr(&info, &self.key.sign(&info).unwrap()).unwrap()
     }
 
     /// Signs the document of this kind in the shape of the service.
