@@ -90,7 +90,9 @@ fn another_gateway(hospital: &Hospital, run: &Running, pin: &str) -> anyhow::Res
     let mut at_other = other.fresh.clone();
     let arrival = at_other.send("GET", &other.login_url("ehr", "sato")?, &[FROM_EHR], "")?.next()?;
     let arrival = arrival.replace(&other.agent_url, &hospital.agent_url);
-    doctor.open(&arrival, &[])?.must_refuse("gateway-refused")?;
+    let refused = doctor.open(&arrival, &[])?;
+    refused.must_refuse("gateway-refused")?;
+    ensure!(refused.back().is_err(), "the page links to a gateway that the settings lack");
     let port = |url: &str| format!("%3A{}&", url.rsplit(':').next().unwrap_or_default());
     doctor.open(&arrival.replace(&port(&other.url), &port(&hospital.url)), &[])?.must_refuse("ticket-refused")?;
     let form = form.with_field("ticket", ticket_of(&arrival)?)?;

@@ -39,11 +39,18 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     let settings = hospital.directory.join("agent.toml");
     fs::write(&settings, fs::read_to_string(&settings)?.replace("cards =", "#"))?;
     let (_gateway, machine) = (hospital.start_gateway()?, hospital.start_machine()?);
+    let untied = HolderConfig {
+        name: "untied".parse()?,
+        label: None,
+        credential: None,
+        card: "mnc".into(),
+        trial_pin_file: None,
+    };
     let config = AgentConfig {
         holders_by_card: true,
         cards: vec!["hpki".into(), "mnc".into()],
         registrar: Some(RegistrarConfig { url: registrar.url.clone(), ca: registrar.ca_file.clone() }),
-        ..run.cluster.agent_config(run.directory.path(), &run.clinic, Vec::new())
+        ..run.cluster.agent_config(run.directory.path(), &run.clinic, vec![untied])
     };
     fs::write(desk.path("clinic.toml"), toml::to_string(&config)?)?;
     let agent = Served::start("terminal", &desk.path("clinic.toml"))?;
@@ -82,6 +89,8 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     let finish = browser.submit(&page, "1234")?.next()?;
     browser.get(&finish)?.must_say("You are logged in.")?;
     signed(&hospital.sign("ehr", "dr-1", "first")?)?;
+    let page = browser.get(&format!("{}/login?holder=untied", agent.http()?))?;
+    browser.submit(&page, "1234")?.must_say("Several cards were found")?;
     let page = browser.get(&format!("{}/login?holder=dr-1", agent.http()?))?;
     browser.submit(&page, "1234")?.must_say("You are logged in.")?;
 
@@ -119,16 +128,15 @@ fn tries(desk: &Desk<'_>, pin: &str) -> String {
 
 /// Waits until `card check` has these results, since pcscd polls its readers.
 fn check(desk: &Desk<'_>, options: &str, expected: &str) -> anyhow::Result<()> {
-    let once = || {
-        let ended = Ended::of(&mut desk.command(&words(&format!("card check --json {options}"))))?;
-        let all: Vec<Value> = serde_json::from_value(ended.json()?)?;
-        let results = Vec::from_iter(all.iter().filter_map(|one| one["result"].as_str())).join(" ");
-        ensure!(
-            results == expected && ended.code == Some(expected.contains("failed").into()),
-            "{options}: {}",
-            json!(all)
-        );
-        Ok(())
-    };
+    let once = || check_once(desk, options, expected);
     wait_for(expected, || once().ok()).or_else(|_| once())
+}
+
+/// Checks the results of `card check`, and its exit code.
+pub(super) fn check_once(desk: &Desk<'_>, options: &str, expected: &str) -> anyhow::Result<()> {
+    let ended = Ended::of(&mut desk.command(&words(&format!("card check --json {options}"))))?;
+    let all: Vec<Value> = serde_json::from_value(ended.json()?)?;
+    let results = Vec::from_iter(all.iter().filter_map(|one| one["result"].as_str())).join(" ");
+    ensure!(results == expected && ended.code == Some(expected.contains("failed").into()), "{options}: {}", json!(all));
+    Ok(())
 }

@@ -46,6 +46,7 @@ async fn tenants_come_and_go_without_a_restart() -> anyhow::Result<()> {
         [without_her as fn(&mut Value), without_the_clinic].into_iter().flat_map(|edit| [(edit, false), (edit, true)])
     {
         ensure!(has_secrets(&state));
+        leave_draft(&state)?;
         fs::write(&file, &original)?;
         if restarts {
             hospital.edit(edit)?;
@@ -65,12 +66,27 @@ async fn tenants_come_and_go_without_a_restart() -> anyhow::Result<()> {
         signed(&hospital.sign("ehr", "dr-1", "again")?)?;
     }
 
+    drop(gateway);
+    let (draft, gateway) = (leave_draft(&state)?, hospital.start_gateway()?);
+    ensure!(!draft.exists(), "a copy of a key outlives a restart");
+    leave_draft(&state)?;
+    hospital.call("ehr", "DELETE /v1/sessions/dr-1", &[], &Value::Null)?;
+    ensure!(!draft.exists(), "a copy of a key outlives a logout");
+    hospital.log_in("dr-1", &doctors[0])?;
+
     let (pin, (mut browser, page)) = (hospital.insert(&doctors[1])?, hospital.pin_page("dr-2")?);
     hospital.reload(&gateway, |all| all["applications"][0]["facilities"] = json!([PHARMACY]))?;
     let finish = browser.submit(&page, &pin)?.next()?;
     browser.get(&finish)?.must_refuse("facility-refused")?;
     readiness_follows_the_disk(&hospital, &gateway)?;
     a_stop_ends_the_waits(&hospital, &gateway)
+}
+
+/// Leaves a copy of a session's key, as a crash in the middle of a write does.
+fn leave_draft(state: &Path) -> anyhow::Result<PathBuf> {
+    let path = state.join(format!("facilities/of-{CLINIC}/sessions/of-dr-1/.tmpAbC123"));
+    fs::write(&path, "warifu-session-v1")?;
+    Ok(path)
 }
 
 fn the_500th_facility_and_a_new_token_fail_nothing(

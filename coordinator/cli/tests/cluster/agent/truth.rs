@@ -3,15 +3,18 @@
 use std::fs;
 
 use warifu_api::{TerminalShown, TerminalsBody};
-use warifu_client::card::Card as _;
+use warifu_client::card::{Card as _, CardPublicKey, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::OrderCommand;
-use warifu_testkit::{eventually, node};
+use warifu_testkit::{DAY, eventually, node};
+use warifu_trial::pki::Validity;
 
 use super::hospital::{CLINIC, FROM_EHR, Hospital, Served};
+use super::middleware::check_once;
 use super::*;
 use crate::cluster::commands::{Desk, words};
+use crate::cluster::lies::relay::{Answer, Relay};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
@@ -24,6 +27,7 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     machine.shows("/", 200, "role=\"alert\">The gateway cannot be reached")?;
     let gateway = every_page_leads_back(&hospital, &doctor)?;
     machine.shows("/", 200, "This computer is ready")?;
+    an_old_gateway_a_wrong_clock_and_an_expired_card(&run, &hospital, &doctor)?;
     a_facility_that_the_cluster_refuses(&run, &hospital, &gateway)?;
     a_holder_or_card_that_was_stopped(&run, &hospital, &doctor).await?;
 
@@ -47,6 +51,45 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     drop(machine);
     a_logout_at_one_of_two_gateways(&hospital, &doctor)?;
     terminals_that_have_ended(&run, &gateway).await
+}
+
+fn an_old_gateway_a_wrong_clock_and_an_expired_card(
+    run: &Running,
+    hospital: &Hospital,
+    doctor: &Holder,
+) -> anyhow::Result<()> {
+    let (desk, gateway) = (Desk { run }, Relay::of_coordinator(&run.cluster)?);
+    let mut settings: Value = toml::from_str(&fs::read_to_string(hospital.directory.join("agent.toml"))?)?;
+    settings["gateways"][0]["url"] = json!(gateway.url());
+    settings["gateways"][0]["ca"] = json!(run.cluster.ca_file());
+    fs::write(hospital.directory.join("other.toml"), toml::to_string(&settings)?)?;
+    let status = |now| json!({ "is_ready": true, "now": now });
+    for (only_route, answer, network_and_clock) in [
+        ("/agent/sessions", json!([]), "not_checked not_checked"),
+        ("/agent/status", status(now().plus(DAY)), "passed failed"),
+        ("/agent/status", status(now().minus(DAY)), "passed failed"),
+    ] {
+        gateway.behave(move |request, _| {
+            Some(if request.path == only_route {
+                Answer { status: 200, body: json!({ "Ok": answer }) }
+            } else {
+                Answer { status: 404, body: Value::Null }
+            })
+        });
+        check_once(
+            &desk,
+            "--config hospital/other.toml",
+            &format!("not_checked not_checked passed {network_and_clock}"),
+        )?;
+    }
+
+    let valid = doctor.card()?.certificate()?;
+    let (key, serial) = (CardPublicKey::from_certificate(&valid)?, *Certificate::parse(&valid)?.serial());
+    let validity = Validity { not_before: now().minus(2 * DAY), not_after: now().minus(DAY) };
+    let expired = run.cluster.jpki.issue_card_certificate(key.spki(), &serial, validity)?;
+    SoftwareCard::set_certificate(&hospital.directory.join("reader.json"), &expired)?;
+    check_once(&desk, "--config hospital/agent.toml", "not_checked not_checked failed passed passed")?;
+    hospital.insert(doctor).map(drop)
 }
 
 fn a_logout_at_one_of_two_gateways(hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
@@ -103,6 +146,7 @@ fn every_page_leads_back(hospital: &Hospital, doctor: &Holder) -> anyhow::Result
     drop(gateway);
     let gateway = hospital.start_gateway()?;
     ensure!(browser.get(&without_card.back()?)?.next()? == back("card-absent"));
+    ensure!(browser.get(&without_card.back()?.replace("card-absent", "made-up"))?.next()? == back("cancelled"));
     ensure!(hospital.fresh.clone().get(&unused)?.back()? == back("ticket-refused"));
     ensure!(browser.get(&unused.replace("ehr.example", "other.example"))?.back().is_err());
     ensure!(short["certificate_ends"].is_u64() && session(hospital)?.1 == short);
@@ -155,7 +199,7 @@ async fn a_holder_or_card_that_was_stopped(run: &Running, hospital: &Hospital, d
     hospital.insert(&other)?;
     run.cluster.order(OrderCommand::SuspendBinding { credential: other.credential, card: card.hash() }, None).await?;
     eventually(async || hospital.pin_page("dr-2")?.1.must_say("the CA has suspended the card")).await?;
-    let crl = run.cluster.jpki.crl(2, &[*card.serial()], now(), now().plus(warifu_testkit::DAY))?;
+    let crl = run.cluster.jpki.crl(2, &[*card.serial()], now(), now().plus(DAY))?;
     run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
 
     eventually(async || hospital.pin_page("dr-2")?.1.must_say("issuer has revoked it")).await?;

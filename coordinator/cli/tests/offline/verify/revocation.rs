@@ -73,6 +73,8 @@ fn neither_an_older_nor_a_forged_crl_undoes_a_revocation_of_a_doctor_or_her_ca()
         assert!(!verifier.add_crl(crl(issuer, 2, LATER, 8, None), LATER).unwrap());
         assert!(verifier.add_crl(crl(issuer, 4, LATER.plus(DAY), 8, None), LATER).is_err());
         assert!(matches!(&verifier.without_crl(LATER)[..], [other] if !other.contains(name)));
+        assert_eq!(verifier.without_crl(LATER.plus(365 * DAY)).len(), 2, "a stale CRL does not count");
+        assert_eq!(verifier.without_crl(LATER.plus(3650 * DAY)), [""; 0], "an expired CA needs none");
         assert_eq!(judge(&verifier, &xml, LATER).0[3], Failed, "{name}");
     }
 }

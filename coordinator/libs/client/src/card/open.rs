@@ -45,10 +45,7 @@ impl CardChoice {
         if kind == AuthenticatorKind::MyNumberCard {
             PinShape::SignaturePassword.check(pin)?;
         }
-        // An issuer's module serves one key, and would take the password for a wrong PIN.
-        let serves_both = module.file_name().is_some_and(|name| name.to_string_lossy().starts_with("opensc"));
-        let module = if serves_both { module } else { Pkcs11Options::for_signature(kind).module };
-        Ok(Box::new(Pkcs11Card::open_for_signature(&self.options(module), pin)?))
+        Ok(Box::new(Pkcs11Card::open_for_signature(&self.options(signature_module(module, kind)), pin)?))
     }
 
     /// Returns the kind of the card that [`Self::open`] opened.
@@ -84,6 +81,13 @@ impl CardChoice {
     }
 }
 
+/// Returns the module for the signature key of a card that `module` has opened. An issuer's module serves one key, and
+/// would take the password for a wrong PIN.
+fn signature_module(module: PathBuf, kind: AuthenticatorKind) -> PathBuf {
+    let serves_both = module.file_name().is_some_and(|name| name.to_string_lossy().starts_with("opensc"));
+    if serves_both { module } else { Pkcs11Options::for_signature(kind).module }
+}
+
 fn kind_of(card: &Path) -> Option<AuthenticatorKind> {
     match card.to_str() {
         // An existing file of that name takes precedence.
@@ -91,5 +95,17 @@ fn kind_of(card: &Path) -> Option<AuthenticatorKind> {
         Some("mnc") => Some(AuthenticatorKind::MyNumberCard),
         Some("hpki") => Some(AuthenticatorKind::HpkiCard),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_opensc_gets_both_the_pin_and_the_signature_password() {
+        let is_kept =
+            |module: &str| signature_module(module.into(), AuthenticatorKind::MyNumberCard) == Path::new(module);
+        assert_eq!(["own/opensc-pkcs11.so", "opensc/JPKIPKCS11Auth64.dll"].map(is_kept), [true, false]);
     }
 }
