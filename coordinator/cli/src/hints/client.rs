@@ -76,13 +76,13 @@ impl Hint for Report {
         if self.signatures.iter().any(|signature| signature.trust == TrustReport::NotAsked) {
             return Some("to check the certificate chain, pass the CA's certificate with `--trust`");
         }
-        let has_unsure_time = |signature: &SignatureReport| {
-            signature.valid && signature.note.is_some_and(|note| note.contains("certificate was checked"))
-        };
-        if self.signatures.iter().any(|signature| signature.note == Some(Concern::RevocationNotChecked.texts()[2])) {
+        if self.signatures.iter().any(|signature| signature.has_concern(Concern::RevocationNotChecked)) {
             return Some("to check revocation, pass a fresh CRL of each CA with `--crl`");
         }
-        self.signatures.iter().any(has_unsure_time).then_some("to check the certificate at another time, pass `--at`")
+        self.signatures
+            .iter()
+            .any(SignatureReport::has_unsure_time)
+            .then_some("to check the certificate at another time, pass `--at`")
     }
 }
 

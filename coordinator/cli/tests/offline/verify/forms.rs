@@ -274,6 +274,7 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
         let report = check(&sign(&doctor, &unsigned, &Form { signing_time, ..LIKE_THE_SERVICE }));
         let signature = &report.signatures[0];
         assert!(report.valid && signature.note.is_some_and(|found| found.contains(note)), "{report}");
+        assert!(signature.has_unsure_time());
         assert_eq!(
             (signature.claimed_signing_time.as_deref(), signature.checked_at.as_deref()),
             (claimed, Some(checked))

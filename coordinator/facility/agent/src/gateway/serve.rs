@@ -45,7 +45,6 @@ use crate::shared::error_body::ErrorBody;
 use crate::shared::messages::HOURS_DEFAULT;
 use crate::shared::server::{listen, serve};
 use crate::shared::sessions::lock_state;
-use crate::shared::trust::NOT_FETCHED;
 use crate::shared::upkeep::CLOSING_PAUSE;
 
 /// A running gateway. Dropping it stops the gateway at once.
@@ -78,8 +77,7 @@ struct Listener {
 pub fn check(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
     config.log.parse_filter().map_err(|error| inconsistent(format!("is refused: {error}")))?;
     tls_config(&config.https.certificate, &config.https.key, None)?;
-    let mut warnings = tenants::read(config, None)?.0.trust.problems();
-    warnings.retain(|problem| !problem.ends_with(NOT_FETCHED));
+    let warnings = tenants::read(config, None)?.0.trust.offline_problems();
     let url = config.url.parse::<http::Uri>().unwrap_or_default();
     let other_host = url.host().filter(|host| !names_host(&config.https.certificate, host));
     let warn = |host| {

@@ -9,7 +9,7 @@ use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError, MODE_SECRET};
-use warifu_client::terminal::{check_ended, close};
+use warifu_client::terminal::{SessionSecret, check_ended, close};
 use warifu_protocol::{SessionClosing, SessionId, UnixMillis};
 
 use crate::shared::disk::Disk;
@@ -45,11 +45,16 @@ impl Closings {
 
     /// Stores the request to close a session, and erases the session's key.
     pub(crate) fn end(&self, session: &Session, disk: &Disk) {
-        match close(session.id, &session.file.lock().secret.key) {
-            Ok(request) => self.add(Closing { request, not_after: session.statement.not_after }),
+        self.close(&session.file.lock().secret);
+        session.erase(disk);
+    }
+
+    /// Signs and stores the request to close a session.
+    pub(crate) fn close(&self, secret: &SessionSecret) {
+        match close(secret.session(), &secret.key) {
+            Ok(request) => self.add(Closing { request, not_after: secret.statement.not_after }),
             Err(error) => tracing::warn!(error = chain(&error), "cannot sign a logout"),
         }
-        session.erase(disk);
     }
 
     /// A logout that cannot be stored is still sent, unless the process ends first.

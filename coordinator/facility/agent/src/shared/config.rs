@@ -15,6 +15,7 @@ use warifu_protocol::{CredentialId, DocumentKind, Name};
 pub use self::card_agent::{AnyAgentConfig, CardAgentConfig, GatewayEntry};
 use self::card_agent::{cards_default, settle_cards};
 use crate::shared::error::AgentError;
+use crate::shared::trust::is_url;
 
 /// The contents of `agent.toml`. Relative paths are resolved against the file's directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -92,7 +93,7 @@ pub struct TrustConfig {
 impl TrustConfig {
     pub(crate) fn resolve_paths(&mut self, directory: &Path) {
         self.anchors.iter_mut().for_each(|path| *path = directory.join(&path));
-        for source in self.crls.iter_mut().filter(|source| !source.contains("://")) {
+        for source in self.crls.iter_mut().filter(|source| !is_url(source)) {
             *source = directory.join(&source).display().to_string();
         }
     }

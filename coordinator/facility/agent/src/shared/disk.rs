@@ -22,7 +22,7 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Records a failure, which stands until [`Self::recover`] succeeds.
+    /// Records a failure, which stands until [`Self::recover`] ends it.
     pub(crate) fn note(&self, error: &FileError) {
         let FileError::System { path, .. } = error else { return };
         if self.failure.lock().replace((chain(error), path.with_file_name(""))).is_none() {
@@ -53,13 +53,15 @@ impl Disk {
         outcome
     }
 
-    /// Ends a failure once its directory takes a file again.
+    /// Ends a failure once its directory takes a file again, and no leftover remains.
     pub(crate) fn recover(&self) -> Result<(), FileError> {
-        self.erase_leftovers()?;
         let Some((_, directory)) = self.failure.lock().clone() else { return Ok(()) };
         directory.ancestors().find(|one| one.is_dir()).map_or(Ok(()), |directory| probe(directory, ROOM_BYTES))?;
-        *self.failure.lock() = None;
-        tracing::info!("the state directory works again");
+        let leftovers = self.leftovers.lock();
+        if leftovers.is_empty() {
+            *self.failure.lock() = None;
+            tracing::info!("the state directory works again");
+        }
         Ok(())
     }
 }
@@ -74,4 +76,23 @@ fn erase(path: &Path) -> Result<(), FileError> {
     let or_absent = |error: std::io::Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
     let sync = |()| files::owner_only::sync_directory(&path.with_file_name(".")).or_else(or_absent);
     fs::remove_file(path).or_else(or_absent).and_then(sync).map_err(|source| files::system("remove", path, source))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_stands_while_a_leftover_remains() -> Result<(), Box<dyn std::error::Error>> {
+        let (disk, directory) = (Disk::default(), tempfile::tempdir()?);
+        let stuck = tempfile::tempdir_in(&directory)?;
+        disk.erase(stuck.path());
+        disk.recover()?;
+        assert!(disk.failure().is_some());
+        drop(stuck);
+        disk.erase_leftovers()?;
+        disk.recover()?;
+        assert_eq!(disk.failure(), None);
+        Ok(())
+    }
 }

@@ -12,12 +12,11 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{
-    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, close, countersign, open_session,
+    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
 };
 use warifu_protocol::{Blob, CredentialId, Name, SessionOpening, Statement};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
-use crate::shared::closings::Closing;
 use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
 use crate::shared::error_body::{Code, ErrorBody};
@@ -288,9 +287,7 @@ impl Agent {
         let session = stored.map_err(TerminalError::File).and_then(|()| Session::open(path.clone(), &self.cluster));
         let mut session = session.map_err(|error| {
             // No logout would find this session, and the next start would resume it.
-            if let Ok(request) = close(secret.session(), &secret.key) {
-                self.stores.closings.add(Closing { request, not_after: secret.statement.not_after });
-            }
+            self.stores.closings.close(&secret);
             erase_session(&path, &self.stores.disk);
             self.session_failed(&error)
         })?;

@@ -23,7 +23,6 @@ const FETCH_MILLIS: u64 = 60 * 60 * 1000;
 /// The wait after a failure, and between two readings of a file.
 const RETRY_MILLIS: u64 = 60 * 1000;
 const FETCHES_MAX: usize = 8;
-pub(crate) const NOT_FETCHED: &str = "has not been fetched yet";
 
 /// The setting `[trust]` at work. All facilities of a gateway share it.
 #[derive(Debug)]
@@ -66,7 +65,7 @@ impl Trust {
         }
         let source = |name: String| {
             let known = earlier.and_then(|earlier| Some(earlier.sources.lock().get(&name)?.problem.clone()));
-            let problem = known.unwrap_or_else(|| Some(format!("{name} {NOT_FETCHED}")));
+            let problem = known.unwrap_or_else(|| Some(format!("{name} has not been fetched yet")));
             (name, Source { due: UnixMillis(0), problem })
         };
         let (web, sources) = (Web::new(proxy_of(proxy.as_deref())?, &[])?, crls.into_iter().map(source).collect());
@@ -88,6 +87,19 @@ impl Trust {
         } else {
             of_sources
         }
+    }
+
+    /// Returns those of the [`Self::problems`] that are known without a request. A URL may have any CA's CRL.
+    pub(crate) fn offline_problems(&self) -> Vec<String> {
+        if !self.sources.lock().keys().any(|name| is_url(name)) {
+            return self.problems();
+        }
+        self.sources
+            .lock()
+            .iter()
+            .filter(|(name, _)| !is_url(name))
+            .filter_map(|(_, file)| file.problem.clone())
+            .collect()
     }
 
     /// Keeps the CRLs fresh, forever.
@@ -151,7 +163,7 @@ impl Trust {
 
 type Fetched = Result<Vec<FetchedCrl>, FetchError>;
 
-fn is_url(source: &str) -> bool {
+pub(crate) fn is_url(source: &str) -> bool {
     source.contains("://")
 }
 
@@ -159,4 +171,21 @@ fn is_url(source: &str) -> bool {
 fn read_local(source: &str) -> Vec<Fetched> {
     let read = |file: PathBuf| parse_crls(files::read_crls(&file)?, &file.display().to_string());
     files::crls::crl_files(Path::new(source)).into_iter().map(read).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_that_was_not_fetched_is_no_problem_offline() {
+        let source = |name: &str| (name.to_owned(), Source { due: UnixMillis(0), problem: Some(name.to_owned()) });
+        let trust = Trust {
+            verifier: Verifier::default(),
+            web: Web::new(None, &[]).expect("a client"),
+            directory: PathBuf::new(),
+            sources: Mutex::new(["absent.crl", "http://ca.example/crl"].map(source).into()),
+        };
+        assert_eq!(trust.offline_problems(), ["absent.crl"]);
+    }
 }

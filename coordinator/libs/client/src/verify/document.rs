@@ -143,6 +143,7 @@ fn verify_signature(
                 ),
                 _ => None,
             };
+            report.detail.has_unsure_time = report.note.is_some();
             (report, covered)
         }
         Err(problem) => {

@@ -92,6 +92,7 @@ pub(super) struct Detail {
     /// True if the certificate names a trusted CA as its issuer, whether or not the chain holds.
     pub(super) names_trusted_issuer: bool,
     pub(super) signed_at: Option<UnixMillis>,
+    pub(super) has_unsure_time: bool,
 }
 
 /// The signer's certificate.
@@ -184,6 +185,18 @@ impl SignatureReport {
             warnings: None,
             detail: Detail::default(),
         }
+    }
+
+    /// Returns true if the checks have raised this concern.
+    #[must_use]
+    pub fn has_concern(&self, concern: Concern) -> bool {
+        self.detail.concerns.contains(&concern)
+    }
+
+    /// Returns true if the signature is valid, but the time at which its certificate was checked is a guess.
+    #[must_use]
+    pub const fn has_unsure_time(&self) -> bool {
+        self.valid && self.detail.has_unsure_time
     }
 
     pub(super) fn conclude(&mut self, verdict: Verdict) {

@@ -66,10 +66,10 @@ pub(super) async fn arrive(
     headers: HeaderMap,
     query: Result<Query<Parameters>, QueryRejection>,
 ) -> Response {
-    let Ok(Query(parameters)) = query else { return refuse(&headers, &ErrorBody::new(Code::TicketRefused)) };
+    let Ok(Query(parameters)) = query else { return refuse(&headers, None, &ErrorBody::new(Code::TicketRefused)) };
     let gateway = match relay.gateway(&parameters.gateway, &parameters.facility) {
         Ok(gateway) => gateway,
-        Err(failure) => return refuse_with_way_back(&relay, &parameters, &headers, &failure),
+        Err(failure) => return refuse(&headers, Some((&relay, &parameters)), &failure),
     };
     let browser = Nonce::of_cookie(&headers, COOKIE).unwrap_or_else(Nonce::random);
     let (ticket, challenge) = (parameters.ticket.text(), parameters.verifier(browser).digest().to_string());
@@ -83,10 +83,10 @@ pub(super) async fn ask_for_pin(
     headers: HeaderMap,
     query: Result<Query<Parameters>, QueryRejection>,
 ) -> Response {
-    let Ok(Query(parameters)) = query else { return refuse(&headers, &ErrorBody::new(Code::TicketRefused)) };
+    let Ok(Query(parameters)) = query else { return refuse(&headers, None, &ErrorBody::new(Code::TicketRefused)) };
     match Login::of(&relay, &parameters, &headers) {
         Ok(login) => login.show(None).await,
-        Err(failure) => refuse_with_way_back(&relay, &parameters, &headers, &failure),
+        Err(failure) => refuse(&headers, Some((&relay, &parameters)), &failure),
     }
 }
 
@@ -96,7 +96,7 @@ pub(super) async fn sign(
     headers: HeaderMap,
     form: Result<Form<Parameters>, FormRejection>,
 ) -> Response {
-    let Ok(Form(parameters)) = form else { return refuse(&headers, &ErrorBody::new(Code::Malformed)) };
+    let Ok(Form(parameters)) = form else { return refuse(&headers, None, &ErrorBody::new(Code::Malformed)) };
     let own_headers = headers.clone();
     let response = run_to_completion(async move {
         let login = Login::of(&relay, &parameters, &own_headers)?;
@@ -110,20 +110,17 @@ pub(super) async fn sign(
             Err(failure) => login.fail(&failure),
         })
     });
-    response.await.unwrap_or_else(|failure| refuse(&headers, &failure))
+    response.await.unwrap_or_else(|failure| refuse(&headers, None, &failure))
 }
 
-/// Shows a refusal without anything from the request, so that nobody can put words on this machine's page.
-fn refuse(headers: &HeaderMap, failure: &ErrorBody) -> Response {
+/// Shows a refusal without any text from the request, so that nobody can put words on this machine's page.
+fn refuse(headers: &HeaderMap, login: Option<(&Relay, &Parameters)>, failure: &ErrorBody) -> Response {
     let language = Language::negotiate(None, headers);
-    let content = html! { (refusal(language, failure)) p { (language.of_pair(USE_BACK_BUTTON)) } };
-    (failure.status_code(), page(language, None, HOME, &content)).into_response()
-}
-
-fn refuse_with_way_back(relay: &Relay, parameters: &Parameters, headers: &HeaderMap, failure: &ErrorBody) -> Response {
-    let language = Language::negotiate(None, headers);
-    let content = html! { (refusal(language, failure)) (way_back(relay, parameters, language, &failure.code)) };
-    (failure.status_code(), page(language, None, HOME, &content)).into_response()
+    let back = match login {
+        Some((relay, parameters)) => way_back(relay, parameters, language, &failure.code),
+        None => html! { p { (language.of_pair(USE_BACK_BUTTON)) } },
+    };
+    (failure.status_code(), page(language, None, HOME, &html! { (refusal(language, failure)) (back) })).into_response()
 }
 
 /// Links to the gateway, which alone knows the application's address. It links to no gateway that the settings lack.
