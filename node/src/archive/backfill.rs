@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use tokio::sync::watch;
-use warifu_archive::is_to_be_kept;
+use warifu_archive::{AuditLog as _, is_to_be_kept};
 use warifu_core::registry;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::retention::{RecordPage, SharedRecord};
@@ -20,6 +20,7 @@ use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, LogEntry, NodeId, Sha256};
 
+use crate::local::Mark;
 use crate::replicated::Progress;
 use crate::service::NodeContext;
 use crate::state::EntryEvidence;
@@ -27,8 +28,13 @@ use crate::{blocking, clock};
 
 /// The pause while there is nothing to fetch, or too few nodes answer.
 const IDLE_REST: Duration = Duration::from_secs(1);
-/// The pause between two pages. It limits the load on each other node to some megabytes a second.
-const PAGE_REST: Duration = Duration::from_millis(200);
+/// A page is followed by a rest of its own time divided by this, so the links and disks set the pace.
+const WORK_PER_REST: u32 = 4;
+/// The longest rest after a page. It limits the fetching to some megabytes a second.
+const PAGE_REST_MAX: Duration = Duration::from_millis(200);
+/// With more entries than this waiting for the archive, every rest is the longest, so that the archiver can catch up.
+/// They are four segments of the default size.
+const WAITING_ENTRIES_MAX: u64 = 131_072;
 /// The time for one node's page.
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
 
@@ -51,11 +57,11 @@ impl Backfill {
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let work = async {
             loop {
-                let has_advanced = self.step().await.unwrap_or_else(|error| {
+                let rest = self.step().await.unwrap_or_else(|error| {
                     tracing::debug!("cannot fetch skipped records: {error:#}");
-                    false
+                    IDLE_REST
                 });
-                tokio::time::sleep(if has_advanced { PAGE_REST } else { IDLE_REST }).await;
+                tokio::time::sleep(rest).await;
             }
         };
         tokio::select! {
@@ -84,20 +90,22 @@ impl Backfill {
         }
     }
 
-    /// Fetches one page of the first range that enough nodes have, and returns whether there was one.
-    async fn step(&self) -> anyhow::Result<bool> {
+    /// Fetches one page of the first range that enough nodes have, and returns the pause before the next.
+    async fn step(&self) -> anyhow::Result<Duration> {
         let NodeContext { current, gate, local, .. } = &self.context;
         if !gate.is_open() || current.log_version() < RECORDS_SINCE {
-            return Ok(false);
+            return Ok(IDLE_REST);
         }
-        let reader = Arc::clone(local);
-        let ranges = blocking::run(move || reader.skipped()).await??;
+        let (local, start) = (Arc::clone(local), Instant::now());
+        let read =
+            move || anyhow::Ok((local.skipped()?, local.positions()?.end.saturating_sub(local.mark(Mark::Archived)?)));
+        let (ranges, waiting) = blocking::run(read).await??;
         for range in ranges {
             if self.fetch(range).await? {
-                return Ok(true);
+                return Ok(rest_after(start.elapsed(), waiting));
             }
         }
-        Ok(false)
+        Ok(IDLE_REST)
     }
 
     /// Fetches the first page of a range, and returns whether that succeeded.
@@ -135,6 +143,10 @@ impl Backfill {
         let Ok(CeremonyReply::Records(page)) = postcard::from_bytes(&reply) else { return None };
         Some((node, page))
     }
+}
+
+fn rest_after(work: Duration, waiting_entries: u64) -> Duration {
+    if waiting_entries > WAITING_ENTRIES_MAX { PAGE_REST_MAX } else { PAGE_REST_MAX.min(work / WORK_PER_REST) }
 }
 
 /// A record with the nodes that gave it.
@@ -189,6 +201,12 @@ mod tests {
         });
         let (through, records) = agreed(&(10..=20), pages.collect(), 1, 4)?;
         Some((through, records.into_iter().map(|(record, _)| (record.index, record.bytes.0[0])).collect()))
+    }
+
+    #[test]
+    fn a_quick_page_has_a_short_rest_unless_the_archiver_is_behind() {
+        let rest = |(millis, waiting)| rest_after(Duration::from_millis(millis), waiting).as_millis();
+        assert_eq!([(20, 0), (5000, 0), (20, WAITING_ENTRIES_MAX + 1)].map(rest), [5, 200, 200]);
     }
 
     #[test]
