@@ -1,4 +1,4 @@
-//! The complete check of an archive: every file against its checksum, every entry against the Merkle tree, every record
+//! The check of an archive: every file against its checksum, every entry against the Merkle tree, every record
 //! against its entry, and the tree against the cosigned checkpoints.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +15,7 @@ use crate::error::ArchiveError;
 use crate::frontier::Frontier;
 use crate::kept::Kept;
 use crate::log::AuditLog as _;
+use crate::rotation::Rotation;
 use crate::segment::{CHECKPOINT, SEGMENT, Segment, numbered};
 use crate::store::StoreArchive;
 
@@ -75,7 +76,23 @@ pub fn check(
     genesis: Option<&Genesis>,
     progress: &mut dyn FnMut(CheckProgress) -> ControlFlow<()>,
 ) -> Result<CheckReport, ArchiveError> {
-    let mut checker = Checker::default();
+    check_part(archive, genesis, &mut Rotation::default(), usize::MAX, UnixMillis::default(), progress)
+}
+
+/// As [`check`], but reads only the segments that are new or were damaged, the next `old_segments` of the others, and
+/// the neighbours of these. The report counts only what was read. If `progress` breaks, discard `rotation` too.
+///
+/// # Errors
+/// As [`check`].
+pub fn check_part(
+    archive: &Archive,
+    genesis: Option<&Genesis>,
+    rotation: &mut Rotation,
+    mut old_segments: usize,
+    now: UnixMillis,
+    progress: &mut dyn FnMut(CheckProgress) -> ControlFlow<()>,
+) -> Result<CheckReport, ArchiveError> {
+    let mut checker = Checker { erased: rotation.erased.clone(), ..Checker::default() };
     let mut listed = Vec::new();
     for store in archive.open_each()? {
         // Checkpoints are listed first, because a running node writes each after its segments.
@@ -89,9 +106,19 @@ pub fn check(
         let cluster = checker.note(cluster_of(store, genesis));
         checker.note(store.retention());
         let mut previous = None;
-        for &first in segments.iter() {
-            previous = checker.check_segment(store, first, previous.as_ref(), &mut found);
+        let turn = rotation.stores.entry(store.directory().to_owned()).or_default();
+        let chosen = turn.choose(segments, &mut old_segments);
+        for (index, &first) in segments.iter().enumerate() {
             done += 1;
+            if !chosen[index] {
+                previous = None;
+                continue;
+            }
+            let faults = checker.faults;
+            previous = checker.check_segment(store, first, previous.as_ref(), &mut found);
+            if checker.faults > faults {
+                turn.note_damage(segments, index);
+            }
             if progress(CheckProgress { done, total }).is_break() {
                 return Ok(checker.report);
             }
@@ -105,17 +132,25 @@ pub fn check(
         if let Some(cluster) = &cluster {
             let end = found.end;
             for &size in checkpoints.iter().filter(|size| **size <= end) {
-                let checked = check_checkpoint(store, cluster, size, &mut found);
-                checker.note(checked);
+                // A checkpoint has its turn with the segment in which it ends.
+                let index = segments.partition_point(|first| *first < size).saturating_sub(1);
+                if chosen.get(index) != Some(&false)
+                    && checker.note(check_checkpoint(store, cluster, size, &mut found)).is_none()
+                {
+                    turn.note_damage(segments, index);
+                }
             }
         }
         checker.report.stores.push(found);
     }
     // The entry that explains why a log begins later may be in the log of a later store.
+    let stores = Vec::from_iter(listed.iter().map(|(_, _, store)| store.directory().to_owned()));
+    let knows_erasures = stores.iter().all(|store| rotation.stores[store].is_known);
     for (_, segments, store) in &listed {
         let erased = checker.erased.get(&store.info().store).copied().unwrap_or(0);
-        if let Some(&first) = segments.first().filter(|first| **first > erased) {
+        if let Some(&first) = segments.first().filter(|first| knows_erasures && **first > erased) {
             checker.missing(store, erased, first);
+            rotation.stores.entry(store.directory().to_owned()).or_default().note_damage(segments, 0);
         }
     }
     if archive.keys().is_some() {
@@ -123,6 +158,8 @@ pub fn check(
             checker.name(format!("an archive key of {period} is missing; restore it from the backup of the keys"));
         }
     }
+    rotation.erased = checker.erased;
+    rotation.finish(&stores, checker.report.problems.is_empty(), now);
     Ok(checker.report)
 }
 
@@ -132,10 +169,13 @@ struct Checker {
     /// For each store, the position before which a log records that the segments were deleted by order.
     erased: BTreeMap<StoreId, u64>,
     keys_missing: BTreeSet<Period>,
+    /// Counts problems and missing keys each time that they are met.
+    faults: u64,
 }
 
 impl Checker {
     fn name(&mut self, problem: String) {
+        self.faults += 1;
         if self.report.problems.contains(&problem) {
             return;
         }
@@ -199,6 +239,7 @@ impl Checker {
                 Kept::KeyMissing { period } => {
                     found.records_sealed += 1;
                     self.keys_missing.insert(period);
+                    self.faults += 1;
                 }
                 Kept::Absent => {}
             }

@@ -27,16 +27,18 @@ mod keys;
 mod log;
 mod origins;
 pub mod query;
+mod rotation;
 mod segment;
 mod store;
 #[cfg(test)]
 mod tests;
 
-pub use check::{CheckProgress, CheckReport, StoreReport, check};
+pub use check::{CheckProgress, CheckReport, StoreReport, check, check_part};
 pub use directory::{Archive, StoreInfo};
 pub use error::ArchiveError;
 pub use frontier::frontier_indexes;
 pub use kept::{Kept, is_to_be_kept};
 pub use keys::{ArchiveKeys, KeyName};
 pub use log::{AuditLog, LoggedEntry};
+pub use rotation::Rotation;
 pub use store::StoreArchive;

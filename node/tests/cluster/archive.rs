@@ -130,6 +130,11 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     fs::write(&segment, [&intact[..99], &[!intact[99]], &intact[100..]].concat())?;
     ask(cluster, second, ArchiveRequest::Check).await?;
     until(cluster, second, |status| status.damage.iter().any(|text| text.contains("000000000000.segment"))).await?;
+    clinic.cluster.stop_node(second).await?;
+    clinic.cluster.start_node(second, false);
+    clinic.cluster.until_confirmed(&[second]).await?;
+    let cluster = &clinic.cluster;
+    until(cluster, second, |status| !status.damage.is_empty() && status.checked_at.is_none()).await?;
     site_backup::run(&config, &to, &keys_to).await?;
     let copy = fs::read(backup.stores()?[0].directory().join("000000000000.segment"))?;
     assert!(copy == intact, "the damage reached the backup");
@@ -141,7 +146,7 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     site_backup::run(&config, &to, &keys_to).await?;
     assert!(fs::read(cut)? == intact);
     ask(cluster, second, ArchiveRequest::Check).await?;
-    until(cluster, second, |status| status.damage.is_empty()).await?;
+    until(cluster, second, |status| status.damage.is_empty() && status.checked_at.is_some()).await?;
 
     // A rule that forbids cards' certificates stops their keeping and lets officers erase the old ones.
     let set = RetentionOrder::Set { rule: RetentionRule { log_years: 10, card_years: 0 } };

@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use warifu_core::audit::{checkpoint_note, cosignature};
-use warifu_protocol::{AuditEvent, Checkpoint, Retention};
+use warifu_protocol::{AuditEvent, Checkpoint, Retention, UnixMillis};
 use warifu_testkit::{World, identity};
 
 use super::fixture::{MemoryLog, Site, files_in};
-use crate::{Archive, ArchiveError, AuditLog as _, CheckReport, check};
+use crate::{Archive, ArchiveError, AuditLog as _, CheckReport, Rotation, check, check_part};
 
 fn note(site: &Site, witnesses: &[u8]) -> String {
     let (cluster, size) = (site.world.cluster(), site.log.size());
@@ -115,4 +115,90 @@ fn the_oldest_segments_may_be_absent_only_as_far_as_the_log_records_it() {
     assert_eq!(report(&site).problems, [""; 0]);
     site.store.remove_before(20).unwrap();
     assert_named(&site, &site.file(10, "segment"), "entries 10 to 19");
+}
+
+/// Partial checks of two old segments a day, with a restart before each.
+#[derive(Default)]
+struct Daily {
+    rotation: Rotation,
+    day: u64,
+}
+
+impl Daily {
+    fn check(&mut self, site: &Site) -> CheckReport {
+        self.rotation = serde_json::from_value(serde_json::json!(self.rotation)).unwrap();
+        self.day += 1;
+        let (archive, now) = (site.store.archive(), UnixMillis(self.day));
+        check_part(archive, None, &mut self.rotation, 2, now, &mut |_| ControlFlow::Continue(())).unwrap()
+    }
+
+    /// Returns for each day of a round whether it finds a problem.
+    fn round(&mut self, site: &Site) -> Vec<bool> {
+        (0..days_of_round(site)).map(|_| !self.check(site).problems.is_empty()).collect()
+    }
+}
+
+fn days_of_round(site: &Site) -> u64 {
+    site.store.status().unwrap().segments.div_ceil(2)
+}
+
+/// Adds segments of one entry, and returns the position of the first.
+fn grow(site: &mut Site, segments: u64) -> u64 {
+    (0..segments).for_each(|_| site.log.push(site.world.now, AuditEvent::Stopped));
+    site.close(1, &Retention::default());
+    site.log.size() - segments
+}
+
+#[test]
+fn a_partial_check_reads_the_new_segments_and_few_old_ones_and_claims_only_whole_rounds() {
+    let (mut site, mut daily) = (archived(), Daily::default());
+    grow(&mut site, 8);
+    for _ in 0..days_of_round(&site) {
+        assert_eq!(daily.rotation.all_read_since(), None);
+        let found = daily.check(&site);
+        assert!(found.problems.is_empty() && found.stores[0].segments <= 4, "{found:?}");
+        assert_eq!(found.stores[0].end, site.log.size());
+    }
+    grow(&mut site, 5);
+    assert_eq!(daily.check(&site).stores[0].segments, 2 + 1 + 5);
+    assert_eq!(daily.rotation.all_read_since(), Some(UnixMillis(1)));
+}
+
+#[test]
+fn partial_checks_find_damage_within_a_round_and_report_it_until_it_is_repaired() {
+    let (mut site, mut daily) = (archived(), Daily::default());
+    let old = grow(&mut site, 8);
+    daily.round(&site);
+    let lost = [0, old + 1, old + 2].map(|first| site.file(first, "segment")).into_iter().chain(site.key_files().pop());
+    for (path, is_lost) in lost.map(|path| (path, true)).chain([(site.file(old, "checkpoint"), false)]) {
+        let (intact, mut daily) = (fs::read(&path).unwrap(), Daily { rotation: daily.rotation.clone(), ..daily });
+        if is_lost { fs::remove_file(&path) } else { fs::write(&path, "") }.unwrap();
+        assert!(daily.round(&site).contains(&true), "{} is not found", path.display());
+        assert!(!daily.round(&site).contains(&false), "{} is forgotten", path.display());
+        fs::write(&path, intact).unwrap();
+        assert_eq!(daily.check(&site).problems, [""; 0]);
+        assert!(daily.check(&site).stores[0].segments <= 4, "{} is still read", path.display());
+    }
+}
+
+#[test]
+fn partial_checks_do_not_take_an_erasure_for_a_loss() {
+    let (mut site, mut daily) = (archived(), Daily::default());
+    grow(&mut site, 4);
+    site.log.push(site.world.now, AuditEvent::SegmentsRemoved { store: site.store.info().store, before: 10 });
+    grow(&mut site, 4);
+    site.store.remove_before(10).unwrap();
+    assert!(![daily.round(&site), daily.round(&site)].concat().contains(&true));
+}
+
+#[test]
+fn two_copies_of_one_store_are_both_read() {
+    let site = archived();
+    let copy = site.store.directory().with_file_name("second-copy");
+    fs::create_dir(&copy).unwrap();
+    for path in files_in(site.store.directory()) {
+        fs::copy(&path, copy.join(path.file_name().unwrap())).unwrap();
+    }
+    let stores = report(&site).stores;
+    assert_eq!(stores[0].segments, stores[1].segments);
 }
