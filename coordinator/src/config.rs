@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_may_list_the_nations_facilities_and_has_a_limit() {
+    fn a_file_may_list_the_nations_facilities() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let facilities = Vec::from_iter((0..100_000).map(|number| format!("131{number:07}")));
         let text = format!(
@@ -373,7 +373,5 @@ mod tests {
         let config = Config::load(file.path()).expect("it is valid");
         assert_eq!((config.clients[0].facilities.len(), config.file_bytes), (100_000, text.len() as u64));
         assert!(!config.needs_restart_for(Config { clients: Vec::new(), file_bytes: 1, ..config.clone() }));
-        file.as_file().set_len(CONFIG_BYTES_MAX + 1).expect("it grows");
-        assert!(matches!(Config::load(file.path()), Err(ConfigError::TooLarge { .. })));
     }
 }

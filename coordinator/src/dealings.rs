@@ -3,48 +3,20 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use moka::policy::EvictionPolicy;
-use moka::sync::Cache;
-use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 use warifu_api::{DealKeyBody, Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, Job};
-use warifu_protocol::limits::DEALINGS_OPEN_MAX;
 use warifu_protocol::wire::{OrderCall, Read, View};
 use warifu_protocol::{
     Blob, Command, CredentialId, DealingKeyView, DealingView, DealtKey, Fault, KeyPacket, OrderId, Refusal, TestedKey,
 };
 use warifu_threshold::rsa::KeyState;
 
-use crate::limits::{DEALT_KEY_DEADLINE, PACKET_PAUSE};
+use crate::limits::DEALT_KEY_DEADLINE;
 use crate::nodes::Nodes;
 use crate::signing::{gather, read_problem, sign_problem};
 
-/// The start of a read, and its result.
-type LatestRead = Option<(Instant, Result<Arc<DealingView>, Problem>)>;
-
-/// The latest read of each dealing. Requests for its keys share them, because each read carries all its keys.
-pub(crate) struct DealingReads(Cache<OrderId, Arc<Mutex<LatestRead>>>);
-
-impl DealingReads {
-    pub(crate) fn new() -> Self {
-        Self(Cache::builder().max_capacity(2 * DEALINGS_OPEN_MAX as u64).eviction_policy(EvictionPolicy::lru()).build())
-    }
-}
-
 impl Nodes {
-    /// Returns the result of a read that begins after this call. Reads are [`PACKET_PAUSE`] apart.
-    async fn poll_dealing(self: &Arc<Self>, order: OrderId) -> Result<Arc<DealingView>, Problem> {
-        let (called, shared) = (Instant::now(), self.dealing_reads.0.get_with(order, Arc::default));
-        let mut latest = shared.lock().await;
-        match &*latest {
-            Some((begun, view)) if *begun > called => return view.clone(),
-            Some((begun, _)) => sleep_until(*begun + PACKET_PAUSE).await,
-            None => {}
-        }
-        latest.insert((Instant::now(), self.dealing(order).await.map(Arc::new))).1.clone()
-    }
-
     /// Returns the progress of a dealing.
     pub(crate) async fn dealing(self: &Arc<Self>, order: OrderId) -> Result<DealingView, Problem> {
         match self.read_changing(&Read::Dealing(order)).await.map_err(|error| read_problem(&error))? {
@@ -76,7 +48,7 @@ impl Nodes {
             return Err(problem);
         }
         let (epoch, state) = loop {
-            let view = self.poll_dealing(order).await;
+            let view = self.dealing_reads.next(order, self.dealing(order)).await;
             if let Ok(view) = &view
                 && let Some(key) = view.keys.iter().find(|key| key.credential == credential)
             {
@@ -101,7 +73,7 @@ impl Nodes {
     }
 
     async fn key_of(self: &Arc<Self>, order: OrderId, credential: CredentialId) -> Result<DealingKeyView, Problem> {
-        let view = self.poll_dealing(order).await?;
+        let view = self.dealing_reads.next(order, self.dealing(order)).await?;
         let key = view.keys.iter().find(|key| key.credential == credential).cloned();
         let key = key.ok_or_else(|| Problem::from(&Refusal::CredentialUnknown { credential }))?;
         if view.ended && !key.in_use {

@@ -511,6 +511,14 @@ groups:
           summary: "Node {{ $labels.node }} lags behind the Raft log, and does not count towards logins or new sessions."
           runbook: "deploy/runbooks/no-leader.md"
 
+      - alert: WarifuLimitNear
+        expr: max by (limit) (warifu_node_limit_used_percent or warifu_coordinator_limit_used_percent) >= 70
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The limit `{{ $labels.limit }}` is {{ $value }} % used."
+          runbook: "deploy/runbooks/limit-near.md"
+
       - alert: WarifuHolderCertificatesEnding
         expr: max(warifu_node_holder_certificates_ending{within="14d"}) > 0
         for: 5m

@@ -5,6 +5,7 @@ mod batches;
 mod call;
 mod consent_rule;
 mod crls;
+mod dealing_reads;
 mod evidence;
 mod facts;
 mod fleet;

@@ -50,23 +50,25 @@ impl Nodes {
     /// Reads until f+1 nodes agree and no other node says anything else, or for a short while: then the newest that f+1
     /// agree on counts. An entry that was applied before this call is so seen as soon as f+1 nodes have applied it.
     pub(crate) async fn read(self: &Arc<Self>, read: &Read) -> Result<Option<View>, ReadError> {
-        let until = Instant::now() + READ_SETTLE;
-        loop {
-            let round = self.read_round(read).await;
-            if round.groups.len() == 1 || Instant::now() >= until {
-                return round.agreed(self.facts.honest_quorum());
-            }
-            sleep(READ_SETTLE_PAUSE).await;
-        }
+        self.read_until(read, |round| round.groups.len() == 1).await
     }
 
     /// Reads without waiting for the nodes to agree if f + 1 do, for a caller that polls an object which keeps changing.
     pub(crate) async fn read_changing(self: &Arc<Self>, read: &Read) -> Result<Option<View>, ReadError> {
+        let needed = self.facts.honest_quorum();
+        self.read_until(read, |round| round.groups.values().any(|(view, size)| view.is_some() && *size >= needed)).await
+    }
+
+    async fn read_until(
+        self: &Arc<Self>,
+        read: &Read,
+        is_settled: impl Fn(&Round) -> bool,
+    ) -> Result<Option<View>, ReadError> {
         let until = Instant::now() + READ_SETTLE;
         loop {
-            let agreed = self.read_round(read).await.agreed(self.facts.honest_quorum());
-            if matches!(agreed, Ok(Some(_))) || Instant::now() >= until {
-                return agreed;
+            let round = self.read_round(read).await;
+            if is_settled(&round) || Instant::now() >= until {
+                return round.agreed(self.facts.honest_quorum());
             }
             sleep(READ_SETTLE_PAUSE).await;
         }

@@ -36,7 +36,7 @@ fn every_field_that_the_program_knows_stands_in_the_sample() {
 
 #[test]
 fn a_file_that_is_too_large_or_no_text_is_refused_with_its_name() {
-    const BYTES_MAX: usize = 1024 * 1024;
+    const BYTES_MAX: usize = 80 * 1024 * 1024;
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("coordinator.toml");
     let padded = |bytes: usize| format!("{SAMPLE}\n#{}", "x".repeat(bytes - SAMPLE.len() - 2)).into_bytes();

@@ -222,6 +222,26 @@ tests:
               summary: "The certificates of 3 holders end within 14 days. They cannot sign after that."
               runbook: "deploy/runbooks/holder-certificates-ending.md"
 
+  - name: limits of nodes and coordinators from 70 %, each reported once
+    interval: 1m
+    input_series:
+      - { series: 'warifu_node_limit_used_percent{site="1",limit="snapshot"}', values: "69x9 70x10" }
+      - { series: 'warifu_node_limit_used_percent{site="2",limit="snapshot"}', values: "69x9 71x10" }
+      - { series: 'warifu_coordinator_limit_used_percent{instance="c1",limit="configuration"}', values: "9x9 70x10" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WarifuLimitNear }
+      - eval_time: 18m
+        alertname: WarifuLimitNear
+        exp_alerts:
+          - exp_labels: { severity: ticket, limit: snapshot }
+            exp_annotations:
+              summary: "The limit `snapshot` is 71 % used."
+              runbook: "deploy/runbooks/limit-near.md"
+          - exp_labels: { severity: ticket, limit: configuration }
+            exp_annotations:
+              summary: "The limit `configuration` is 70 % used."
+              runbook: "deploy/runbooks/limit-near.md"
+
   - name: a CA without a CRL, reported once for all nodes
     interval: 1m
     input_series:

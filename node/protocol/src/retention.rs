@@ -254,7 +254,7 @@ pub struct ArchiveStatus {
     pub skipped: u64,
     /// Why the node's last attempt to write the archive failed, if it did.
     pub failure: Option<String>,
-    /// When the background check last finished; `None` if it has not since the node started.
+    /// The start of the background check's last complete round; `None` before the first.
     pub checked_at: Option<UnixMillis>,
     /// What that check found.
     pub damage: Vec<String>,

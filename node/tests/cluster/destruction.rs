@@ -11,11 +11,12 @@ use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{
     Command, CredentialId, Enrolment, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts,
 };
+use warifu_testkit::until;
 
 use crate::cluster::keys::give_key;
-use crate::cluster::signing::{CREDENTIAL, doctor, enrol, until_credential, until_generated_at};
+use crate::cluster::signing::{CREDENTIAL, doctor, enrol, metric, until_credential, until_generated_at};
 use crate::cluster::stops::gone;
-use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::support::{TestCluster, free_port, node_id};
 use crate::support::thief::Thief;
 
 const DELAY_MILLIS: u64 = 2_000;
@@ -103,7 +104,10 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn later_destructions_of_a_day_share_one_rotation() -> anyhow::Result<()> {
-    let (mut cluster, node) = (TestCluster::start(3, 2).await?, node_id(1));
+    let (mut cluster, node, port) = (TestCluster::found(3, 2, Policy::default())?, node_id(1), free_port()?);
+    cluster.config_mut(node).listen.http = ([127, 0, 0, 1], port).into();
+    cluster.start_all().await?;
+    let is_deferred = async || Ok(metric(port, "warifu_node_shredding_deferred").await? == 1);
     let destroy = async |cluster: &TestCluster, number: u8| {
         let credential = CredentialId::new([number; 16]);
         give_key(cluster, number, Enrolment { credential, ..doctor()? }).await?;
@@ -115,14 +119,15 @@ async fn later_destructions_of_a_day_share_one_rotation() -> anyhow::Result<()> 
     };
     assert_eq!(gone(&cluster, node, destroy(&cluster, 1).await?).await?.body.destroyed, [1]);
     let second = destroy(&cluster, 2).await?;
-    // Nothing must happen, so there is no condition to wait for: this is longer than a node waits before a first rotation.
-    tokio::time::sleep(Duration::from_secs(7)).await;
+    until("the rotation is deferred", is_deferred).await?;
     let third = destroy(&cluster, 3).await?;
     cluster.stop_node(node).await?;
     cluster.start_node(node, false);
     cluster.until(node, "confirmed", |status| status.confirmed).await?;
+    until("the wait outlasts a restart", is_deferred).await?;
     admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::RotateKek).await?;
     let [second, third] = [gone(&cluster, node, second).await?, gone(&cluster, node, third).await?];
     assert_eq!(second.body.at, third.body.at);
+    assert!(!is_deferred().await?);
     Ok(())
 }

@@ -15,13 +15,13 @@ use warifu_node::state::mark;
 use warifu_protocol::transport::{CallError, Role};
 use warifu_protocol::wire::{NotYet, OrderCall, OrderReply, Read, SignAnswer, View};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, Policy, Sha256, SpkiHash};
-use warifu_testkit::{rebuilt_root, until};
+use warifu_testkit::{eventually, rebuilt_root, until};
 
 use crate::cluster::corrupt_members::{changed, client};
 use crate::cluster::keys::answer;
 use crate::cluster::roster::{must, must_in_time, roster};
-use crate::cluster::signing::{CREDENTIAL, csr_item, enrol, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, node_id};
+use crate::cluster::signing::{CREDENTIAL, csr_item, enrol, metric, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, free_port, node_id};
 use crate::cluster::vouching::refusal_of;
 
 /// Entries after which these nodes make a snapshot.
@@ -284,5 +284,32 @@ async fn a_node_that_was_away_while_the_members_changed_and_the_log_was_purged_c
     older.position = (older.position.0 + 100, 3, older.position.2 + 1_000);
     let refusal = refusal_of(&cluster, &older, node_id(3), away).await?;
     ensure!(refusal.contains("older roster or log version"), "{refusal}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_limit_on_snapshots_is_reported_and_enforced() -> anyhow::Result<()> {
+    const LIMIT: u64 = 1 << 20;
+    let (mut cluster, port) = (TestCluster::found(3, 2, Policy::default())?, free_port()?);
+    let [receiver, sender] = [1, 2].map(node_id);
+    cluster.configure(|config| {
+        (config.raft.snapshot_entries, config.raft.snapshot_bytes_max) = (SNAPSHOT_ENTRIES, Some(LIMIT))
+    });
+    cluster.config_mut(receiver).listen.http = ([127, 0, 0, 1], port).into();
+    cluster.start_all().await?;
+    for number in 10.. {
+        cluster.write(receiver, number).await?;
+        if metric(port, "warifu_node_limit_used_percent{limit=\"snapshot\"}").await? == 1 {
+            break;
+        }
+        ensure!(number < u8::MAX, "the snapshot never reaches 1 % of the limit");
+    }
+    let read = async || Parts::read(&newest_snapshot(&cluster, receiver).context("a snapshot")?.1);
+    let mut large = eventually(read).await?;
+    ensure!((LIMIT / 200..LIMIT / 50).contains(&(large.content.len() as u64)), "{} bytes", large.content.len());
+    large.content.resize(LIMIT as usize, 0);
+    large.position = (large.position.0 + 100, sender.get().into(), large.position.2 + 1_000);
+    let refusal = refusal_of(&cluster, &large, sender, receiver).await?;
+    ensure!(refusal.contains("larger than 1048576 bytes"), "{refusal}");
     Ok(())
 }

@@ -117,6 +117,8 @@ async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<(
         ("link_lag_seconds{peer=\"2\"}", Some(0.0)),
         ("link_clock_offset_seconds{peer=\"2\"}", Some(0.0)),
         ("backup_age_seconds", None),
+        ("limit_used_percent{limit=\"inbox\"}", Some(0.0)),
+        ("limit_used_percent{limit=\"crls\"}", Some(0.0)),
     ];
     until_page(port, "/metrics", |_, page| {
         positive.iter().all(|name| value(page, name) > Some(0.0))
@@ -145,7 +147,7 @@ async fn until_page(port: u16, path: &str, reached: impl Fn(u16, &str) -> bool) 
     eventually(async || judge(page(port, path).await?)).await
 }
 
-async fn metric(port: u16, name: &str) -> anyhow::Result<u64> {
+pub(crate) async fn metric(port: u16, name: &str) -> anyhow::Result<u64> {
     let (status, body) = page(port, "/metrics").await?;
     anyhow::ensure!(status == 200, "{status}: {body}");
     Ok(metric_value(&body, name).with_context(|| format!("no {name}: {body}"))? as u64)

@@ -23,7 +23,7 @@ use super::effect::{CeremonyEffect, CeremonyError};
 use super::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use super::shares::OpenShare;
 use super::terms;
-use super::walk::{PAGE, rests};
+use super::walk::{PAGE, REST_PER_PAGE_MILLIS, rests};
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket as _;
 use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, log_version};
@@ -52,6 +52,8 @@ pub struct RsaRepairs<M: OneTimeKeys = SystemKeys> {
     maker: M,
     after: Option<CredentialId>,
     rest_until: UnixMillis,
+    /// The length of that rest, which grows with the pages of the pass.
+    rest_millis: u64,
     /// What is being gathered, complete or not.
     partial: BTreeMap<Key, Gathered>,
     /// Keys that could not be completed when they were last tried.
@@ -96,6 +98,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             maker,
             after: None,
             rest_until: UnixMillis(0),
+            rest_millis: REST_MILLIS,
             partial: BTreeMap::new(),
             put_aside: BTreeSet::new(),
             asked: None,
@@ -294,8 +297,11 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         stores: &StoreNumbers,
         shares: &impl OpenShare,
     ) -> Result<(), StateStoreError> {
-        if rests(now, self.rest_until, REST_MILLIS) {
+        if rests(now, self.rest_until, self.rest_millis) {
             return Ok(());
+        }
+        if self.after.is_none() {
+            self.rest_millis = REST_MILLIS;
         }
         let own = self.identity.node();
         let cluster = state.cluster()?;
@@ -306,7 +312,6 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         let is_last = page.len() < PAGE;
         for (id, record) in page {
             self.after = Some(id);
-
             if !lacks(&record, own, stores) {
                 self.put_aside.remove(&id);
                 continue;
@@ -330,7 +335,9 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         }
         if is_last {
             self.after = None;
-            self.rest_until = now.plus(REST_MILLIS);
+            self.rest_until = now.plus(self.rest_millis);
+        } else {
+            self.rest_millis += REST_PER_PAGE_MILLIS;
         }
         Ok(())
     }

@@ -11,8 +11,8 @@ pub(super) const REST_BUSY_MILLIS: u64 = 1_000;
 /// Rest after a pass that found nothing: what comes to be to do, shows no later than that.
 pub(super) const REST_IDLE_MILLIS: u64 = 10_000;
 
-/// Rest for each page of a count, so that counting takes a few percent of a core however many credentials there are.
-const REST_PER_PAGE_MILLIS: u64 = 100;
+/// Rest for each page of a pass, so that scans take a few percent of a core however many credentials there are.
+pub(super) const REST_PER_PAGE_MILLIS: u64 = 100;
 /// Passes of several pages that find nothing double their rest, up to this. They are a safeguard only: [`Walk::follow`]
 /// notices whatever makes a key due, unless that key was being made at that moment.
 const REST_MAX_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -174,7 +174,7 @@ impl Walk {
         // What was counted is asked for at once.
         let rest = match (any && asks, self.counts) {
             (true, true) => 0,
-            (true, false) => REST_BUSY_MILLIS,
+            (true, false) => REST_BUSY_MILLIS.max(self.pages * REST_PER_PAGE_MILLIS),
             (false, _) => REST_IDLE_MILLIS.max(self.pages * REST_PER_PAGE_MILLIS),
         };
         let is_empty = self.counts && !any && self.pages > 0;

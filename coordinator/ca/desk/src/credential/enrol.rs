@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
-use warifu_api::{ApiClient, ApiError, CredentialView, Open};
+use warifu_api::{ApiClient, ApiError, CredentialView, Open, ProblemCode};
 use warifu_client::files;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -94,13 +94,17 @@ pub(super) async fn unsigned_rows(
 }
 
 /// Returns true if a coordinator responds, but not from the directory: it or its nodes may be older, or have just started.
-pub(super) const fn lacks_directory(error: &DirectoryError) -> bool {
-    matches!(
-        error,
+pub(super) fn lacks_directory(error: &DirectoryError) -> bool {
+    match error {
         DirectoryError::Unsupported
-            | DirectoryError::Indexing
-            | DirectoryError::Api(ApiError::Problem(_) | ApiError::Unexpected { status: 404, .. })
-    )
+        | DirectoryError::Indexing
+        | DirectoryError::Api(ApiError::Unexpected { status: 404, .. }) => true,
+        // A coordinator that is merely busy must not be asked for everybody instead.
+        DirectoryError::Api(ApiError::Problem(problem)) => {
+            problem.is(ProblemCode::NodesDisagree) || problem.is(ProblemCode::Malformed)
+        }
+        _ => false,
+    }
 }
 
 /// Returns a credential's key, if that is an RSA key.
@@ -194,5 +198,13 @@ mod tests {
             (chosen.holders.iter().map(|one| one.line).collect::<Vec<_>>(), lines(&chosen.left_out)),
             (vec![1, 2], vec![3])
         );
+    }
+
+    #[test]
+    fn a_busy_coordinator_is_not_asked_for_everybody() {
+        let error =
+            |code| ApiError::Problem(Box::new(warifu_api::Problem::of(503, code, warifu_protocol::Fault::Cluster, "")));
+        let codes = [ProblemCode::Busy, ProblemCode::RateLimited, ProblemCode::NodesDisagree];
+        assert_eq!(codes.map(|code| lacks_directory(&error(code).into())), [false, false, true]);
     }
 }

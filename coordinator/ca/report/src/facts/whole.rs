@@ -143,7 +143,7 @@ pub struct SiteStatus {
     pub archive_problems: Vec<String>,
     /// Closed segments in its archive.
     pub segments: u64,
-    /// The end of the last complete check of its archive.
+    /// The start of the last complete round of its archive's check.
     pub archive_checked_at: Option<UnixMillis>,
     /// Applied log entries of which it has no record.
     pub records_missing: u64,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::audit::report::{annex_csv, prepare, sign_as_preparer};
 use warifu_protocol::UnixMillis;
-use warifu_report::{Criterion, Outcome, Period, SignedReport, Status, japan_time};
+use warifu_report::{Criterion, Outcome, Period, REPORT_BYTES_MAX, SignedReport, Status, japan_time};
 
 use super::source::AuditSource;
 use crate::args::{end_time, start_time};
@@ -20,6 +20,9 @@ pub(super) const AFTER_HELP: &str = "The report is one HTML file in Japanese and
     warifu audit report --officer auditor.key --from 2026-04 --to 2026-06\n  \
     warifu audit report --officer auditor.key --from 2026-04-01 --to today \\\n    \
     --out april.html --json > april.json";
+
+/// The alert `WarifuLimitNear` fires at the same share of other limits.
+const WARNING_PERCENT: usize = 70;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct ReportArgs {
@@ -58,13 +61,29 @@ pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, Com
         Some(key) => sign_as_preparer(&mut signed, key)?,
         None => console.warn("the report has no preparer's signature; pass --officer to add one"),
     }
-    files::write_new(&args.out, content(&signed, &args.out).as_bytes(), MODE_PUBLIC)?;
+    let content = content(&signed, &args.out);
+    if let Some(warning) = check_size(content.len())? {
+        console.warn(warning);
+    }
+    files::write_new(&args.out, content.as_bytes(), MODE_PUBLIC)?;
     console.data(&signed, || summary(&signed));
     console.print(format!("Wrote {}. The custodian signs next, with `warifu audit attest`.", args.out.display()));
     if let Some((path, csv)) = annex {
         files::write_new(path, &csv, MODE_PUBLIC)?;
     }
     Ok(if is_whole { Exit::Done } else { Exit::Unknown })
+}
+
+/// Refuses a report that nobody could read back, and returns a warning for one that comes near that size.
+fn check_size(bytes: usize) -> Result<Option<String>, CommandError> {
+    let percent = bytes / (REPORT_BYTES_MAX / 100);
+    let text =
+        format!("the report has {percent} % of the size that `attest` and `verify` can read; choose a shorter period");
+    if bytes > REPORT_BYTES_MAX {
+        Err(CommandError::Usage(text))
+    } else {
+        Ok((percent >= WARNING_PERCENT).then_some(text))
+    }
 }
 
 /// Checks that a report can be written to a new file, before any work is done for it.
@@ -108,4 +127,16 @@ pub(super) fn summary(signed: &SignedReport) -> String {
         japan_time(period.to),
         report.tally()
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_report_gets_a_warning_and_then_a_refusal() {
+        assert!(matches!(check_size(REPORT_BYTES_MAX / 2), Ok(None)));
+        assert!(matches!(check_size(REPORT_BYTES_MAX / 4 * 3), Ok(Some(text)) if text.contains("75 %")));
+        assert!(check_size(REPORT_BYTES_MAX + 1).is_err());
+    }
 }

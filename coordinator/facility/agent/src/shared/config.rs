@@ -15,7 +15,6 @@ use warifu_protocol::{CredentialId, DocumentKind, Name};
 pub use self::card_agent::{AnyAgentConfig, CardAgentConfig, GatewayEntry};
 use self::card_agent::{cards_default, settle_cards};
 use crate::shared::error::AgentError;
-use crate::shared::trust::is_url;
 
 /// The contents of `agent.toml`. Relative paths are resolved against the file's directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -88,6 +87,10 @@ pub struct TrustConfig {
     /// The HTTP proxy that leads to those URLs, or `none`. Default: the environment's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
+}
+
+pub(crate) fn is_url(source: &str) -> bool {
+    source.contains("://")
 }
 
 impl TrustConfig {

@@ -15,7 +15,7 @@ use warifu_client::verify::{Verifier, VerifyOptions, load_anchors};
 use warifu_pki::Crl;
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
-use crate::shared::config::{TrustConfig, inconsistent, proxy_of};
+use crate::shared::config::{TrustConfig, inconsistent, is_url, proxy_of};
 use crate::shared::error::AgentError;
 
 /// A CA may issue a CRL before its nextUpdate.
@@ -162,10 +162,6 @@ impl Trust {
 }
 
 type Fetched = Result<Vec<FetchedCrl>, FetchError>;
-
-pub(crate) fn is_url(source: &str) -> bool {
-    source.contains("://")
-}
 
 /// Reads each file of a directory on its own, so that a damaged one hides no revocation in the others.
 fn read_local(source: &str) -> Vec<Fetched> {
