@@ -105,8 +105,10 @@ pub(super) fn read() -> anyhow::Result<Vec<Walk>> {
     for directory in DOCUMENT_DIRECTORIES {
         for path in files(&Path::new(REPOSITORY).join(directory), "md")? {
             let name = Path::new(directory).join(path.file_name().unwrap_or_default());
+            // A test of the CLI compares a translation's commands with those of its English page.
+            let is_translation = name.to_string_lossy().contains(".ja.");
             let is_known = walks.iter().any(|walk| Path::new(&walk.document) == name);
-            ensure!(is_known, "chaos-tests/runbooks has no steps for {}", name.display());
+            ensure!(is_known || is_translation, "chaos-tests/runbooks has no steps for {}", name.display());
         }
     }
     Ok(walks)
