@@ -22,7 +22,7 @@ TOOLS="${XDG_CACHE_HOME:-$HOME/.cache}/warifu-tools"
 install_cargo_tool() {
     local name="$1" oldest="$2" version="$3"
     PATH="$TOOLS/$name/bin:$PATH"
-    is_installed() { { echo "$oldest" && "$name" --version | awk 'NR == 1 { print $2 }'; } 2>/dev/null | sort -CV; }
+    is_installed() { { echo "$oldest" && "$name" --version | awk 'NR == 1 { sub(/^v/, "", $2); print $2 }'; } 2>/dev/null | sort -CV; }
     if ! is_installed && command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$TOOLS/$name" -c conda-forge "$name>=$oldest,<=$version" || echo "micromamba has no $name"
     fi
