@@ -1,7 +1,8 @@
-//! Tests that need no cluster: document verification, the trial card, help pages and the architecture.
+//! Tests that need no cluster: document verification, the trial card, help pages, the manual and the architecture.
 
 mod architecture;
 mod card_module;
 mod card_software;
 mod help;
+mod manual;
 pub(crate) mod verify;
