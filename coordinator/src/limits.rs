@@ -64,6 +64,8 @@ pub const NEAREST_READ_DEADLINE: Duration = Duration::from_millis(300);
 pub const FACTS_CALL_DEADLINE: Duration = Duration::from_secs(4);
 /// Time for nodes that disagree on a read to come to one state, as they do when an entry has reached all of them.
 pub const READ_SETTLE: Duration = Duration::from_millis(500);
+/// The same for a new session that too few nodes have applied. After it, the client is told to try again.
+pub const NEW_SESSION_SETTLE: Duration = Duration::from_secs(3);
 /// Pause between two readings while they disagree.
 pub const READ_SETTLE_PAUSE: Duration = Duration::from_millis(30);
 /// Pause before a document that is short of signers checks whether more nodes now hold shares of its key. Pools that

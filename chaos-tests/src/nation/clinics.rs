@@ -24,7 +24,7 @@ use crate::measure::{Memory, median, processors};
 use crate::sign_latency::{RsaTrial, floor};
 
 /// The nation's logins in a second of its morning.
-const LOGIN_RATE: u32 = 110;
+pub(super) const LOGIN_RATE: u32 = 110;
 /// The sides of each ratio take turns this often, because a shared machine's speed varies.
 const ROUNDS: usize = 5;
 /// Documents in one turn.

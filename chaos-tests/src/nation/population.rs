@@ -58,7 +58,7 @@ pub(super) async fn found(directory: &Path, program: &Path, nodes: u8) -> anyhow
         })
     };
     let cluster = Fixture::found_of(directory, program, 1, nodes, nodes / 2 + 1).await?;
-    configure(&cluster, 16)?;
+    configure(&cluster, 4)?;
     let mut fixture = Fixture::open(cluster).await?;
     fixture.cluster.kill_all_nodes();
     configure(&fixture.cluster, RaftSection::default().snapshot_entries)?;

@@ -1,5 +1,6 @@
 //! The options, and the order of the measurements.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -84,16 +85,22 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
             .try_for_each(|site| give_journal(&fixture.cluster.node_directory(site)))?;
     }
     sites::start(&mut fixture.cluster, &mut figures).await?;
-    sites::rest(&fixture.cluster, window, &mut figures).await?;
+
     clinics::sign(&mut fixture, &population, &mut figures).await?;
 
-    let (cluster, mut peaks) = (&mut fixture.cluster, Vec::new());
+    let cluster = &mut fixture.cluster;
+    let mut peaks = vec![peak_bytes_of(cluster)?];
     if options.capacity {
         let backup = back_up(cluster, &program, nodes).await?;
-        figures.note("backup at one site, s", backup.seconds)?;
+        let last = fs::read(cluster.node_directory(sites::last(cluster)).join("backup.json"))?;
+        let last: serde_json::Value = serde_json::from_slice(&last)?;
+        ensure!(!last["recoverable_from"].is_null(), "the backups allow no recovery: {last}");
+        figures.note("backups of all sites, one after the other, s", backup.seconds * f64::from(nodes))?;
         peaks.push(backup.peak_bytes);
     } else {
         desk::measure(cluster, &commands, options.keys, &mut figures).await?;
+        // By now, the nodes have ended the check of all shares that follows a start.
+        sites::rest(cluster, window, &mut figures).await?;
     }
     if is_largest && !options.capacity {
         sites::outage(cluster, &population, Duration::from_secs(options.outage_seconds), &mut figures).await?;
@@ -101,6 +108,7 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
     }
     peaks.push(peak_bytes_of(cluster)?);
     sites::replace(cluster, &commands, &mut figures).await?;
+    peaks.push(peak_bytes_of(cluster)?);
     if is_largest && !options.capacity {
         sites::repair(cluster, window, &mut figures).await?;
     }

@@ -1,6 +1,7 @@
 //! The nodes' own work: starting, resting, catching up, refresh and repair.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use super::{PROGRESS, arithmetic, clinics};
 use crate::commands::Commands;
 use crate::measure::processor_seconds;
 use crate::site::{lose_disk, metric, replace_store};
+use crate::state_size::snapshot;
 
 /// Time for any one step with 800,000 keys on a busy machine.
 pub(super) const DEADLINE: Duration = Duration::from_secs(1_800);
@@ -26,7 +28,7 @@ pub(super) fn all(cluster: &LocalCluster) -> Vec<NodeId> {
     cluster.genesis().body().nodes.iter().map(|node| node.id).collect()
 }
 
-fn last(cluster: &LocalCluster) -> NodeId {
+pub(super) fn last(cluster: &LocalCluster) -> NodeId {
     all(cluster).pop().expect("a cluster has nodes")
 }
 
@@ -79,6 +81,11 @@ pub(super) async fn outage(
         sleep(time).await;
         let missed = logins.load(Ordering::Relaxed);
         figures.note("logins that a stopped node missed", missed.into())?;
+        figures.judge(
+            "logins/s during its outage",
+            (f64::from(missed) / time.as_secs_f64()).round(),
+            Aim::AtLeast(clinics::LOGIN_RATE.into()),
+        )?;
         cluster.start_node(site)?;
         let begun = Instant::now();
         until_confirmed(cluster, site).await?;
@@ -125,21 +132,26 @@ pub(super) async fn replace(
 ) -> anyhow::Result<()> {
     let site = last(cluster);
     fs::remove_dir_all(lose_disk(cluster, site)?)?;
+    // The new store is compared with its snapshot, so little may follow that in the log.
+    let others = Vec::from_iter(cluster.running());
+    snapshot(cluster, &others).await?;
+    let begun = Instant::now();
     replace_store(cluster, commands, site).await?;
+    figures.note("the order for a new store, s", begun.elapsed().as_secs_f64())?;
     figures.note("a new store, until it has the registry, s", until_confirmed(cluster, site).await?)?;
     let files = fs::read_dir(cluster.node_directory(site).join("data/raft/snapshots"))?;
     let snapshot =
         files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).max().context("it got no snapshot")? as f64
             / 1e6;
     figures.note("its snapshot, MB", snapshot)?;
-    figures.judge("a store / its snapshot", megabytes(cluster, site, "state.redb")? / snapshot, Aim::AtMost(3.0))
+    figures.judge("a store / its snapshot", megabytes(cluster, site, "state.redb")? / snapshot, Aim::AtMost(3.0))?;
+    until_metric(cluster, site, INDEXED, |_| true).await.map(drop)
 }
 
 /// Times the repair of the new store. Another node is stopped, because a refresh would otherwise run beside it.
 pub(super) async fn repair(cluster: &mut LocalCluster, window: Duration, figures: &mut Figures) -> anyhow::Result<()> {
     let site = last(cluster);
     cluster.stop_node(all(cluster)[0]);
-    until_metric(cluster, site, INDEXED, |_| true).await?;
     // The node first waits once for the stopped one.
     sleep(Duration::from_secs(10)).await;
     let Pace { keys, millis, cores } = pace(cluster, "warifu_node_shares_found_total", &[site], window).await?;
@@ -178,8 +190,9 @@ fn processor(cluster: &LocalCluster, sites: &[NodeId]) -> anyhow::Result<f64> {
     sites.iter().map(|site| cluster.node_process(*site).and_then(processor_seconds).context("a node has ended")).sum()
 }
 
+/// Returns the disk space of a store. Its file is longer, because redb grows it ahead of need without writing.
 fn megabytes(cluster: &LocalCluster, site: NodeId, store: &str) -> anyhow::Result<f64> {
-    Ok(cluster.node_directory(site).join("data").join(store).metadata()?.len() as f64 / 1e6)
+    Ok(cluster.node_directory(site).join("data").join(store).metadata()?.blocks() as f64 * 512.0 / 1e6)
 }
 
 /// Returns the seconds until a node may sign.

@@ -94,7 +94,8 @@ async fn start(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<f
     Ok(seconds)
 }
 
-async fn snapshot(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<()> {
+/// Has these nodes make a snapshot, and waits for it.
+pub(crate) async fn snapshot(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<()> {
     let (since, mut before) = (Instant::now(), Vec::new());
     for site in sites {
         before.push((*site, newest_snapshot(cluster, *site)?));

@@ -16,6 +16,7 @@ mod report;
 mod run;
 
 pub use daemons::Daemons;
+pub(crate) use daemons::snapshot;
 pub(crate) use holder::{copy_registry, open_local};
 pub use options::{Options, Phase};
 pub use report::{HolderReport, MEMORY_MAX_BYTES, Reads, Report, StoreSizes};

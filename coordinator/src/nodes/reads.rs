@@ -9,11 +9,14 @@ use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use warifu_protocol::directory::{DirectoryAnswer, HolderRow};
+use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 
 use super::fleet::{Nodes, encode};
+use crate::clock::wall_now;
 use crate::limits::{
-    NEAREST_READ_DEADLINE, READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE, READ_TRANSFER_DEADLINE,
+    NEAREST_READ_DEADLINE, NEW_SESSION_SETTLE, READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE,
+    READ_TRANSFER_DEADLINE,
 };
 
 /// A failed read.
@@ -64,11 +67,16 @@ impl Nodes {
         read: &Read,
         is_settled: impl Fn(&Round) -> bool,
     ) -> Result<Option<View>, ReadError> {
-        let until = Instant::now() + READ_SETTLE;
+        let begun = Instant::now();
         loop {
-            let round = self.read_round(read).await;
-            if is_settled(&round) || Instant::now() >= until {
-                return round.agreed(self.facts.honest_quorum());
+            let mut round = self.read_round(read).await;
+            // Nodes that lag must not outvote the one that has just logged a login: the holder would be sent to her PIN again.
+            let some_lag = round.has_new_session(read) && round.groups.remove(&encode(&None::<View>)).is_some();
+            let is_over = is_settled(&round) || begun.elapsed() >= READ_SETTLE;
+            let agreed = round.agreed(self.facts.honest_quorum());
+            let awaits_them = some_lag && agreed.is_err() && begun.elapsed() < NEW_SESSION_SETTLE;
+            if is_over && !awaits_them {
+                return agreed;
             }
             sleep(READ_SETTLE_PAUSE).await;
         }
@@ -125,6 +133,15 @@ impl Nodes {
 }
 
 impl Round {
+    /// Returns true if any node shows the statement of the wanted session, and that may have been logged just now.
+    fn has_new_session(&self, read: &Read) -> bool {
+        self.groups.values().any(|(view, _)| {
+            let (Read::Session(wanted), Some(View::Session(found))) = (read, view) else { return false };
+            found.statement.session() == *wanted
+                && found.statement.not_before.distance(wall_now()) < STATEMENT_AGE_MILLIS_MAX
+        })
+    }
+
     fn agreed(self, needed: usize) -> Result<Option<View>, ReadError> {
         let agreeing = self.groups.values().map(|(_, size)| *size).max().unwrap_or(0);
         let newest = self

@@ -133,3 +133,23 @@ async fn in_a_rush_logins_wait_their_turn_and_one_that_gets_none_is_not_made() {
     let again = client.open_session(&fixture.opening(&turned_away[0])).await.unwrap();
     assert!(again.index.is_some(), "it is logged only now");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_session_is_not_called_unknown_while_most_nodes_lag() {
+    let mut fixture = must_signing_fixture("").await;
+    fixture.statement.not_before =
+        warifu_protocol::UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64);
+    fixture.must_open().await;
+    let (client, mut old) = (fixture.client("clinic"), fixture.statement.clone());
+    old.not_before = old.not_before.minus(warifu_testkit::HOUR);
+    client.open_session(&fixture.opening(&old)).await.unwrap();
+    // With two nodes down, no read ends before node 1 has answered.
+    fixture.sites.faults(2..=3, Some(Fault::HeardOfNoSession));
+    fixture.sites.faults(4..=5, Some(Fault::Down));
+    assert_eq!(code(&client.session(old.session()).await.unwrap_err()), ("session-unknown", 404));
+    let (session, begun) = (fixture.statement.session(), std::time::Instant::now());
+    assert_eq!(code(&client.session(session).await.unwrap_err()), ("nodes-disagree", 503));
+    assert!(begun.elapsed() >= warifu_coordinator::limits::NEW_SESSION_SETTLE, "it waits for them first");
+    fixture.sites.fault(2, None);
+    assert!(!client.session(session).await.unwrap().closed);
+}

@@ -38,6 +38,8 @@ impl LocalStore {
     /// # Errors
     /// [`LocalStoreError::Locked`] while the KEK has not been reached; when sealing or the store fails.
     pub async fn store_shares(&self, shares: &[ShareRecord]) -> Result<(), LocalStoreError> {
+        // A quick repair would otherwise leave no audit entry of the damage.
+        self.note_damaged_shares().await?;
         let _sealing = self.vault.switching.read().await;
         let sealer = self.vault.unlocked()?.sealer;
         let mut sealed = Vec::with_capacity(shares.len());

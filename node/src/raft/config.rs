@@ -38,6 +38,8 @@ pub const SNAPSHOT_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
 /// about once a second at worst, so honest nodes are never this far apart; without the limit a Byzantine node could
 /// exhaust the terms at once.
 pub(super) const TERM_LEAD_MAX: u64 = 1 << 20;
+/// Committed entries that wait to be applied before a follower gathers further ones into one transaction.
+pub(super) const UNAPPLIED_MAX: u64 = 8;
 
 /// Settings of a node's raft.
 #[derive(Clone, Debug)]

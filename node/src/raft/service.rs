@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use openraft::LogIdOptionExt as _;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::entry::RaftEntry;
@@ -12,7 +13,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeader
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::{BodyError, BodyStream, RpcRefusal};
 
-use super::config::TERM_LEAD_MAX;
+use super::config::{TERM_LEAD_MAX, UNAPPLIED_MAX};
 use super::inspect::{InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload, examine};
 use super::liveness::LeaderLiveness;
 use super::messages::{self, ProposeReply, RaftRequest, SnapshotHead};
@@ -51,7 +52,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
         let request = messages::decode(&request).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
         match request {
             RaftRequest::Append(request) => {
-                let (request, cut) = self.check_append(from, request)?;
+                let (mut request, cut) = self.check_append(from, request)?;
                 let last = request.entries.last().map(RaftEntry::log_id).or(request.prev_log_id);
                 // Before it is followed, which waits for the disk.
                 self.liveness.heard(
@@ -59,6 +60,9 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
                     request.leader_commit.map(|committed| committed.index),
                     Instant::now(),
                 );
+                if request.leader_commit <= last {
+                    self.defer_commit(&mut request);
+                }
                 let reply = self.raft.append_entries(request).await.map_err(stopped)?;
                 // The leader hears how far it was followed, and sends the rest again.
                 let reply = if cut && reply.is_success() { AppendEntriesResponse::PartialSuccess(last) } else { reply };
@@ -90,6 +94,18 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
                 }
                 Ok(messages::encode(&reply))
             }
+        }
+    }
+
+    /// Keeps a new commit index from Raft while earlier entries wait to be applied; a later append or heartbeat repeats it.
+    ///
+    /// Raft applies each advance in a transaction of its own, however many wait. A follower whose disk is slower than the
+    /// leader's would therefore fall ever further behind.
+    fn defer_commit(&self, request: &mut AppendEntriesRequest<TypeConfig>) {
+        let metrics = self.raft.data_metrics();
+        let now = metrics.borrow_watched();
+        if now.local_committed.next_index() >= now.last_applied.next_index() + UNAPPLIED_MAX {
+            request.leader_commit = request.leader_commit.min(now.local_committed);
         }
     }
 

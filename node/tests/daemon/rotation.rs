@@ -261,7 +261,7 @@ async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
     store.store_shares(&records(0..10)).await.unwrap();
     drop(store);
     // One in its ciphertext, one in its version, one in the generation that it names.
-    for (number, byte) in [(3, 40), (4, 0), (5, 4)] {
+    for (number, byte) in [(3, 40), (4, 0), (5, 4), (6, 40)] {
         let database = redb::Database::open(&path).unwrap();
         let write = database.begin_write().unwrap();
         {
@@ -280,6 +280,10 @@ async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
     assert_eq!(store.note_damaged_shares().await.unwrap(), 1);
     assert_eq!(store.note_damaged_shares().await.unwrap(), 0);
 
+    // This one is repaired before the node's periodic note.
+    assert!(store.share(credential(6), Epoch(1)).is_err());
+    store.store_shares(&records([6])).await.unwrap();
+
     // A rotation finds the others, and goes on without them.
     let shredded = store.shred().await.unwrap();
     assert_eq!(shredded.resealed, 7);
@@ -287,7 +291,7 @@ async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
     assert_eq!(store.damaged_shares().unwrap(), expected);
     let mut named = events(&store);
     named.retain(|event| matches!(event, AuditEvent::ShareDamaged { .. }));
-    assert_eq!(named.len(), 3, "each once: {named:?}");
+    assert_eq!(named.len(), 4, "each once: {named:?}");
     must_hold(&store, [0, 1, 2, 6, 7, 8, 9]);
     for number in [3, 4, 5] {
         assert!(store.share(credential(number), Epoch(1)).is_err());

@@ -40,7 +40,7 @@ impl Backlog {
     }
 
     /// Notes that no share is missing.
-    pub const fn idle(&mut self) {
+    pub fn idle(&mut self) {
         self.walk.idle();
     }
 

@@ -12,15 +12,13 @@ use crate::registry::{RefreshRules, Registry, StateStore, StateStoreError, due_r
 pub struct DueRefreshes {
     identity: NodeIdentity,
     walk: Walk,
-    /// What made keys due when they were last counted.
-    rules: Option<RefreshRules>,
 }
 
 impl DueRefreshes {
     /// Starts with a count.
     #[must_use]
     pub const fn new(identity: NodeIdentity) -> Self {
-        Self { identity, walk: Walk::new(), rules: None }
+        Self { identity, walk: Walk::new() }
     }
 
     /// Keys that were due when they were last counted, less those whose refresh this node has opened since, with those
@@ -44,7 +42,6 @@ impl DueRefreshes {
     /// Notes that no key can be due.
     pub fn idle(&mut self) {
         self.walk.idle();
-        self.rules = None;
     }
 
     /// Looks at one page, and gives the command that opens a refresh of up to `limit` keys; without a limit keys are
@@ -66,7 +63,7 @@ impl DueRefreshes {
             self.idle();
             return Ok(None);
         }
-        self.walk.follow(&mut self.rules, &rules);
+        self.walk.follow(&rules);
         if self.walk.rests(now) {
             return Ok(None);
         }

@@ -13,8 +13,8 @@ pub(super) const REST_IDLE_MILLIS: u64 = 10_000;
 
 /// Rest for each page of a pass, so that scans take a few percent of a core however many credentials there are.
 pub(super) const REST_PER_PAGE_MILLIS: u64 = 100;
-/// Passes of several pages that find nothing double their rest, up to this. They are a safeguard only: [`Walk::follow`]
-/// notices whatever makes a key due, unless that key was being made at that moment.
+/// In a scan for refreshes, passes of several pages that find nothing double their rest, up to this. They are a safeguard
+/// only: [`Walk::follow`] notices whatever makes a key due, unless that key was being made at that moment.
 const REST_MAX_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// Whether a rest of at most `millis` goes on. A clock that was set back must not make it longer than it is.
@@ -39,6 +39,8 @@ pub(super) struct Walk {
     /// Full pages that this pass has read.
     pages: u64,
     goes_on: bool,
+    /// What made keys due at the last look, in a scan for refreshes.
+    rules: Option<RefreshRules>,
 }
 
 /// The criteria by which a scan selects credentials.
@@ -63,6 +65,7 @@ impl Walk {
             empty_passes: 0,
             pages: 0,
             goes_on: false,
+            rules: None,
         }
     }
 
@@ -83,8 +86,8 @@ impl Walk {
     }
 
     /// Begins with a count, at once.
-    pub(super) const fn again(&mut self) {
-        *self = Self { found: self.found, ..Self::new() };
+    pub(super) fn again(&mut self) {
+        *self = Self { found: self.found, rules: self.rules.take(), ..Self::new() };
     }
 
     /// Whether the present pass only counts.
@@ -94,8 +97,8 @@ impl Walk {
 
     /// Notes the rules that make keys due now. An order starts a new count, and any other change ends a long rest.
     /// Returns true if a new count starts.
-    pub(super) fn follow(&mut self, known: &mut Option<RefreshRules>, rules: &RefreshRules) -> bool {
-        let before = known.replace(rules.clone());
+    pub(super) fn follow(&mut self, rules: &RefreshRules) -> bool {
+        let before = self.rules.replace(rules.clone());
         if before.as_ref().is_none_or(|before| rules.makes_others_due_than(before)) {
             self.again();
             return true;
@@ -118,7 +121,7 @@ impl Walk {
     }
 
     /// There is nothing to be found.
-    pub(super) const fn idle(&mut self) {
+    pub(super) fn idle(&mut self) {
         *self = Self { is_known: true, ..Self::new() };
     }
 
@@ -177,9 +180,26 @@ impl Walk {
             (true, false) => REST_BUSY_MILLIS.max(self.pages * REST_PER_PAGE_MILLIS),
             (false, _) => REST_IDLE_MILLIS.max(self.pages * REST_PER_PAGE_MILLIS),
         };
-        let is_empty = self.counts && !any && self.pages > 0;
+        let is_empty = self.rules.is_some() && self.counts && !any && self.pages > 0;
         self.empty_passes = if is_empty { self.empty_passes.saturating_add(1) } else { 0 };
         self.counts = !(self.counts && any && asks);
         (self.seen, self.pages, self.ended) = (0, 0, (now, rest));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_scan_for_repairs_rests_by_its_length_and_never_longer() {
+        for seen in [0, 1] {
+            let mut walk = Walk::new();
+            for _ in 0..8 {
+                (walk.pages, walk.seen) = (1_000, seen);
+                walk.end_pass(UnixMillis(0), true);
+            }
+            assert_eq!([99_999, 100_000].map(|now| walk.rests(UnixMillis(now))), [true, false]);
+        }
     }
 }

@@ -20,6 +20,7 @@ use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
 const PAGE: usize = 1000;
+const ALL_PAGES: usize = usize::MAX;
 
 /// Changes the cluster record. Whoever approved and consented was checked before.
 pub(super) fn revise<S: StateStore>(
@@ -41,7 +42,7 @@ pub(super) fn revise<S: StateStore>(
                 check_rsa_fits(state, &revised)??;
             }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {
-                check_shares(state, &revised, gone)?;
+                check_shares(state, &revised, gone, ALL_PAGES)?;
                 leave(state, &Context { cluster: &revised, ..*context }, gone)?;
                 state.delete(key(table::NODE, &[&[gone.get()]]));
                 versions::forget(state, gone);
@@ -61,10 +62,12 @@ pub(super) fn revise<S: StateStore>(
                 return Err(Refusal::RosterRefused { reason }.into());
             }
             plan::follow(state, &revised, order.body.digest(), Some(node.id))??;
-            check_shares(state, &revised, node.id)?;
+            let consented = replacements::admit(state, context, order.body.digest(), revised.revision());
+            // An order that awaits consent is tried out at every read of the inbox, so it looks at a sample of the keys.
+            check_shares(state, &revised, node.id, if consented.is_ok() { ALL_PAGES } else { 1 })?;
             leave(state, &Context { cluster: &revised, ..*context }, node.id)?;
             // It comes last, so that sites are asked for consent only to an order that nothing else refuses.
-            replacements::admit(state, context, order.body.digest(), revised.revision())?;
+            consented?;
             nodes::write(state, node.id, &admitted(*store, revised.store_number(node.id), context.index));
             refreshes_due::store_replaced(state, context, node.id);
         }
@@ -106,9 +109,10 @@ fn check_shares<S: StateStore>(
     state: &Overlay<'_, S>,
     revised: &ClusterRecord,
     leaving: NodeId,
+    pages: usize,
 ) -> Result<(), ApplyAbort> {
     let stores = StoreNumbers::of(revised);
-    each_in_use(state, |credential, record| {
+    each_in_use(state, pages, |credential, record| {
         if !record.share_nodes.iter().any(|holding| holding.node == leaving) {
             return Ok(());
         }
@@ -129,7 +133,7 @@ pub fn check_rsa_fits<S: StateStore>(
     if !state.open_dealings(1)?.is_empty() {
         return Ok(Err(refusal));
     }
-    match each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }) {
+    match each_in_use(state, ALL_PAGES, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }) {
         Ok(()) => Ok(Ok(())),
         Err(ApplyAbort::Store(error)) => Err(error),
         Err(_) => Ok(Err(refusal)),
@@ -146,18 +150,19 @@ pub fn rsa_misfit(cluster: &ClusterRecord, revised: &ClusterRecord) -> Option<Re
 /// Refuses to let the identifier of a removed node come back while shares that the removed one was given still count:
 /// they would be taken for those of the new one, and never be refreshed.
 fn check_refreshed<S: StateStore>(state: &Overlay<'_, S>, node: NodeId) -> Result<(), ApplyAbort> {
-    each_in_use(state, |credential, record| {
+    each_in_use(state, ALL_PAGES, |credential, record| {
         if record.epoch_made.given.contains(&node) { Err(Refusal::RefreshPending { node, credential }) } else { Ok(()) }
     })
 }
 
-/// Looks at every credential whose key is in use.
+/// Looks at every credential whose key is in use, in the first `pages`.
 fn each_in_use<S: StateStore>(
     state: &S,
+    pages: usize,
     check: impl Fn(CredentialId, &CredentialRecord) -> Result<(), Refusal>,
 ) -> Result<(), ApplyAbort> {
     let mut after: Option<CredentialId> = None;
-    loop {
+    for _ in 0..pages {
         let page = state.credentials(after, PAGE)?;
         let Some((last, _)) = page.last() else { return Ok(()) };
         after = Some(*last);
@@ -165,4 +170,5 @@ fn each_in_use<S: StateStore>(
             check(*credential, record)?;
         }
     }
+    Ok(())
 }

@@ -45,6 +45,8 @@ pub(super) struct ShareCheck {
     rest_millis: u64,
     after: Option<CredentialId>,
     rest_until: UnixMillis,
+    /// The first pass has no rests, because the store may have been changed while the node was down.
+    is_first_pass: bool,
     lost: BTreeSet<(CredentialId, Epoch)>,
     found: BTreeSet<(CredentialId, Epoch)>,
     said_at: Option<UnixMillis>,
@@ -57,6 +59,7 @@ impl ShareCheck {
             rest_millis,
             after: None,
             rest_until: UnixMillis(0),
+            is_first_pass: true,
             lost: BTreeSet::new(),
             found: BTreeSet::new(),
             said_at: None,
@@ -112,9 +115,9 @@ impl ShareCheck {
             self.after = Some(credential);
         }
         if is_last {
-            self.after = None;
+            (self.after, self.is_first_pass) = (None, false);
             self.rest_until = now.plus(self.rest_millis);
-        } else if self.lost.len() + self.found.len() == findings {
+        } else if !self.is_first_pass && self.lost.len() + self.found.len() == findings {
             self.rest_until = now.plus(self.rest_millis / PAGE_REST_DIVISOR);
         }
         Ok(())

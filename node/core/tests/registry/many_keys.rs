@@ -9,9 +9,11 @@ use warifu_core::registry::{
 };
 use warifu_core::site::{Ceremonies, SHARES_REST_MILLIS, Scans, StepBudget};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
-use warifu_protocol::{CredentialId, SealingKey};
+use warifu_protocol::{Command, CredentialId, SealingKey};
 use warifu_testkit::{DAY, HOUR, node};
 
+use crate::replacements::{consent_all, demand};
+use crate::roster::replacement;
 use crate::rsa_sites::{DEALT, InTurn, Sites, nodes};
 use crate::support::policy;
 
@@ -69,7 +71,9 @@ fn an_idle_node_reads_its_keys_rarely_and_still_notices_work() {
         };
         (0..millis / 4_000).map(step).sum()
     };
-    assert_eq!(read_in(&mut all, 12_000), 128, "the check of its shares rests after each page");
+    assert_eq!(read_in(&mut all, 20_000), 600, "the first check of its shares takes no rest");
+    all.world.now = all.world.now.plus(SHARES_REST_MILLIS);
+    assert_eq!(read_in(&mut all, 12_000), 128, "later checks rest after each page");
     assert_eq!(read_in(&mut all, HOUR / 10), 600 - 128, "nothing else reads them");
 
     all.order(policy(|policy| policy.refresh_after_millis = 90 * DAY));
@@ -111,4 +115,21 @@ fn a_repair_waits_once_for_a_silent_holder_and_for_nothing_else() {
         assert_eq!(asked.borrow().iter().filter(|(of, _)| *of == 2).count(), 1, "{asked:?}");
         assert_eq!(asked.borrow().iter().any(|(_, keys)| *keys > 16), is_large, "{asked:?}");
     }
+}
+
+#[test]
+fn a_replacement_reads_all_keys_only_once_the_sites_have_consented() {
+    let Sites { mut world, .. } = with_copies(1_000, |_| {});
+    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    let last = CredentialId::new([u8::MAX; _]);
+    let mut record = world.credential(last);
+    record.share_nodes.truncate(3);
+    world.put_credential(last, &record);
+    for site in 1..=3 {
+        world.must(demand(&world, site));
+    }
+    let order = world.order(replacement(3, 1));
+    world.refuses("while it waits", "consents-missing", Command::Order(order.clone()));
+    consent_all(&mut world, &order, [1, 2, 4]);
+    world.refuses("with consent", "shares-lost", Command::Order(order));
 }

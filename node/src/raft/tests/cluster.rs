@@ -209,3 +209,22 @@ async fn a_command_whose_leader_is_replaced_before_it_answers_is_carried_out_at_
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_follower_applies_its_backlog_in_few_transactions() {
+    let mut cluster = Cluster::start(keep_leader).await;
+    let leader = cluster.leader().await;
+    let [slow, other] = cluster.followers_of(leader);
+    // Every commit now needs the slow follower, which therefore hears of each.
+    cluster.stop_node(other).await;
+    let transactions = &cluster.nodes[&slow].ledger.1;
+    let mut stalled = transactions.lock().await;
+    for _ in 0..60 {
+        cluster.must_propose(leader, b"login").await;
+    }
+    *stalled = 0;
+    drop(stalled);
+    cluster.must_agree_on(60).await;
+    let count = *transactions.lock().await;
+    assert!(count < 20, "{count} transactions");
+}

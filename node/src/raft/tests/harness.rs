@@ -34,7 +34,8 @@ const COMMANDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("commands
 const APPLIED: TableDefinition<'_, (), &[u8]> = TableDefinition::new("applied");
 
 /// Keeps every command under its index; the response is the command backwards.
-pub(super) struct Ledger(Database);
+/// The mutex counts transactions; whoever holds it stalls them.
+pub(super) struct Ledger(Database, pub(super) tokio::sync::Mutex<usize>);
 
 pub(super) struct LedgerView(ReadTransaction, AppliedState);
 
@@ -48,7 +49,7 @@ impl Ledger {
                 Ok(())
             })
             .unwrap();
-        Self(database)
+        Self(database, 0.into())
     }
 
     pub(super) fn commands(&self) -> Vec<Vec<u8>> {
@@ -96,6 +97,7 @@ impl ReplicatedState for Ledger {
     }
 
     async fn apply(&self, entries: Vec<AppliedEntry>) -> Result<Vec<Vec<u8>>, StateError> {
+        *self.1.lock().await += 1;
         let mut applied = self.applied()?;
         let mut responses = Vec::new();
         for entry in &entries {

@@ -137,7 +137,7 @@ impl Group {
 /// The number of exponent bits that a [`Comb`] looks up at once.
 const TEETH: u32 = 5;
 
-/// A table for secret powers of one base, after Lim and Lee. It is faster than [`Group::power`] from about five powers
+/// A table for secret powers of one base, after Lim and Lee. It is faster than [`Group::power`] from about ten powers
 /// on.
 pub(super) struct Comb<'a> {
     group: &'a Group,

@@ -6,7 +6,6 @@ use crypto_bigint::CtEq as _;
 use zeroize::{ZeroizeOnDrop, Zeroizing};
 
 use super::decode::{DecodeError, Reader};
-use super::group::Comb;
 use super::number::{Secret, append, integer};
 use super::packet::{Packet, dealt_share};
 use super::public_key::KeyId;
@@ -160,8 +159,8 @@ impl Shares {
     pub fn check(&mut self, state: &KeyState) -> Result<Vec<SiteSet>, SharesError> {
         self.check_record(state)?;
         let sets = state.members().share_sets_of(self.site);
-        let comb = Comb::new(state.key().group(), state.key().base(), self.size.share_bits());
-        self.shares.retain(|set, share| sets.contains(set) && state.fits_mark(*set, &comb.power(share)));
+        let image = |share: &Secret| state.key().group().power(state.key().base(), share);
+        self.shares.retain(|set, share| sets.contains(set) && state.fits_mark(*set, &image(share)));
         Ok(sets.into_iter().filter(|set| !self.shares.contains_key(set)).collect())
     }
 

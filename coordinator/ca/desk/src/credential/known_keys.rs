@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warifu_api::{ApiClient, CredentialView, Open};
@@ -30,6 +31,9 @@ const FILE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 const EXPECTED_MAX: usize = 100_000;
 /// A call for one credential costs about as much as this many credentials of a listing.
 const LISTED_PER_CALL: usize = 10;
+
+/// The wait for the nodes' search index after their start. Listing everybody instead would take longer.
+const INDEX_WAIT_SECONDS: u32 = 300;
 
 type KeyId = [u8; 32];
 type PrimeHashes = [[u8; 32]; 2];
@@ -90,7 +94,7 @@ impl KnownKeys {
     pub(crate) async fn update(&mut self, client: &ApiClient, revision: Option<u64>) -> Result<(), DirectoryError> {
         let (covered, rsa) = (self.covered.take(), Search { suite: Some("rsa".to_owned()), ..Search::default() });
         // The count comes second, so that a key that arrives meanwhile cannot stand in for an unknown one.
-        let counts = async { Ok((self.take_arrivals(client).await?, find(client, &rsa, None, 1).await?.total)) };
+        let counts = async { Ok((self.take_arrivals(client).await?, count(client, &rsa).await?)) };
         let (arrived, total) = match counts.await {
             Err(error) if lacks_directory(&error) => return Ok(each_credential(client, |view| self.add(&view)).await?),
             counts => counts?,
@@ -184,4 +188,14 @@ impl KnownKeys {
             }
         }
     }
+}
+
+async fn count(client: &ApiClient, search: &Search) -> Result<u64, DirectoryError> {
+    for _ in 0..INDEX_WAIT_SECONDS {
+        match find(client, search, None, 1).await {
+            Err(DirectoryError::Indexing) => tokio::time::sleep(Duration::from_secs(1)).await,
+            found => return Ok(found?.total),
+        }
+    }
+    Err(DirectoryError::Indexing)
 }

@@ -19,7 +19,7 @@ use warifu_client::connection::Connection;
 use warifu_core::directory::{HolderIndex, answer, answer_all};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _};
-use warifu_protocol::directory::DirectoryQuery;
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
@@ -42,6 +42,8 @@ pub(super) struct Script {
     pub(super) consents: Vec<NodeSigned<Consent>>,
     pub(super) facts: Facts,
     pub(super) has_directory: bool,
+    /// The next search finds the index incomplete.
+    pub(super) is_indexing: bool,
     pub(super) csr: Option<CsrAnswer>,
     pub(super) proofs: Vec<OriginProof>,
     pub(super) queue: GenerationStatus,
@@ -96,6 +98,7 @@ impl Coordinator {
             consents: Vec::new(),
             facts: Facts::Relayed,
             has_directory: true,
+            is_indexing: false,
             csr: None,
             proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
             queue: GenerationStatus::default(),
@@ -109,7 +112,10 @@ impl Coordinator {
             Json(RosterConsentsAnswer { consents: script.lock().consents.clone(), next: None })
         };
         let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
-            let Script { store, has_directory, .. } = &*script.lock();
+            let Script { store, has_directory, is_indexing, .. } = &mut *script.lock();
+            if !matches!(query, DirectoryQuery::LookUp(_)) && std::mem::take(is_indexing) {
+                return Ok(Json(Some(DirectoryAnswer::Indexing)));
+            }
             has_directory
                 .then(|| Json(answer(store, &index_of(store), &query).expect("a state")))
                 .ok_or(StatusCode::NOT_FOUND)

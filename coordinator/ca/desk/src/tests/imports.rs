@@ -144,3 +144,12 @@ async fn everybody_is_listed_only_without_a_directory() {
     }
     office.finds_prime_of(1).await;
 }
+
+#[tokio::test]
+async fn an_import_waits_for_the_index_instead_of_listing_everybody() {
+    let office = Office::open();
+    office.finds_prime_of(1).await;
+    office.coordinator.script.lock().is_indexing = true;
+    assert_eq!(office.finds_prime_of(1).await, (3, 0));
+    assert!(!office.coordinator.script.lock().is_indexing);
+}

@@ -19,8 +19,6 @@ const HALVINGS_MAX: u32 = 3;
 pub struct DueRsaRefreshes {
     identity: NodeIdentity,
     walk: Walk,
-    /// What made keys due when they were last counted.
-    rules: Option<RefreshRules>,
     /// Keys that were found and did not fit the last attempt, ascending.
     found: VecDeque<CredentialId>,
 }
@@ -40,7 +38,7 @@ impl DueRsaRefreshes {
     /// Starts with a count.
     #[must_use]
     pub const fn new(identity: NodeIdentity) -> Self {
-        Self { identity, walk: Walk::new(), rules: None, found: VecDeque::new() }
+        Self { identity, walk: Walk::new(), found: VecDeque::new() }
     }
 
     /// Whether the next look only counts.
@@ -68,10 +66,9 @@ impl DueRsaRefreshes {
         let rules = RefreshRules::read(state)?.for_scans();
         if rules.is_idle_for_rsa() || !FeatureGate::RsaRefresh.is_in(log_version(state)?) {
             self.walk.idle();
-            self.rules = None;
             return Ok(None);
         }
-        if self.walk.follow(&mut self.rules, &rules) {
+        if self.walk.follow(&rules) {
             self.found.clear();
         }
         let batch = if limit.is_some() {
