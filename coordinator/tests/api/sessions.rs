@@ -137,8 +137,7 @@ async fn in_a_rush_logins_wait_their_turn_and_one_that_gets_none_is_not_made() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_session_is_not_called_unknown_while_most_nodes_lag() {
     let mut fixture = must_signing_fixture("").await;
-    fixture.statement.not_before =
-        warifu_protocol::UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64);
+    fixture.statement.not_before = UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64);
     fixture.must_open().await;
     let (client, mut old) = (fixture.client("clinic"), fixture.statement.clone());
     old.not_before = old.not_before.minus(warifu_testkit::HOUR);

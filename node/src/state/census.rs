@@ -78,6 +78,11 @@ impl<S: StateStore> Census<S> {
         self.counts.0.retain(|_, keys| *keys != 0);
     }
 
+    /// Returns the distinct holdings of all keys in use; `None` until all pages are read.
+    pub(super) fn holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        self.unread.is_none().then(|| self.counts.0.keys().map(|(_, holdings)| holdings.clone()).collect())
+    }
+
     /// The keys by the nodes that still have their shares; `None` until all pages are read.
     pub(super) fn groups(&self, stores: &StoreNumbers) -> Option<Vec<KeyGroup>> {
         if self.unread.is_some() {
@@ -149,6 +154,7 @@ mod tests {
         state.write(&(0..600).map(|number| credential(number, CredentialState::Active, &[1, 2, 3])).collect());
         let mut census = Census::begin(state.clone()).expect("read");
         assert_eq!(census.groups(&stores(&[1, 2, 3, 4])), None);
+        assert_eq!(census.holdings(), None);
 
         // Credential 0 is read already, and 599 is not.
         let changes = [
@@ -179,6 +185,7 @@ mod tests {
         assert_eq!(receiver.key_groups(), Some(Vec::new()));
         receiver.install_snapshot(move || Ok(Cursor::new(snapshot.clone())), 1, Vec::new())?;
         assert_eq!(receiver.key_groups().map(|groups| groups.len()), Some(1));
+        assert_eq!(receiver.view()?.known_holdings().map(|all| all.concat().len()), Some(3));
         Ok(())
     }
 }

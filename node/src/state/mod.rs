@@ -112,7 +112,9 @@ impl StateDatabase {
     /// # Errors
     /// When the store fails.
     pub fn view(&self) -> Result<StateView, StoreError> {
-        StateView::open(&self.database)
+        let mut view = StateView::open(&self.database)?;
+        view.census = Arc::downgrade(&self.census);
+        Ok(view)
     }
 
     /// Begins to count keys. No entry may be applied during the call.
@@ -204,10 +206,12 @@ impl StateDatabase {
         &self,
         entries: Vec<EntryBytes>,
     ) -> Result<(Vec<Option<EntryOutcome>>, BTreeMap<u64, EntryEvidence>), StoreError> {
+        let census = Arc::downgrade(&self.census);
         let (applied, difference, changed, deleted) = self
             .database
             .write(move |transaction| {
-                let view = store::WriteView::open(transaction)?;
+                let mut view = store::WriteView::open(transaction)?;
+                view.census.clone_from(&census);
                 let mut overlay = Overlay::new(&view);
                 let (mut outcomes, mut all_evidence) = (Vec::with_capacity(entries.len()), BTreeMap::new());
                 let mut marks = transaction.open_table(MARKS)?;

@@ -2,18 +2,26 @@
 
 use std::cell::RefCell;
 use std::ops::Bound;
+use std::sync::Weak;
 
+use parking_lot::Mutex;
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
-use warifu_core::registry::{Changes, Pairs, StateStore, StateStoreError};
+use warifu_core::registry::{Changes, Holding, Pairs, StateStore, StateStoreError};
 
+use super::census::Census;
 use crate::store::{Database, StoreError};
 
 /// All tables of the registry, distinguished by the first byte of the key.
 pub(super) const REGISTRY: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("registry");
 
+/// Weak, because a census that is still counting holds a view.
+type WeakCensus = Weak<Mutex<Option<Census<StateView>>>>;
+
 /// A consistent view for reading. Open one per request or batch: it keeps old pages alive.
 pub struct StateView {
     table: ReadOnlyTable<&'static [u8], &'static [u8]>,
+    /// It may be a transaction ahead or behind, which is good enough to try an order out.
+    pub(super) census: WeakCensus,
 }
 
 impl StateView {
@@ -26,7 +34,7 @@ impl StateView {
     }
 
     pub(super) fn of(transaction: &ReadTransaction) -> Result<Self, StoreError> {
-        Ok(Self { table: transaction.open_table(REGISTRY)? })
+        Ok(Self { table: transaction.open_table(REGISTRY)?, census: Weak::new() })
     }
 }
 
@@ -38,16 +46,22 @@ impl StateStore for StateView {
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError> {
         scan(&self.table, from, to, limit)
     }
+
+    fn known_holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        self.census.upgrade()?.lock().as_ref()?.holdings()
+    }
 }
 
 /// The state inside a write transaction.
 pub(super) struct WriteView<'txn> {
     table: RefCell<Table<'txn, &'static [u8], &'static [u8]>>,
+    /// It is exact until this view is written to.
+    pub(super) census: WeakCensus,
 }
 
 impl<'txn> WriteView<'txn> {
     pub(super) fn open(transaction: &'txn WriteTransaction) -> Result<Self, StoreError> {
-        Ok(Self { table: RefCell::new(transaction.open_table(REGISTRY)?) })
+        Ok(Self { table: RefCell::new(transaction.open_table(REGISTRY)?), census: Weak::new() })
     }
 
     pub(super) fn put(&self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
@@ -74,6 +88,10 @@ impl StateStore for WriteView<'_> {
 
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError> {
         scan(&*self.table.borrow(), from, to, limit)
+    }
+
+    fn known_holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        self.census.upgrade()?.lock().as_ref()?.holdings()
     }
 }
 

@@ -13,14 +13,13 @@ use warifu_protocol::{
 use super::ceremony::{generation, refreshes_due, repairs, rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
-use super::records::{CredentialRecord, NodeRecord, StoreNumbers};
+use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{nodes, plan, replacements, versions};
 use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
 const PAGE: usize = 1000;
-const ALL_PAGES: usize = usize::MAX;
 
 /// Changes the cluster record. Whoever approved and consented was checked before.
 pub(super) fn revise<S: StateStore>(
@@ -42,7 +41,7 @@ pub(super) fn revise<S: StateStore>(
                 check_rsa_fits(state, &revised)??;
             }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {
-                check_shares(state, &revised, gone, ALL_PAGES)?;
+                check_shares(state, &revised, gone)?;
                 leave(state, &Context { cluster: &revised, ..*context }, gone)?;
                 state.delete(key(table::NODE, &[&[gone.get()]]));
                 versions::forget(state, gone);
@@ -62,12 +61,10 @@ pub(super) fn revise<S: StateStore>(
                 return Err(Refusal::RosterRefused { reason }.into());
             }
             plan::follow(state, &revised, order.body.digest(), Some(node.id))??;
-            let consented = replacements::admit(state, context, order.body.digest(), revised.revision());
-            // An order that awaits consent is tried out at every read of the inbox, so it looks at a sample of the keys.
-            check_shares(state, &revised, node.id, if consented.is_ok() { ALL_PAGES } else { 1 })?;
+            check_shares(state, &revised, node.id)?;
             leave(state, &Context { cluster: &revised, ..*context }, node.id)?;
             // It comes last, so that sites are asked for consent only to an order that nothing else refuses.
-            consented?;
+            replacements::admit(state, context, order.body.digest(), revised.revision())?;
             nodes::write(state, node.id, &admitted(*store, revised.store_number(node.id), context.index));
             refreshes_due::store_replaced(state, context, node.id);
         }
@@ -109,15 +106,20 @@ fn check_shares<S: StateStore>(
     state: &Overlay<'_, S>,
     revised: &ClusterRecord,
     leaving: NodeId,
-    pages: usize,
 ) -> Result<(), ApplyAbort> {
     let stores = StoreNumbers::of(revised);
-    each_in_use(state, pages, |credential, record| {
-        if !record.share_nodes.iter().any(|holding| holding.node == leaving) {
+    let check = |credential, holdings: &[Holding]| {
+        if !holdings.iter().any(|holding| holding.node == leaving) {
             return Ok(());
         }
-        stores.check_left(credential, &record.share_nodes, revised.threshold.0, |holder| holder != leaving)
-    })
+        stores.check_left(credential, holdings, revised.threshold.0, |holder| holder != leaving)
+    };
+    // A scan of the nation's keys stops the log for seconds, so it is made only to name the credential of a refusal.
+    let anybody = CredentialId::new([0; _]);
+    if state.known_holdings().is_some_and(|all| all.iter().all(|holdings| check(anybody, holdings).is_ok())) {
+        return Ok(());
+    }
+    each_in_use(state, |credential, record| check(credential, &record.share_nodes))
 }
 
 /// Refuses a new site if RSA keys could not be refreshed for the roster with it, while there are such keys or a dealing is
@@ -133,7 +135,7 @@ pub fn check_rsa_fits<S: StateStore>(
     if !state.open_dealings(1)?.is_empty() {
         return Ok(Err(refusal));
     }
-    match each_in_use(state, ALL_PAGES, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }) {
+    match each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }) {
         Ok(()) => Ok(Ok(())),
         Err(ApplyAbort::Store(error)) => Err(error),
         Err(_) => Ok(Err(refusal)),
@@ -150,19 +152,18 @@ pub fn rsa_misfit(cluster: &ClusterRecord, revised: &ClusterRecord) -> Option<Re
 /// Refuses to let the identifier of a removed node come back while shares that the removed one was given still count:
 /// they would be taken for those of the new one, and never be refreshed.
 fn check_refreshed<S: StateStore>(state: &Overlay<'_, S>, node: NodeId) -> Result<(), ApplyAbort> {
-    each_in_use(state, ALL_PAGES, |credential, record| {
+    each_in_use(state, |credential, record| {
         if record.epoch_made.given.contains(&node) { Err(Refusal::RefreshPending { node, credential }) } else { Ok(()) }
     })
 }
 
-/// Looks at every credential whose key is in use, in the first `pages`.
+/// Looks at every credential whose key is in use.
 fn each_in_use<S: StateStore>(
     state: &S,
-    pages: usize,
     check: impl Fn(CredentialId, &CredentialRecord) -> Result<(), Refusal>,
 ) -> Result<(), ApplyAbort> {
     let mut after: Option<CredentialId> = None;
-    for _ in 0..pages {
+    loop {
         let page = state.credentials(after, PAGE)?;
         let Some((last, _)) = page.last() else { return Ok(()) };
         after = Some(*last);
@@ -170,5 +171,4 @@ fn each_in_use<S: StateStore>(
             check(*credential, record)?;
         }
     }
-    Ok(())
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::{CredentialRecord, Holding, decode, table};
+
 /// The disk or its stand-in failed; nothing about the request is wrong.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the state store failed: {reason}")]
@@ -26,6 +28,12 @@ pub trait StateStore {
     /// # Errors
     /// When the store fails.
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError>;
+
+    /// Returns every set of nodes' holdings that a key in use has, and possibly more, if the store keeps track of them. It only
+    /// spares a scan of all credentials: no verdict may depend on whether it is known.
+    fn known_holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        None
+    }
 }
 
 impl<S: StateStore + ?Sized> StateStore for &S {
@@ -35,6 +43,10 @@ impl<S: StateStore + ?Sized> StateStore for &S {
 
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError> {
         (**self).scan(from, to, limit)
+    }
+
+    fn known_holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        (**self).known_holdings()
     }
 }
 
@@ -142,6 +154,17 @@ impl<S: StateStore> StateStore for Overlay<'_, S> {
         merged.extend(base);
         merged.truncate(limit);
         Ok(merged)
+    }
+
+    fn known_holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        let mut all = self.base.known_holdings()?;
+        for bytes in
+            self.changes.range(vec![table::CREDENTIAL]..vec![table::CREDENTIAL + 1]).flat_map(|(_, value)| value)
+        {
+            let record: CredentialRecord = decode(bytes).ok()?;
+            all.extend(record.needs_shares().then_some(record.share_nodes));
+        }
+        Some(all)
     }
 }
 

@@ -5,14 +5,14 @@ use std::rc::Rc;
 
 use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::registry::{
-    CredentialRecord, MemoryStore, Pairs, Registry as _, StateStore, StateStoreError, encode, table,
+    CredentialRecord, Holding, MemoryStore, Overlay, Pairs, Registry as _, StateStore, StateStoreError, apply, encode,
+    key, table,
 };
 use warifu_core::site::{Ceremonies, SHARES_REST_MILLIS, Scans, StepBudget};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
-use warifu_protocol::{Command, CredentialId, SealingKey};
+use warifu_protocol::{Command, CredentialId, LogEntry, Refusal, SealingKey};
 use warifu_testkit::{DAY, HOUR, node};
 
-use crate::replacements::{consent_all, demand};
 use crate::roster::replacement;
 use crate::rsa_sites::{DEALT, InTurn, Sites, nodes};
 use crate::support::policy;
@@ -43,6 +43,10 @@ impl StateStore for Counting<'_> {
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError> {
         let count = |pairs: &Pairs| pairs.iter().filter(|(key, _)| key[0] == table::CREDENTIAL).count();
         self.0.scan(from, to, limit).inspect(|pairs| self.1.update(|read| read + count(pairs)))
+    }
+
+    fn known_holdings(&self) -> Option<Vec<Vec<Holding>>> {
+        Some(self.0.credentials(None, usize::MAX).ok()?.into_iter().map(|(_, record)| record.share_nodes).collect())
     }
 }
 
@@ -118,18 +122,24 @@ fn a_repair_waits_once_for_a_silent_holder_and_for_nothing_else() {
 }
 
 #[test]
-fn a_replacement_reads_all_keys_only_once_the_sites_have_consented() {
-    let Sites { mut world, .. } = with_copies(1_000, |_| {});
-    world.put(table::LOG_VERSION, &[], encode(&4_u16));
-    let last = CredentialId::new([u8::MAX; _]);
-    let mut record = world.credential(last);
-    record.share_nodes.truncate(3);
-    world.put_credential(last, &record);
-    for site in 1..=3 {
-        world.must(demand(&world, site));
-    }
-    let order = world.order(replacement(3, 1));
-    world.refuses("while it waits", "consents-missing", Command::Order(order.clone()));
-    consent_all(&mut world, &order, [1, 2, 4]);
-    world.refuses("with consent", "shares-lost", Command::Order(order));
+fn a_replacement_reads_all_keys_only_to_refuse() {
+    let Sites { mut world, keys, .. } = Sites::with_keys(1);
+    let entry = LogEntry::new(world.now, Command::Order(world.order(replacement(3, 1)))).encode().unwrap();
+    let mut short = world.credential(keys[0]);
+    short.share_nodes.truncate(3);
+    let refused = Some(Refusal::SharesLost { credential: keys[0], remaining: 2, needed: 3 });
+    let store = Counting(&world.store, Cell::new(0));
+    assert!(apply(&mut Overlay::new(&store), u64::MAX, &entry).unwrap().verdict.outcome.is_ok());
+    assert_eq!(store.1.get(), 0);
+
+    let mut batch = Overlay::new(&store);
+    batch.put(key(table::CREDENTIAL, &[keys[0].as_ref()]), encode(&short));
+    assert_eq!(
+        apply(&mut batch, u64::MAX, &entry).unwrap().verdict.outcome.err(),
+        refused,
+        "after an entry of the same batch"
+    );
+    world.put_credential(keys[0], &short);
+    let store = Counting(&world.store, Cell::new(0));
+    assert_eq!(apply(&mut Overlay::new(&store), u64::MAX, &entry).unwrap().verdict.outcome.err(), refused);
 }

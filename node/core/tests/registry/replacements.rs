@@ -19,7 +19,7 @@ fn clusters() -> [(World, u8); 2] {
     [(upgraded(small), 2), (upgraded(World::founded()), 3)]
 }
 
-pub(crate) fn demand(world: &World, site: u8) -> Command {
+fn demand(world: &World, site: u8) -> Command {
     Command::ConsentDemanded(identity(world.cluster(), site).sign(ConsentDemand {}))
 }
 
@@ -27,7 +27,7 @@ fn consent(order: &Order, site: u8) -> NodeSigned<Consent> {
     identity(order.body.cluster, site).sign(Consent { order: order.body.digest() })
 }
 
-pub(crate) fn consent_all(world: &mut World, order: &Order, sites: impl IntoIterator<Item = u8>) {
+fn consent_all(world: &mut World, order: &Order, sites: impl IntoIterator<Item = u8>) {
     for site in sites {
         world.must(Command::ReplacementConsented(consent(order, site)));
     }
