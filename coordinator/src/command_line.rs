@@ -90,10 +90,13 @@ async fn serve(path: &Path) -> Result<(), RunError> {
 
 fn reload(running: &Running, started_with: &Config, path: &Path) -> Result<Reloaded, ReloadError> {
     log_renewal(running.renew_certificate());
+    // A file that is refused for its size must raise the alert too.
+    if let Ok(file) = path.metadata() {
+        running.set_config_bytes(file.len());
+    }
     let config = Config::load(path)?;
     let filter = config.log.parse_filter()?;
     running.replace_clients(&config.clients);
-    running.set_config_bytes(config.file_bytes);
     tracing::info!(clients = config.clients.len(), "the clients were replaced");
     Ok(Reloaded {
         applied: "the clients and the log filter",

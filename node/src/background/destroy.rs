@@ -93,8 +93,11 @@ impl DestroyService {
             return Ok(());
         }
         let due = *shred_at.get_or_insert(Instant::now() + SHRED_AFTER);
+        if Instant::now() < due {
+            return Ok(());
+        }
         self.context.metrics.shredding_deferred.set(has_rotated_today.into());
-        if Instant::now() < due || has_rotated_today {
+        if has_rotated_today {
             return Ok(());
         }
         let local = Arc::clone(&self.context.local);
@@ -104,6 +107,10 @@ impl DestroyService {
             let waiting = crate::blocking::run(move || reader.unshredded(SHREDDED_MAX))
                 .await
                 .map_err(|_| StoreError::Closed)??;
+            tracing::info!(
+                keys = waiting.len(),
+                "keys were destroyed; rotating the key-encryption key, so create a new backup afterwards"
+            );
             *rotated = Some(Rotated { waiting, shredded: local.shred().await? });
         }
         let look = move || Ok::<_, LocalStoreError>((local.kek_status()?.retired, local.mark(Mark::SavedGeneration)?));

@@ -7,7 +7,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::orders::{stop_report, stop_text};
 use warifu_desk::receipts::{ProofLevel, ReceiptsFile, prove};
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
-use warifu_protocol::{ClusterRecord, Genesis, RosterFile, verify_roster_chain};
+use warifu_protocol::{ClusterRecord, Genesis, RosterFile, StopKind, verify_roster_chain};
 
 use crate::args::{ConnectionArgs, RosterPinArg, TrustArgs};
 use crate::console::Console;
@@ -79,6 +79,12 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
                 console.print("receipts cannot tell whether the suspension was resumed: see `warifu credential show`");
             } else {
                 console.print(stop_text(&report));
+            }
+            if matches!(updated.stop.target(), Some((_, StopKind::Destroy)))
+                && updated.gone.len() < updated.receipts.len()
+            {
+                console.print("nodes confirm that no share is left after their next KEK rotation and backup, which can take a day; \
+                     each site can hurry that with `warifu-node admin rotate-kek`");
             }
             console.data(&updated, || {
                 format!(

@@ -7,7 +7,7 @@ use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
-use warifu_testkit::http;
+use warifu_testkit::{http, until};
 
 use crate::cluster::commands::Desk;
 use crate::cluster::{Running, running};
@@ -65,6 +65,15 @@ async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow
         ensure!(started.elapsed() < TOLD, "nothing was read again");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
+    let path = log.with_file_name("config.toml");
+    let config = std::fs::read_to_string(&path)?;
+    let address = toml::from_str::<toml::Table>(&config)?["metrics"].as_str().context("an address")?.parse()?;
+    std::fs::File::options().write(true).open(&path)?.set_len(88 << 20)?;
+    warifu_testkit::must_signal("HUP", process);
+    let shown = "limit_used_percent{limit=\"configuration\"} 110";
+    until("a refused file's size is shown", async || Ok(http::get(address, "/metrics").await?.body.contains(shown)))
+        .await?;
+    std::fs::write(path, config)?;
     until_all_say(&run, true).await?;
     run.cluster.stop();
     Ok(())

@@ -151,6 +151,10 @@ async fn await_earlier_run(
     keys: &[KeyToImport],
     progress: &dyn Progress,
 ) -> Result<(), CredentialError> {
+    if keys.iter().any(|key| known.is_pending(key)) {
+        progress
+            .note(&format!("an earlier run left keys unfinished; this run waits up to {GIVEN_UP_WITHIN:?} for them"));
+    }
     let _activity =
         Activity::start(progress, "waiting for the cluster to abandon the keys that an earlier run left unfinished");
     let until = Instant::now() + GIVEN_UP_WITHIN;
