@@ -144,15 +144,14 @@ pub(super) async fn replace(
         files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).max().context("it got no snapshot")? as f64
             / 1e6;
     figures.note("its snapshot, MB", snapshot)?;
-    figures.judge("a store / its snapshot", megabytes(cluster, site, "state.redb")? / snapshot, Aim::AtMost(3.0))?;
-    until_metric(cluster, site, INDEXED, |_| true).await.map(drop)
+    figures.judge("a store / its snapshot", megabytes(cluster, site, "state.redb")? / snapshot, Aim::AtMost(3.0))
 }
 
 /// Times the repair of the new store. Another node is stopped, because a refresh would otherwise run beside it.
 pub(super) async fn repair(cluster: &mut LocalCluster, window: Duration, figures: &mut Figures) -> anyhow::Result<()> {
     let site = last(cluster);
     cluster.stop_node(all(cluster)[0]);
-    // The node first waits once for the stopped one.
+    // The node first builds its index, and waits once for the stopped one.
     sleep(Duration::from_secs(10)).await;
     let Pace { keys, millis, cores } = pace(cluster, "warifu_node_shares_found_total", &[site], window).await?;
     figures.note("repair, keys/s", keys)?;
