@@ -42,9 +42,9 @@ pub struct Options {
     /// Seconds for which rest, refresh and repair are each measured.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(5..=3_600))]
     pub seconds: u64,
-    /// Seconds for which a node is stopped under 110 logins a second.
-    #[arg(long, default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    pub outage_seconds: u64,
+    /// Also stop a node for this many seconds under 110 logins a second, and time its catching up.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub outage_seconds: Option<u64>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
 }
@@ -102,8 +102,10 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
         // By now, the nodes have ended the check of all shares that follows a start.
         sites::rest(cluster, window, &mut figures).await?;
     }
+    if let Some(seconds) = options.outage_seconds.filter(|_| is_largest) {
+        sites::outage(cluster, &population, Duration::from_secs(seconds), &mut figures).await?;
+    }
     if is_largest && !options.capacity {
-        sites::outage(cluster, &population, Duration::from_secs(options.outage_seconds), &mut figures).await?;
         sites::refresh(cluster, &commands, window, &mut figures).await?;
     }
     peaks.push(peak_bytes_of(cluster)?);

@@ -88,7 +88,7 @@ pub(super) async fn outage(
         )?;
         cluster.start_node(site)?;
         let begun = Instant::now();
-        until_confirmed(cluster, site).await?;
+        figures.note("its start, until it is confirmed, s", until_confirmed(cluster, site).await?)?;
         let is_level = async |cluster: &LocalCluster| {
             let ahead = cluster.node_status(leader).await?.applied;
             sleep(POLL).await;
@@ -98,6 +98,8 @@ pub(super) async fn outage(
         let seconds = begun.elapsed().as_secs_f64();
         figures.note("its start, until it has caught up, s", seconds)?;
         figures.note("logins/s meanwhile", f64::from(logins.load(Ordering::Relaxed) - missed) / seconds)?;
+        let each = 1e3 * processor(cluster, &[site])? / f64::from(logins.load(Ordering::Relaxed));
+        figures.note("its processor time for a login, ms", each)?;
         let replayed = metric(cluster, site, "warifu_node_raft_written_entries_total").await;
         figures.note("entries that it received as log, not as a snapshot", replayed.context("its metrics")?)?;
         figures.note("store of the log, MB", megabytes(cluster, leader, "raft/raft.redb")?)
