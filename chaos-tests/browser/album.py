@@ -11,10 +11,15 @@ HEIGHT_MAX = 1300
 PAGES_PER_SHEET = 3
 SHEET_SCALE = 0.6
 
-FLAWS = """const flaws = [...document.querySelectorAll('input:not([type=hidden]), select')]
+FLAWS = r"""const flaws = [...document.querySelectorAll('input:not([type=hidden]), select')]
     .filter(field => !field.labels.length).map(field => `the field ${field.name} has no label`);
 if (document.documentElement.scrollWidth > innerWidth) flaws.push('it scrolls sideways');
 if (getComputedStyle(document.body).margin !== '0px') flaws.push('it has no style');
+if (document.documentElement.lang === 'ja') {
+    let text = document.body.innerText;
+    for (const it of document.querySelectorAll('code, article[lang=en]')) text = text.replace(it.innerText, '');
+    flaws.push(...(text.match(/\b[A-Za-z]+( [a-z]+\b){2,}/g) ?? []).map(words => `it shows English: ${words}`));
+}
 return flaws"""
 
 

@@ -11,6 +11,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 use serde::Serialize;
 use warifu_desk::Progress;
+use warifu_pages::Text;
 use warifu_pki::folding::half_width;
 use warifu_protocol::printable;
 
@@ -108,17 +109,23 @@ impl Console {
     }
 }
 
-/// An activity is a spinner on standard error, if that is a terminal.
 impl Progress for Console {
-    fn note(&self, text: &str) {
-        without_spinner(|| self.print(text));
+    fn note(&self, text: &Text) {
+        without_spinner(|| self.print(&text.en));
     }
 
-    fn warn(&self, text: &str) {
-        without_spinner(|| Self::warn(*self, text));
+    fn warn(&self, text: &Text) {
+        without_spinner(|| Self::warn(*self, &text.en));
     }
 
-    fn activity(&self, text: Option<&str>) {
+    fn activity(&self, text: Option<&Text>) {
+        Self::spin(text.map(|text| text.en.as_str()));
+    }
+}
+
+impl Console {
+    /// Shows a spinner on standard error, if that is a terminal. `None` removes it.
+    pub(crate) fn spin(text: Option<&str>) {
         let mut spinner = SPINNER.lock();
         match text {
             Some(text) => spinner.get_or_insert_with(new_spinner).set_message(printable::line(text)),

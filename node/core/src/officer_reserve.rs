@@ -4,34 +4,57 @@
 //! one lost key freezes the roster and the policy for good.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole, OrderCommand, Policy};
 
-/// One sentence for each role that cannot lose a key.
+/// A role that cannot lose a key.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Shortage {
+    pub role: OfficerRole,
+    pub present: usize,
+    /// The most approvals that an order needs from this role.
+    pub needed: usize,
+    /// True if the officer who loses a key could not be replaced.
+    pub is_final: bool,
+}
+
+impl fmt::Display for Shortage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { role, present, needed, is_final } = *self;
+        let consequence = if is_final {
+            "no officer, node or policy can ever be changed again"
+        } else {
+            "such orders wait until that officer is replaced"
+        };
+        write!(
+            f,
+            "the role {role} has no reserve: {present} officers have it, and some orders need {needed}. If one key is \
+             lost, {consequence}. Add another {role}; see runbooks/officer-key.md"
+        )
+    }
+}
+
+/// One sentence for each of the [`shortages`].
 #[must_use]
 pub fn warnings(policy: &Policy, officers: &[OfficerEntry]) -> Vec<String> {
+    shortages(policy, officers).iter().map(ToString::to_string).collect()
+}
+
+#[must_use]
+pub fn shortages(policy: &Policy, officers: &[OfficerEntry]) -> Vec<Shortage> {
     let mut most_needed = BTreeMap::<OfficerRole, usize>::new();
     for rule in CommandClass::ALL.into_iter().flat_map(|class| policy.rules_for(class)) {
         let needed = most_needed.entry(rule.role).or_default();
         *needed = usize::from(rule.count).max(*needed);
     }
     let roster_rules = policy.rules_for(CommandClass::Roster);
-    let warning = |(role, needed): (OfficerRole, usize)| {
+    let shortage = |(role, needed): (OfficerRole, usize)| {
         let present = officers.iter().filter(|officer| officer.role == role).count();
         let is_final = roster_rules.iter().any(|rule| rule.role == role && present <= usize::from(rule.count));
-        let consequence = if is_final {
-            "no officer, node or policy can ever be changed again"
-        } else {
-            "such orders wait until that officer is replaced"
-        };
-        (present <= needed).then(|| {
-            format!(
-                "the role {role} has no reserve: {present} officers have it, and some orders need {needed}. If one key \
-                 is lost, {consequence}. Add another {role}; see runbooks/officer-key.md"
-            )
-        })
+        (present <= needed).then_some(Shortage { role, present, needed, is_final })
     };
-    most_needed.into_iter().filter_map(warning).collect()
+    most_needed.into_iter().filter_map(shortage).collect()
 }
 
 /// The [`warnings`] for the cluster as an order would leave it; none for an order that names neither officers nor a

@@ -38,7 +38,7 @@ impl Failure {
         Self { status: StatusCode::GONE, text, cause: None }
     }
 
-    /// An error of another project's library, which has no translation.
+    /// An error of another project's library.
     pub(crate) fn other(error: impl std::error::Error + Send + Sync + 'static) -> Self {
         std::io::Error::other(error).into()
     }
@@ -51,7 +51,7 @@ impl Failure {
 impl<E: Explain> From<E> for Failure {
     fn from(error: E) -> Self {
         let text = Text::new(
-            format!("処理を完了できませんでした。{}", error.japanese().unwrap_or_default()),
+            format!("処理を完了できませんでした。{}", error.japanese()),
             "The request could not be completed.",
         );
         Self { status: StatusCode::UNPROCESSABLE_ENTITY, text, cause: None }.because(&error)

@@ -35,11 +35,11 @@ pub(crate) struct Job {
 
 #[derive(Default)]
 pub(crate) struct JobState {
-    pub(crate) activity: Option<String>,
+    pub(crate) activity: Option<Text>,
     /// Steps done, and steps in all.
     pub(crate) count: Option<(usize, usize)>,
-    pub(crate) notes: VecDeque<String>,
-    pub(crate) warnings: VecDeque<String>,
+    pub(crate) notes: VecDeque<Text>,
+    pub(crate) warnings: VecDeque<Text>,
     pub(crate) outcome: Option<Result<Done, Failure>>,
 }
 
@@ -124,17 +124,17 @@ impl Job {
 }
 
 impl Progress for Job {
-    fn note(&self, text: &str) {
+    fn note(&self, text: &Text) {
         keep_latest(&mut self.state().notes, text);
     }
 
-    fn warn(&self, text: &str) {
+    fn warn(&self, text: &Text) {
         keep_latest(&mut self.state().warnings, text);
     }
 
-    fn activity(&self, text: Option<&str>) {
+    fn activity(&self, text: Option<&Text>) {
         let mut state = self.state();
-        state.activity = text.map(str::to_owned);
+        state.activity = text.cloned();
         state.count = state.count.filter(|_| text.is_some());
     }
 
@@ -171,11 +171,11 @@ impl Done {
     }
 }
 
-fn keep_latest(lines: &mut VecDeque<String>, text: &str) {
+fn keep_latest(lines: &mut VecDeque<Text>, text: &Text) {
     if lines.len() == LINES_MAX {
         lines.pop_front();
     }
-    lines.push_back(text.to_owned());
+    lines.push_back(text.clone());
 }
 
 /// More than one person follows. A further job is refused.

@@ -17,13 +17,13 @@ use crate::jobs::{Done, Job};
 use crate::offers::Offer;
 use crate::page::{Page, Tab};
 use crate::widgets::{Tone, badge, banner, lines, plain, table};
-use crate::{summary, words};
+use crate::{japanese, words};
 
 /// One order in words. All but `holder` and `review.holders` is derived on this machine from the bytes to be signed.
 pub(crate) struct ShownOrder {
     pub(crate) kind: &'static str,
     pub(crate) review: Review,
-    pub(crate) japanese: String,
+    pub(crate) japanese: japanese::Reading,
     pub(crate) rules: Vec<ApprovalRule>,
     /// Sites that must consent.
     pub(crate) sites: u8,
@@ -59,7 +59,8 @@ impl Offer {
 
 impl ShownOrder {
     fn of(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> Vec<Self> {
-        let mut shown = Vec::with_capacity(orders.len());
+        let (mut shown, reader) =
+            (Vec::with_capacity(orders.len()), japanese::Reader::new(&desk.cluster, lookup, orders));
         for order in orders {
             let command = &order.0.body.command;
             let holder =
@@ -71,14 +72,7 @@ impl ShownOrder {
             }
             let sites = if command.class().needs_consent() { desk.cluster.threshold.0 } else { 0 };
             let rules = desk.cluster.policy.rules_for(command.class());
-            shown.push(Self {
-                kind: command.kind(),
-                review,
-                japanese: summary::japanese(&desk.cluster, command),
-                rules,
-                sites,
-                holder,
-            });
+            shown.push(Self { kind: command.kind(), review, japanese: reader.read(order), rules, sites, holder });
         }
         shown
     }
@@ -106,8 +100,8 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
     html! {
         h2 #orders { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
         (table(&page.t(["指示", "件数", "必要な承認"], ["Order", "Count", "Needs"]), totals))
+        @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }
         @if is_to_sign {
-            @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }
             @if orders.len() > ORDERS_ON_A_SCREEN { p { a href="#approve" { (page.t("承認欄へ移動", "Go to the approval")) } } }
         }
         div.card.signed {
@@ -117,6 +111,14 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
 }
 
 fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &ShownOrder) -> Markup {
+    let (changes, warnings, departures) = page.t(
+        (&japanese.changes, &japanese.warnings, &japanese.departures),
+        (&review.changes, &review.warnings, &review.departures),
+    );
+    let is_folded = |line: &&String| {
+        page.language == Language::Japanese || line.starts_with("written for ") || line.starts_with("order ")
+    };
+    let (folded, open): (Vec<_>, Vec<_>) = review.description.iter().chain(&review.holders).partition(is_folded);
     html! {
         section {
             h3 {
@@ -140,16 +142,20 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
                     None => {}
                 }
             }
-            @if page.language == Language::Japanese { p.summary { (plain(japanese)) } }
-            @if !review.changes.is_empty() {
-                (banner(Tone::Info, &html! { strong { (page.t("変更点", "Changes")) } (lines(&review.changes)) }))
+            @if page.language == Language::Japanese { div.summary { (lines(&japanese.description)) } }
+            @if !changes.is_empty() {
+                (banner(Tone::Info, &html! { strong { (page.t("変更点", "Changes")) } (lines(changes)) }))
             }
-            @if !review.departures.is_empty() {
-                (banner(Tone::Warning, &html! { strong { (page.t("ノードの番号、稼働状況、アドレスを確認してください", "Check the node's number, state and address")) } (lines(&review.departures)) }))
+            @if !departures.is_empty() {
+                (banner(Tone::Warning, &html! { strong { (page.t("ノードの番号、稼働状況、アドレスを確認してください", "Check the node's number, state and address")) } (lines(departures)) }))
             }
-            @if !review.warnings.is_empty() { (banner(Tone::Warning, &lines(&review.warnings))) }
-            div.text lang="en" { (lines(review.description.iter().chain(&review.holders))) }
-            p.quiet { "SHA-256 " code.digest { (review.digest) } }
+            @if !warnings.is_empty() { (banner(Tone::Warning, &lines(warnings))) }
+            @if !open.is_empty() { div.text { (lines(open)) } }
+            details.aside {
+                summary { (page.t("英語の全文、ハッシュ値、バージョン", "Version and hashes")) }
+                div.text lang="en" { (lines(folded)) }
+                p.quiet { "SHA-256 " code.digest { (review.digest) } }
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ use warifu_protocol::{OfficerEntry, UnixMillis};
 
 use crate::failure::Failure;
 use crate::fields::Fields;
-use crate::widgets::{Tone, banner, lines, plain};
+use crate::widgets::{Tone, banner, english, plain};
 use crate::words;
 
 /// What a view knows of the request. The router makes one for each request with the session's cookie.
@@ -107,7 +107,7 @@ impl Page {
     /// Renders a failure inside a page.
     pub(crate) fn failure(&self, failure: &Failure) -> Markup {
         let cause = failure.cause.iter().flat_map(|cause| cause.lines());
-        banner(Tone::Bad, &html! { strong { (self.say(&failure.text)) } (lines(cause)) })
+        banner(Tone::Bad, &html! { strong { (self.say(&failure.text)) } (english(self.language, cause)) })
     }
 
     fn layout(&self, tab: Option<Tab>, title: &str, content: &Markup, is_live: bool) -> Markup {

@@ -37,9 +37,17 @@ pub(crate) fn plain(text: &str) -> Markup {
     html! { (printable::line(text)) }
 }
 
-/// Renders lines that a library or the cluster has worded, with their indentation.
+/// Renders lines with their indentation.
 pub(crate) fn lines<T: AsRef<str>>(lines: impl IntoIterator<Item = T>) -> Markup {
-    html! { @for line in lines { div.line lang="en" { (plain(line.as_ref())) } } }
+    html! { @for line in lines { div.line { (plain(line.as_ref())) } } }
+}
+
+/// Renders lines that exist only in English. A Japanese page folds them away, so it must say what to do without them.
+pub(crate) fn english<T: AsRef<str>>(language: Language, texts: impl IntoIterator<Item = T>) -> Markup {
+    match lines(texts) {
+        all if language == Language::English || all.0.is_empty() => all,
+        all => html! { details.aside { summary { "詳細（英語）" } div lang="en" { (all) } } },
+    }
 }
 
 /// Renders an identifier or a number, which a table must not break.
@@ -104,7 +112,11 @@ pub(crate) fn search(language: Language, query: &Fields, kept: &str) -> Markup {
 
 /// Renders one banner with a line for each text, or nothing.
 pub(crate) fn remarks(tone: Tone, language: Language, texts: &[Text]) -> Markup {
-    html! { @if !texts.is_empty() { (banner(tone, &html! { @for text in texts { div { (plain(text.get(language))) } } })) } }
+    let content = html! {
+        @for text in texts { div { (plain(text.get(language))) } }
+        @if language == Language::Japanese && tone <= Tone::Warning { (english(language, texts.iter().map(|text| &text.en))) }
+    };
+    html! { @if !texts.is_empty() { (banner(tone, &content)) } }
 }
 
 /// Renders a labelled choice of values and their names.
@@ -133,8 +145,11 @@ pub(crate) fn day(at: UnixMillis) -> Markup {
 
 /// Renders the beginning of a long identifier; the tooltip has all of it.
 pub(crate) fn short(id: &impl Display) -> Markup {
-    let id = id.to_string();
-    html! { code.short title=(id) { (id.get(..SHORT_DIGITS).unwrap_or(&id)) } }
+    html! { code.short title=(id.to_string()) { (shortened(id)) } }
+}
+
+pub(crate) fn shortened(id: &impl Display) -> String {
+    id.to_string().chars().take(SHORT_DIGITS).collect()
 }
 
 pub(crate) fn joined<T: Display>(items: impl IntoIterator<Item = T>) -> String {

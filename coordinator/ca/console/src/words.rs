@@ -1,23 +1,38 @@
 //! The console's phrases, built from the glossary.
 
 use maud::{Markup, html};
+use warifu_core::officer_reserve::Shortage;
 use warifu_desk::directory::{CardState, CardStatus};
-pub(crate) use warifu_pages::glossary::{KINDS, card, kind, role, state};
+pub(crate) use warifu_pages::glossary::{KINDS, card, kind, needs, role, state};
 use warifu_pages::{Language, Localize as _, Text};
+use warifu_pki::Certificate;
+use warifu_protocol::UnixMillis;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{ApprovalRule, UnixMillis};
 
-use crate::widgets::{Tone, badge, day};
+use crate::widgets::{Tone, badge, day, joined};
 
-/// Names the officers and sites that must agree, such as "2 security officers, 3 sites".
-pub(crate) fn needs(language: Language, rules: &[ApprovalRule], sites: u8) -> String {
-    let plural = |count: u8| if count == 1 { "" } else { "s" };
-    let officers = rules.iter().filter(|rule| rule.count > 0).map(|rule| {
-        let (name, count) = (role(language, rule.role), rule.count);
-        language.pick(format!("{name} {count} 名"), format!("{count} {name}{}", plural(count)))
-    });
-    let sites = (sites > 0).then(|| language.pick(format!("{sites} 拠点"), format!("{sites} site{}", plural(sites))));
-    officers.chain(sites).collect::<Vec<_>>().join(language.pick("、", ", "))
+/// Names the roles of a holder's certificate.
+pub(crate) fn licences(language: Language, certificate: &Certificate) -> String {
+    joined(certificate.hc_roles().unwrap_or_default().iter().map(|role| match (language, &role[..]) {
+        (Language::Japanese, "Medical Doctor") => "医師",
+        (Language::Japanese, "Dentist") => "歯科医師",
+        (Language::Japanese, "Pharmacist") => "薬剤師",
+        (_, role) => role,
+    }))
+}
+
+pub(crate) fn shortage(shortage: Shortage) -> Text {
+    let (Shortage { present, needed, .. }, role) = (shortage, role(Language::Japanese, shortage.role));
+    let consequence = if shortage.is_final {
+        "名簿とポリシーを二度と変更できません"
+    } else {
+        "交代まで指示が止まります"
+    };
+    let japanese = format!(
+        "{role}に予備がいません（{present} 名、必要な承認は {needed} 名）。鍵を 1 本失うと、{consequence}。\
+         {role}を追加してください。"
+    );
+    Text::new(japanese, shortage.to_string())
 }
 
 pub(crate) fn state_badge(language: Language, of: CredentialState) -> Markup {
@@ -57,6 +72,10 @@ pub(crate) fn caution(kind: &str) -> Option<Text> {
             "このカードと PIN を持つ人は誰でも、加入者として署名できます。本人のカードであることを確認してください。",
             "Anyone with this card and its PIN can sign as the holder. Make sure that it is the holder's own.",
         ),
+        "new-keys-ordered" | "new-keys-dealt" | "dealing-ordered" => (
+            "配布するパソコンは、完全な鍵を一時的に持ちます。それを操れる人は、鍵を残して加入者として署名できます。",
+            "The dealer's machine briefly has each whole key. Whoever controls it could keep one, and sign as its holder.",
+        ),
         "roster-updated" => (
             "新しい公開鍵は、電話や対面で本人に確認してください。",
             "Confirm each new public key with its owner, by telephone or in person.",
@@ -66,7 +85,9 @@ pub(crate) fn caution(kind: &str) -> Option<Text> {
             "This order affects the security of the whole cluster. Check every change.",
         ),
         "cards-erased" | "log-erased" => ("消去は取り消せません。", "An erasure cannot be undone."),
-        "credential-annotated" => ("メモは後から削除できません。", "A note cannot be removed."),
+        "credential-annotated" | "credentials-annotated" => {
+            ("メモは後から削除できません。", "A note cannot be removed.")
+        }
         _ => return None,
     };
     Some(Text::new(japanese, english))

@@ -1,16 +1,18 @@
 //! Reports of a running step to its user interface.
 
+use warifu_pages::{Text, text};
+
 /// Receives what a long step has to report before it returns. The texts hold users' input, so an implementation escapes
 /// them for its medium.
 pub trait Progress: Sync {
     /// Reports a fact that belongs in the record of the run.
-    fn note(&self, text: &str);
+    fn note(&self, text: &Text);
 
     /// Reports a problem that does not stop the run.
-    fn warn(&self, text: &str);
+    fn warn(&self, text: &Text);
 
     /// Names the current activity, in place of the previous one. `None` ends it.
-    fn activity(&self, text: Option<&str>);
+    fn activity(&self, text: Option<&Text>);
 
     /// Reports how many items of the current activity are finished. The activity's text has the same numbers.
     fn count(&self, _done: usize, _total: usize) {}
@@ -21,23 +23,23 @@ pub trait Progress: Sync {
 pub struct Silent;
 
 impl Progress for Silent {
-    fn note(&self, _: &str) {}
+    fn note(&self, _: &Text) {}
 
-    fn warn(&self, _: &str) {}
+    fn warn(&self, _: &Text) {}
 
-    fn activity(&self, _: Option<&str>) {}
+    fn activity(&self, _: Option<&Text>) {}
 }
 
 /// An activity that ends when it is dropped, so also on an early return.
 pub(crate) struct Activity<'a>(&'a dyn Progress);
 
 impl<'a> Activity<'a> {
-    pub(crate) fn start(progress: &'a dyn Progress, text: &str) -> Self {
+    pub(crate) fn start(progress: &'a dyn Progress, text: &Text) -> Self {
         progress.activity(Some(text));
         Self(progress)
     }
 
-    pub(crate) fn update(&self, text: &str) {
+    pub(crate) fn update(&self, text: &Text) {
         self.0.activity(Some(text));
     }
 }
@@ -52,21 +54,22 @@ impl Drop for Activity<'_> {
 pub(crate) struct Counter<'a> {
     progress: &'a dyn Progress,
     activity: Activity<'a>,
-    what: &'static str,
+    what: Text,
     done: usize,
     total: usize,
 }
 
 impl<'a> Counter<'a> {
-    pub(crate) fn start(progress: &'a dyn Progress, what: &'static str, total: usize) -> Self {
-        let mut counter = Self { progress, activity: Activity::start(progress, what), what, done: 0, total };
+    pub(crate) fn start(progress: &'a dyn Progress, what: Text, total: usize) -> Self {
+        let mut counter = Self { progress, activity: Activity(progress), what, done: 0, total };
         counter.add(0);
         counter
     }
 
     pub(crate) fn add(&mut self, items: usize) {
         self.done += items;
-        self.activity.update(&format!("{} of {} {}", self.done, self.total, self.what));
+        let Self { done, total, what: Text { ja, en }, .. } = &*self;
+        self.activity.update(&text!("{total} 件中 {done} 件の{ja}", "{done} of {total} {en}"));
         self.progress.count(self.done, self.total);
     }
 }

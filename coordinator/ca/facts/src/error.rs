@@ -70,10 +70,10 @@ pub enum FactsError {
 }
 
 impl Explain for FactsError {
-    fn japanese(&self) -> Option<String> {
-        Some(match self {
-            Self::Directory(error) => error.japanese()?,
-            Self::Api(error) => error.japanese()?,
+    fn japanese(&self) -> String {
+        match self {
+            Self::Directory(error) => error.japanese(),
+            Self::Api(error) => error.japanese(),
             Self::Unsigned { kind: ErrorKind::Refused, .. } => {
                 "応答に拠点の正しい署名がありません。セキュリティ責任者に報告してください。".to_owned()
             }
@@ -89,8 +89,17 @@ impl Explain for FactsError {
             Self::OriginMissing { holder } => format!(
                 "加入者 {holder} の鍵の生成証明を取得できません。もう一度実行し、続く場合は運用担当者に連絡してください。"
             ),
-            _ => return None,
-        })
+            Self::OtherCertificate { url, .. } => format!(
+                "コーディネーター（{url}）が、拠点と異なる証明書を返しました。\
+                 再発したらセキュリティ責任者に報告してください。"
+            ),
+            Self::NotGenerated { holder } => format!(
+                "加入者 {holder} の鍵には、拠点で生成された証明がありません。担当者が意図して配布した鍵でなければ、\
+                 セキュリティ責任者に報告してください。"
+            ),
+            Self::NoGenesis | Self::Memory(_) => "ジェネシスを読めません。指定して起動し直してください。".to_owned(),
+            Self::Connection(error) => error.japanese(),
+        }
     }
 }
 

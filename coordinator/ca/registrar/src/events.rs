@@ -164,7 +164,7 @@ impl Registrar {
             let stage = dossier.standing.stage;
             if let Some(reason) = self.stall.lock().as_ref().filter(|_| Stage::RUNNING.contains(&stage)) {
                 dossier.set_problem(Some(text!(
-                    "登録局の処理が止まっています（{reason}）。",
+                    "登録局の処理が止まっています。運用担当者に連絡してください。",
                     "the registrar is waiting: {reason}"
                 )));
             }

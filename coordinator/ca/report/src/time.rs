@@ -26,8 +26,8 @@ pub struct PeriodError {
 }
 
 impl warifu_pages::Explain for PeriodError {
-    fn japanese(&self) -> Option<String> {
-        Some("終了日は、開始日以降にしてください。".to_owned())
+    fn japanese(&self) -> String {
+        "終了日は、開始日以降にしてください。".to_owned()
     }
 }
 

@@ -182,6 +182,7 @@ mod tests {
             missing: Vec::new(),
             consents_missing: 0,
             objections: Vec::new(),
+            obstacle: None,
             state: InboxState::Waiting,
             order: None,
         };

@@ -78,7 +78,7 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             if updated.is_suspension() {
                 console.print("receipts cannot tell whether the suspension was resumed: see `warifu credential show`");
             } else {
-                console.print(stop_text(&report));
+                console.print(stop_text(&report).en);
             }
             if matches!(updated.stop.target(), Some((_, StopKind::Destroy)))
                 && updated.gone.len() < updated.receipts.len()

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use warifu_desk::Progress as _;
 use warifu_setup::{EXAMPLE, GENESIS_FILE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE};
 use warifu_trial::cluster::{LocalClusterError, Sample, set_up, sign_sample};
 
@@ -66,8 +65,8 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
     let console = Console::new(args.json);
     match (args.command, args.file, args.out) {
         (Some(SetupCommand::SignSample { dir, api, wait }), ..) => {
-            let sample = sign_sample(&dir, &api, Duration::from_secs(wait), &console).await;
-            console.activity(None);
+            let sample = sign_sample(&dir, &api, Duration::from_secs(wait), |step| Console::spin(Some(step))).await;
+            Console::spin(None);
             let sample = sample.map_err(trial_error)?;
             console.data(&sample, || describe_sample(&sample));
         }
@@ -77,9 +76,9 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
             print(&report, &out, &next_step(&report, &out), console);
         }
         (None, file, Some(out)) => {
-            console.activity(Some("generating keys"));
+            Console::spin(Some("generating keys"));
             let report = set_up(file.as_deref(), &out);
-            console.activity(None);
+            Console::spin(None);
             let report = report.map_err(trial_error)?;
             let next = format!(
                 "This is a TRIAL: all keys are in one directory, and its CAs check nobody.\nNext: start the cluster as \

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use serde::Serialize;
-use warifu_desk::Progress as _;
 use warifu_trial::cluster::LoadSummary;
 use warifu_trial::cluster::rounded;
 
@@ -73,10 +72,10 @@ impl Recorder {
         work: impl Future<Output = Result<T, E>>,
         result: impl FnOnce(&T) -> String,
     ) -> Result<T, E> {
-        self.console.activity(Some(name));
+        Console::spin(Some(name));
         let start = Instant::now();
         let outcome = work.await;
-        self.console.activity(None);
+        Console::spin(None);
         let text = match &outcome {
             Ok(value) => result(value),
             Err(_) => "FAILED".to_owned(),

@@ -1,11 +1,12 @@
 //! Two versions in one cluster: signing continues during a rolling upgrade, and a binary that is too old reports it.
 
 use std::ffi::OsString;
+use std::os::unix::fs::symlink;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use warifu_client::keys::KeyKind;
-use warifu_protocol::{LOG_ENTRY_VERSION, NodeId, Policy, versions};
+use warifu_protocol::{Enrolment, LOG_ENTRY_VERSION, NodeId, OrderCommand, Policy, SubjectFields, versions};
 use warifu_testkit::node;
 use warifu_testkit::until;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
@@ -104,5 +105,64 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
         .and_then(|place| log.get(place..))
         .context("it says why it does not start")?;
     assert!(last.contains(&says) && last.contains(&knows), "{last}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
+async fn no_document_fails_in_a_rolling_upgrade_from_the_last_release() -> anyhow::Result<()> {
+    const MORE: usize = 20;
+
+    let _alone = ALONE.lock().await;
+    let (directory, options) = Running::options(5, 3)?;
+    let (installed, today) = (directory.path().join("installed"), options.program.clone());
+    symlink(crate::released::unpack("87c1f2b", &directory), &installed)?;
+    let policy = Policy { session_signatures_max: SIGNATURES, ..Policy::default() };
+    let options = LocalClusterOptions { policy, program: installed.clone(), ..options };
+    let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
+    let (doctor, colleague) =
+        (run.holder("doctor", "Medical Doctor").await?, run.holder("colleague", "Medical Doctor").await?);
+    let session =
+        doctor.log_in(&run.cluster, &run.directory.path().join("load.json"), KeyKind::Ed25519, SIGNATURES).await?;
+    let (anchors, session) = (session.anchors.clone(), SharedSession::new(session));
+    let clients =
+        [0, 1].map(|place| run.cluster.client_of(place, doctor.client, Duration::from_secs(15)).expect("a client"));
+    let load_at = |place: usize| Hammer::start(&session, vec![clients[place].clone()], &anchors);
+    let (mut load, mut asked) = (load_at(0), Vec::new());
+
+    std::fs::remove_file(&installed)?;
+    symlink(today, &installed)?;
+    for id in (1..=5).map(node) {
+        let old = run.cluster.node_status(id).await.context("it runs")?.version;
+        install(&mut run.cluster, id, Vec::new())?;
+        run.cluster.wait_ready(READY).await?;
+        assert_ne!(run.cluster.node_status(id).await.context("it runs")?.version, old);
+        write(&run.cluster, &colleague, &format!("beside-{id}.json")).await?;
+        load.sign_on(MORE).await?;
+    }
+    // As a load balancer would, the load leaves each coordinator before its upgrade.
+    for place in [1, 0] {
+        run.cluster.kill_coordinator(place);
+        run.cluster.start_coordinator(place)?;
+        run.cluster.wait_ready(READY).await?;
+        asked.extend(std::mem::replace(&mut load, load_at(place)).end().await);
+        load.sign_on(MORE).await?;
+    }
+
+    let desk = run.cluster.client(LocalCluster::CLIENT_CA, Duration::from_secs(15))?;
+    let epoch = desk.credential(doctor.credential).await?.epoch;
+    run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
+    until("the old key is refreshed", async || {
+        Ok(desk.credential(doctor.credential).await.is_ok_and(|view| view.epoch > epoch))
+    })
+    .await?;
+    // Only the new log format has this order.
+    let subject = SubjectFields::new("JP", None, "TRIAL new", "1")?;
+    let enrolments = vec![Enrolment { credential: [1; 16].into(), holder: "new".parse()?, subject }];
+    run.cluster.order(OrderCommand::GenerateRsaKeys { enrolments, bits: 2048 }, None).await?;
+    load.sign_on(MORE).await?;
+    asked.extend(load.end().await);
+    let failed = Vec::from_iter(asked.iter().filter_map(|asked| asked.outcome.as_ref().err()));
+    assert!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());
     Ok(())
 }

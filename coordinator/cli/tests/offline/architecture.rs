@@ -286,6 +286,24 @@ fn japanese_texts_use_the_glossary() {
     }
 }
 
+/// The compiler demands two texts, but not that the first one is Japanese.
+#[test]
+fn no_english_stands_in_the_place_of_japanese() {
+    let mut checked = 0;
+    for (path, code) in CRATES.iter().copied().flat_map(product_code) {
+        let pairs = ["text!(", "Text::new(", ".t(", ".pick("].into_iter().flat_map(|call| code.split(call).skip(1));
+        let enums = code.split("messages! {").skip(1).filter_map(|rest| rest.split("\n}").next());
+        for rest in pairs.chain(enums.flat_map(|variants| variants.split("=>").skip(1))) {
+            let Some(rest) = rest.trim_start().trim_start_matches("format!(").strip_prefix('"') else { continue };
+            let text = rest.split('"').next().unwrap_or_default();
+            let words = text.split(' ').filter(|word| word.starts_with(|first: char| first.is_ascii_alphabetic()));
+            assert!(!text.is_ascii() || words.count() < 2, "{}: `{text}` needs a translation", path.display());
+            checked += 1;
+        }
+    }
+    assert!(checked > 500, "only {checked} texts were found");
+}
+
 /// The source files of a crate under `coordinator`, without tests and comments; paths are relative to its `src`.
 fn product_code(directory: &str) -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(directory).join("src");

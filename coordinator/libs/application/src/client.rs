@@ -41,12 +41,17 @@ pub enum RegistrarError {
 }
 
 impl warifu_pages::Explain for RegistrarError {
-    fn japanese(&self) -> Option<String> {
+    fn japanese(&self) -> String {
         match self {
-            Self::Refused(refusal) => Some(refusal.japanese()),
+            Self::Refused(refusal) => refusal.japanese(),
             Self::Problem(problem) => problem.japanese(),
-            Self::Unreachable { url, .. } => Some(format!("申請受付サービス（{url}）に接続できません。")),
-            Self::FalseAnswer { .. } | Self::Connection(_) => None,
+            Self::Connection(error) => error.japanese(),
+            Self::Unreachable { url, .. } => {
+                format!("登録局（{url}）に接続できません。少し待ってやり直し、続く場合は運用担当者に連絡してください。")
+            }
+            Self::FalseAnswer { url, .. } => {
+                format!("登録局（{url}）の応答が正しくありません。セキュリティ責任者に報告してください。")
+            }
         }
     }
 }

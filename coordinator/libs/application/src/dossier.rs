@@ -283,7 +283,9 @@ impl Dossier {
     /// Returns [`Self::problem`] in both languages.
     #[must_use]
     pub fn problem_text(&self) -> Option<Text> {
-        self.problem.as_ref().map(|english| Text::new(self.findings.problem_ja.as_ref().unwrap_or(english), english))
+        let japanese =
+            self.findings.problem_ja.as_deref().unwrap_or("処理が止まっています。運用担当者に連絡してください。");
+        self.problem.as_ref().map(|english| Text::new(japanese, english))
     }
 
     pub fn set_problem(&mut self, problem: Option<Text>) {
@@ -369,7 +371,7 @@ impl LicenceVerdict {
     pub const fn texts(self) -> (&'static str, &'static str) {
         match self {
             Self::Match => ("登録番号と生年月日が一致", "number and birth date match"),
-            Self::Unknown => ("名簿に該当なし", "not in the register"),
+            Self::Unknown => ("資格名簿に該当なし", "not in the register"),
             Self::Withdrawn => ("取消または停止", "withdrawn or suspended"),
             Self::AnotherPerson => ("別人の登録番号", "another person's number"),
             Self::Unclear => ("未確認", "not confirmed"),

@@ -43,7 +43,7 @@ impl Doubt {
                 ("証明書の氏名に代替文字があります", "the certificate's name has substitute characters")
             }
             Self::NameDiffers => (
-                "申請書・証明書・名簿の氏名が一致しません",
+                "申請書・証明書・資格名簿の氏名が一致しません",
                 "the names in application, certificate and register differ",
             ),
             Self::LatinNameDiffers => {
@@ -54,10 +54,10 @@ impl Doubt {
                 ("申告された生年月日が証明書と異なります", "the stated birth date differs from the certificate")
             }
             Self::RegistrationDateDiffers => {
-                ("登録年月日が名簿と異なります", "the registration date differs from the register")
+                ("登録年月日が資格名簿と異なります", "the registration date differs from the register")
             }
             Self::RoleDiffers => ("HPKI 証明書にこの資格がありません", "the HPKI certificate lacks this licence"),
-            Self::LicenceUnclear => ("名簿で資格を確認できていません", "no register has confirmed the licence"),
+            Self::LicenceUnclear => ("資格名簿で資格を確認できていません", "no register has confirmed the licence"),
             Self::HolderUncertain => (
                 "既存の加入者と番号が一致しますが、同一人物かどうか確認できません",
                 "the holder with this number may be another person: she has no certificate that shows its licence, or no name in kanji",
@@ -67,7 +67,7 @@ impl Doubt {
                 "the number in the HPKI certificate or card is not the stated registration number",
             ),
             Self::Namesake => (
-                "名簿に、氏名と生年月日が同じ別の方がいます",
+                "資格名簿に、氏名と生年月日が同じ別の方がいます",
                 "the register has another person with this name and birth date",
             ),
             Self::NewName => (
@@ -79,7 +79,7 @@ impl Doubt {
                 "another holder has the same Latin name and number in her subject",
             ),
             Self::LicenceDenied => (
-                "現在の名簿では、この登録番号は該当なしか、別人のものです",
+                "現在の資格名簿では、この登録番号は該当なしか、別人のものです",
                 "the register now lacks this number, or has it for another person",
             ),
             Self::SignerRevoked => {

@@ -60,7 +60,7 @@ impl Hold {
                 )
             }
             Self::Unchecked(reason) => text!(
-                "再確認できないため、保留しています（{reason}）。",
+                "照会先を利用できないため、再確認を保留しています。続く場合は運用担当者に連絡してください。",
                 "it waits because a check cannot be made: {reason}"
             ),
         }

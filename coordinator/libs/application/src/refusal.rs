@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_pages::{Language, notes};
 
 /// A refused application. No key is made for it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema, thiserror::Error)]
@@ -24,7 +25,7 @@ impl Refusal {
     #[must_use]
     pub fn japanese(&self) -> String {
         let words = self.particulars.as_ref().filter(|_| self.reason == Reason::RefusedByOfficer);
-        let words = words.map(|text| format!(": {text}")).unwrap_or_default();
+        let words = words.map(|text| format!(": {}", notes::shown(Language::Japanese, text))).unwrap_or_default();
         format!("{} ({}{words})", self.reason.texts().0, self.reason.code())
     }
 }
@@ -106,7 +107,7 @@ reasons! {
         "署名に使われた証明書は失効しています。住所や氏名を変更した場合は、再発行を受けてから申請してください。",
         "The signature certificate is revoked, as happens after a change of name or address. Get a new one, and apply again.";
     WrongCluster = "wrong-cluster",
-        "別のサービス（クラスタ）宛ての申請です。申請先を確認してください。",
+        "別のサービス（クラスター）宛ての申請です。申請先を確認してください。",
         "The application is for another cluster. Apply with the genesis of this one.";
     ApplicationExpired = "application-expired",
         "申請の日時が古すぎるか、未来の日時です。時計を確認して申請し直してください。",
@@ -124,7 +125,7 @@ reasons! {
         "このカードは、別の鍵か処理中の別の申請に使われています。1 枚のカードで使える鍵は 1 つです。2 つ目の資格は、HPKI カードなど別のカードで申請してください。お心当たりがなければ、登録局にご連絡ください。",
         "The card is used for another key, or in another open application. A card serves one key, so apply for a second licence with another card, such as an HPKI card. Otherwise ask the registration authority.";
     LicenceUnknown = "licence-unknown",
-        "この登録番号は資格の名簿にありません。資格と登録番号を確認してください。",
+        "この登録番号は資格名簿にありません。資格と登録番号を確認してください。",
         "The licence register does not have this number. Check the licence and the registration number.";
     LicenceWithdrawn = "licence-withdrawn",
         "この資格は取り消されているか、停止中です。",

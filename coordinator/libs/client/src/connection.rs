@@ -60,7 +60,18 @@ pub enum ConnectionError {
     Api(#[from] ApiError),
 }
 
-impl warifu_pages::Explain for ConnectionError {}
+impl warifu_pages::Explain for ConnectionError {
+    fn japanese(&self) -> String {
+        match self {
+            Self::Missing(_) => {
+                "接続の設定（URL、CA 証明書、クライアント証明書と鍵）が足りません。指定して起動し直してください。"
+                    .to_owned()
+            }
+            Self::File(error) => error.japanese(),
+            Self::Api(error) => error.japanese(),
+        }
+    }
+}
 
 impl ConnectionError {
     /// Classifies the error.

@@ -1,26 +1,56 @@
 //! Errors as pages show them.
 
+use warifu_protocol::{Name, Note, NoteError, ParseNameError, SubjectField, SubjectFieldsError};
+
+use crate::glossary;
 use crate::language::Text;
 
 /// An error that a page may show. Its English text is its `Display` with its causes.
 pub trait Explain: std::error::Error + Sized {
-    /// Returns the cause and the remedy in Japanese, or `None` if the error has no translation.
-    fn japanese(&self) -> Option<String> {
-        None
-    }
+    /// Returns the cause and the remedy in Japanese. It quotes no English: a page shows that apart, folded away.
+    fn japanese(&self) -> String;
 
-    /// Returns the error in both languages. English stands in for a missing translation.
+    /// Returns the error in both languages.
     fn text(&self) -> Text {
-        let en = chain(self);
-        Text { ja: self.japanese().unwrap_or_else(|| en.clone()), en }
+        Text { ja: self.japanese(), en: chain(self) }
     }
 }
 
-impl Explain for std::io::Error {}
+impl Explain for std::io::Error {
+    fn japanese(&self) -> String {
+        "ページを開き直してもう一度操作し、続く場合は運用担当者に連絡してください。".to_owned()
+    }
+}
 
-impl Explain for warifu_protocol::NoteError {
-    fn japanese(&self) -> Option<String> {
-        Some("入力が空か、長すぎるか、表示できない文字を含んでいます。".to_owned())
+impl Explain for ParseNameError {
+    fn japanese(&self) -> String {
+        format!("半角の英小文字、数字、「-」「_」「.」で、{} 文字以内にしてください。", Name::LEN_MAX)
+    }
+}
+
+impl Explain for SubjectFieldsError {
+    fn japanese(&self) -> String {
+        match self {
+            Self::Length { field, max, .. } => {
+                format!("{}は、半角 1～{max} 文字にしてください。", glossary::field(*field))
+            }
+            Self::Characters { field: SubjectField::Country, .. } => {
+                "国コードは、英大文字 2 文字にしてください。".to_owned()
+            }
+            Self::Characters { field, .. } => {
+                format!("{}に使えない文字があります。半角の英数字で入力してください。", glossary::field(*field))
+            }
+        }
+    }
+}
+
+impl Explain for NoteError {
+    fn japanese(&self) -> String {
+        match self {
+            Self::Empty => "入力が空です。".to_owned(),
+            Self::TooLong { .. } => format!("入力が長すぎます。全角 {} 文字以内にしてください。", Note::LEN_MAX / 3),
+            Self::Hidden { .. } => "改行か、表示できない文字があります。1 行で入力し直してください。".to_owned(),
+        }
     }
 }
 

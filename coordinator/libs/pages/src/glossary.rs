@@ -1,7 +1,7 @@
 //! The one Japanese word for each thing. A test refuses the other words in the product's texts.
 
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AuthenticatorKind, OfficerRole};
+use warifu_protocol::{ApprovalRule, AuthenticatorKind, OfficerRole, SubjectField};
 
 use crate::language::{Language, Text};
 use crate::messages::Localize;
@@ -16,6 +16,9 @@ pub const TERMS: &[(&str, &str, &[&str])] = &[
     ("inbox", "承認箱", &["受信箱"]),
     ("site", "拠点", &["サイト"]),
     ("roster", "名簿", &["ロスター"]),
+    ("licence register", "資格名簿", &["資格の名簿"]),
+    ("registrar", "登録局", &["申請受付サービス"]),
+    ("operations staff", "運用担当者", &["運用者"]),
     ("auditor", "監査者", &["監査担当者", "監査人"]),
     ("share", "シェア", &["鍵片"]),
     ("binding", "ひも付け", &["紐付", "紐づ"]),
@@ -60,6 +63,29 @@ pub fn card(language: Language, kind: AuthenticatorKind) -> &'static str {
         AuthenticatorKind::MyNumberCard => language.pick("マイナンバーカード", "My Number Card"),
         AuthenticatorKind::HpkiCard => language.pick("HPKI カード", "HPKI card"),
     }
+}
+
+/// Returns the Japanese name of a subject's field.
+#[must_use]
+pub const fn field(field: SubjectField) -> &'static str {
+    match field {
+        SubjectField::Country => "国コード",
+        SubjectField::Organization => "組織名",
+        SubjectField::CommonName => "ローマ字氏名",
+        SubjectField::SerialNumber => "登録番号",
+    }
+}
+
+/// Names the officers and sites that must agree, such as "2 security officers, 3 sites".
+#[must_use]
+pub fn needs(language: Language, rules: &[ApprovalRule], sites: u8) -> String {
+    let plural = |count: u8| if count == 1 { "" } else { "s" };
+    let officers = rules.iter().filter(|rule| rule.count > 0).map(|rule| {
+        let (name, count) = (role(language, rule.role), rule.count);
+        language.pick(format!("{name} {count} 名"), format!("{count} {name}{}", plural(count)))
+    });
+    let sites = (sites > 0).then(|| language.pick(format!("{sites} 拠点"), format!("{sites} site{}", plural(sites))));
+    officers.chain(sites).collect::<Vec<_>>().join(language.pick("、", ", "))
 }
 
 /// Names a kind of order or audit entry. An unknown kind is shown as it is.

@@ -55,10 +55,10 @@ impl Text {
         Self { ja: japanese.into(), en: english.into() }
     }
 
-    /// Returns an English text that has no translation.
+    /// Returns a number or an identifier, which is the same in both languages.
     #[must_use]
-    pub fn untranslated(english: String) -> Self {
-        Self { ja: english.clone(), en: english }
+    pub fn alike(value: String) -> Self {
+        Self { ja: value.clone(), en: value }
     }
 
     /// Returns the text in one language.

@@ -15,8 +15,9 @@ pub mod glossary;
 mod language;
 pub mod loopback;
 mod messages;
+pub mod notes;
 mod problems;
 
 pub use explain::{Explain, chain};
 pub use language::{Language, Text, grouped};
-pub use messages::Localize;
+pub use messages::{Detail, Localize};

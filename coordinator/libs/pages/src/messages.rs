@@ -47,8 +47,8 @@ macro_rules! messages {
         impl std::error::Error for $name {}
 
         impl $crate::Explain for $name {
-            fn japanese(&self) -> Option<String> {
-                Some($crate::Localize::localize(self, $crate::Language::Japanese))
+            fn japanese(&self) -> String {
+                $crate::Localize::localize(self, $crate::Language::Japanese)
             }
         }
     };
@@ -57,6 +57,16 @@ macro_rules! messages {
 impl Localize for Text {
     fn localize(&self, language: Language) -> String {
         self.get(language).to_owned()
+    }
+}
+
+/// A technical detail in English. A Japanese message leaves it out, so it must say enough without it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Detail(pub String);
+
+impl Localize for Detail {
+    fn localize(&self, language: Language) -> String {
+        language.pick("", &self.0).to_owned()
     }
 }
 

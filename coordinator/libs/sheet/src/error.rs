@@ -2,15 +2,15 @@
 
 use std::fmt;
 
-use warifu_pages::messages;
+use warifu_pages::{Detail, Text, messages};
 use warifu_protocol::{CredentialId, Name};
 
 messages! {
     /// An error that makes a whole list unreadable.
     pub enum ListError {
         /// `kind` has its article.
-        NotText { kind: &'static str } =>
-            "テキストファイルではありません（{kind}）。シートを「CSV UTF-8」で保存して、そのファイルを使ってください。",
+        NotText { kind: Detail } =>
+            "Excel のブックなど、CSV 以外のファイルは読めません{kind}。シートを「CSV UTF-8」で保存して、そのファイルを使ってください。",
             "it is {kind}, not a text file: save the sheet as `CSV UTF-8` and use that file";
         Encoding =>
             "文字コードが UTF-8、UTF-16、Shift_JIS のどれでもありません。「CSV UTF-8」で保存してください。",
@@ -32,7 +32,7 @@ messages! {
             "the header in line {line} has several columns that may be the {field}: {found}. Name the correct one \
              `{field}`";
         Counter { name: String } =>
-            "列「{name}」は行の連番のようです。シリアル番号の列の名前を「serial_number」にしてください。",
+            "列「{name}」は行の連番のようです。登録番号の列の名前を「serial_number」にしてください。",
             "the column `{name}` looks like a row counter. Name the column with the serial numbers `serial_number`, \
              even if it is this one";
         HeaderUnknown { line: usize, found: String } =>
@@ -56,7 +56,7 @@ messages! {
         Joined =>
             "引用符が閉じていないため、後続の行とつながっています。",
             "an unmatched quotation mark joins it with the following lines";
-        Missing { column: String } => "「{column}」が空欄です。", "the {column} is missing";
+        Missing { column: Text } => "「{column}」が空欄です。", "the {column} is missing";
         SpreadsheetError { column: &'static str, value: String } =>
             "{column} の「{value}」は、表計算ソフトのエラー表示です。",
             "{column} `{value}` is a spreadsheet's error, not a value";
@@ -68,11 +68,11 @@ messages! {
             "{column} の「{value}」は、{damage}。列の書式を「文字列」にして、入力し直してください。",
             "{column} `{value}` {damage}: format the column as text, enter it again and save the list; if it is \
              correct, accept it as written";
-        Holder { value: String, rule: String } =>
-            "「{value}」は加入者 ID に使えません（{rule}）。", "holder `{value}`: {rule}";
-        Subject { value: String, rule: String } => "「{value}」は証明書に記載できません（{rule}）。", "{rule}: `{value}`";
-        NotLatin { value: String, rule: String } =>
-            "「{value}」は証明書に記載できません。ローマ字で入力してください（{rule}）。",
+        Holder { value: String, rule: Text } =>
+            "「{value}」は加入者 ID に使えません。{rule}", "holder `{value}`: {rule}";
+        Subject { value: String, rule: Text } => "「{value}」は証明書に記載できません。{rule}", "{rule}: `{value}`";
+        NotLatin { value: String, rule: Text } =>
+            "「{value}」は証明書に記載できません。{rule}",
             "{rule}: `{value}`; a certificate needs it in plain Latin letters";
         Repeated { holder: Name, line: usize } =>
             "加入者 {holder} は {line} 行目にもあります。", "holder {holder} is already listed in line {line}";

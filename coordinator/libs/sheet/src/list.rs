@@ -1,5 +1,6 @@
 //! Parsing of a holder list into holders and faults.
 
+use warifu_pages::{Explain as _, Text, glossary, text};
 use warifu_protocol::{Name, SubjectField, SubjectFields, SubjectFieldsError};
 
 use crate::cell::{damaged, is_error, is_nothing, plain};
@@ -149,12 +150,12 @@ impl Line {
         let given = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
         let country = given(&self.country).unwrap_or_else(|| COUNTRY.to_owned());
         if self.holder.is_empty() {
-            return Err(RowFault::Missing { column: "holder's identifier".to_owned() });
+            return Err(RowFault::Missing { column: text!("加入者 ID", "holder's identifier") });
         }
-        let holder = self.holder.parse::<Name>().map_err(|error| RowFault::Holder {
-            value: self.holder.escape_debug().to_string(),
-            rule: error.to_string(),
-        })?;
+        let holder = self
+            .holder
+            .parse::<Name>()
+            .map_err(|error| RowFault::Holder { value: self.holder.escape_debug().to_string(), rule: error.text() })?;
         let subject = SubjectFields::new(
             country,
             given(&self.organization),
@@ -173,8 +174,10 @@ impl Line {
             SubjectField::SerialNumber => &self.serial_number,
         };
         let is_name = matches!(field, SubjectField::CommonName | SubjectField::Organization);
-        match (value.escape_debug().to_string(), error.to_string()) {
-            _ if value.is_empty() => RowFault::Missing { column: field.to_string() },
+        match (value.escape_debug().to_string(), error.text()) {
+            _ if value.is_empty() => {
+                RowFault::Missing { column: Text::new(glossary::field(*field), field.to_string()) }
+            }
             (shown, rule) if is_name && !value.is_ascii() => RowFault::NotLatin { value: shown, rule },
             (value, rule) => RowFault::Subject { value, rule },
         }

@@ -1,5 +1,7 @@
 //! Any list that a spreadsheet has saved, read by the names of its columns.
 
+use warifu_pages::Text;
+
 use crate::cell::{damaged, is_error, is_nothing, plain};
 use crate::columns::{COMMON_NAME, Column, SERIAL_NUMBER, find_header, position_of};
 use crate::error::{ListError, RowFault};
@@ -209,7 +211,7 @@ fn check_column<const N: usize>(
     let damaged = if column.is_identifier && !as_written { damaged(&values, separator) } else { Vec::new() };
     for (row, value) in values.iter().enumerate() {
         if value.is_empty() && column.is_required {
-            faults.push((row, RowFault::Missing { column: name.to_owned() }));
+            faults.push((row, RowFault::Missing { column: Text::alike(name.to_owned()) }));
         } else if is_error(value) && !as_written {
             faults.push((row, RowFault::SpreadsheetError { column: name, value: (*value).to_owned() }));
         }

@@ -2,6 +2,7 @@
 
 use encoding_rs::{Encoding, SHIFT_JIS, UTF_8, UTF_16BE, UTF_16LE};
 use warifu_client::files::END_OF_FILE;
+use warifu_pages::Detail;
 
 use crate::error::ListError;
 
@@ -12,7 +13,7 @@ use crate::error::ListError;
 /// ASCII.
 pub(crate) fn decode(bytes: &[u8]) -> Result<(String, &'static Encoding), ListError> {
     if let Some((_, kind)) = BINARY_FORMATS.iter().find(|(start, _)| bytes.starts_with(start)) {
-        return Err(ListError::NotText { kind });
+        return Err(ListError::NotText { kind: Detail((*kind).to_owned()) });
     }
     let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or_else(|| (guess_encoding(bytes), 0));
     let text = encoding.decode_without_bom_handling_and_without_replacement(bytes.get(mark..).unwrap_or_default());
@@ -81,8 +82,11 @@ mod tests {
     #[test]
     fn what_is_no_text_is_refused_by_its_name() {
         for (bytes, expected) in [
-            (&b"PK\x03\x04\x14\0"[..], ListError::NotText { kind: "an Excel or LibreOffice workbook" }),
-            (b"\xd0\xcf\x11\xe0\xa1", ListError::NotText { kind: "a legacy Excel workbook" }),
+            (
+                &b"PK\x03\x04\x14\0"[..],
+                ListError::NotText { kind: Detail("an Excel or LibreOffice workbook".to_owned()) },
+            ),
+            (b"\xd0\xcf\x11\xe0\xa1", ListError::NotText { kind: Detail("a legacy Excel workbook".to_owned()) }),
             (b"h-1,Jos\xe9 Aoki,1", ListError::Encoding),
             (b"h-1,Hanako Iryo\0,1", ListError::Encoding),
         ] {

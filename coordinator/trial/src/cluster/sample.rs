@@ -14,7 +14,6 @@ use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::verify::{VerifyOptions, verify};
-use warifu_desk::Progress;
 use warifu_document::sample;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, DocumentKind, Name, ObjectVersion, OrderCommand, SubjectFields};
@@ -71,7 +70,7 @@ pub async fn sign_sample(
     directory: &Path,
     urls: &[String],
     wait: Duration,
-    progress: &dyn Progress,
+    progress: fn(&str),
 ) -> Result<Sample, LocalClusterError> {
     let (cluster, facility) = attach(directory, urls)?;
     let (home, deadline) = (directory.join(DOCTOR), (Instant::now() + wait, wait));
@@ -80,17 +79,17 @@ pub async fn sign_sample(
     // A new RSA key is dealt to every node. Signing needs a threshold, and an order needs a majority.
     let needed =
         if home.exists() { usize::from(body.threshold.0).max(body.nodes.len() / 2 + 1) } else { body.nodes.len() };
-    progress.activity(Some("waiting for the nodes"));
+    progress("waiting for the nodes");
     wait_for(&cluster, deadline, |status| lacks_nodes(status, needed)).await?;
-    progress.activity(Some("loading the CRLs"));
+    progress("loading the CRLs");
     cluster.publish_crls(now().0).await?;
     wait_for(&cluster, deadline, cannot_sign).await?;
     if !home.exists() {
-        progress.activity(Some("enrolling a doctor"));
+        progress("enrolling a doctor");
         enrol(&cluster, &facility).await?;
     }
 
-    progress.activity(Some("signing a prescription"));
+    progress("signing a prescription");
     let credential = files::read_json(&home.join(CREDENTIAL_FILE), "credential id", CREDENTIAL_BYTES_MAX)?;
     let terminal = TerminalKey::load(&home.join(TERMINAL_FILE))?;
     let doctor = Holder::at(&home, credential, facility, LocalCluster::CLIENT_CLINIC, terminal);

@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 use warifu_application::{Date, Dossier, LicenceVerdict, Stage, Task, Verdict};
-use warifu_pages::Text;
+use warifu_pages::{Language, Text, notes};
 use warifu_protocol::OfficerRole;
 
 use crate::page::Page;
-use crate::widgets::{Tone, badge, banner, day, facts, lines, plain, short, table, time};
+use crate::widgets::{Tone, badge, banner, day, english, facts, plain, short, table, time};
 
 fn say(page: &Page, (japanese, english): (&'static str, &'static str)) -> &'static str {
     page.t(japanese, english)
@@ -54,7 +54,12 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
     html! {
         p { (state(page, dossier)) " " span.quiet { (say(page, dossier.task.texts())) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
         @if let Some(refusal) = &standing.refusal { (banner(Tone::Bad, &plain(&page.t(refusal.japanese(), refusal.english())))) }
-        @if let Some(problem) = dossier.problem_text() { (banner(Tone::Warning, &html! { @for line in problem.get(page.language).lines() { div { (plain(line)) } } })) }
+        @if let Some(problem) = dossier.problem_text() {
+            (banner(Tone::Warning, &html! {
+                @for line in problem.get(page.language).lines() { div { (plain(line)) } }
+                @if page.language == Language::Japanese { (english(page.language, problem.en.lines())) }
+            }))
+        }
         @if !doubts.is_empty() && standing.stage == Stage::Review {
             (banner(Tone::Warning, &html! {
                 strong { (page.t("確認が必要な点", "To be checked by you")) }
@@ -100,7 +105,7 @@ pub(super) fn comparison(page: &Page, dossier: &Dossier) -> Markup {
         std::iter::once(html! { strong.whole { (page.say(&field)) } }).chain(values.map(cell)).collect()
     };
     html! {
-        (table(&page.t(["項目", "申請書", "証明書", "名簿"], ["Field", "Application", "Certificate", "Register"]), rows))
+        (table(&page.t(["項目", "申請書", "証明書", "資格名簿"], ["Field", "Application", "Certificate", "Register"]), rows))
         @if let Some((fields, other)) = dossier.both_people().zip(dossier.findings.existing.as_ref()) {
             h2 #people { (page.t("同じ番号の加入者", "The holder with this number")) }
             (table(&page.t(["項目", "申請者", "既存の加入者"], ["Field", "Applicant", "Holder"]), fields.map(people)))
@@ -145,7 +150,7 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
             page.t("資格", "Licence"),
             html! {
                 (badge(tone, say(page, dossier.licence_verdict().texts()))) " " (say(page, application.licence.texts())) " " (application.registration_number)
-                div.quiet { (lines(licence.evidence.lines())) }
+                div.quiet { (english(page.language, licence.evidence.lines())) }
             },
         ),
         (
@@ -160,7 +165,7 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
         };
         rows.push((
             title,
-            html! { (decision.officer) " · " (time(decision.at)) @if let Some(words) = words { div { (words) } } },
+            html! { (decision.officer) " · " (time(decision.at)) @if let Some(words) = words { div { (notes::shown(page.language, words.as_str())) } } },
         ));
     }
     facts(rows)

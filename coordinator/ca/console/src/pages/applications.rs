@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use warifu_application::{Dossier, Stage};
 use warifu_desk::Silent;
 use warifu_desk::applications::{LeftOut, Outcome, Registrar, Sitting};
-use warifu_pages::Text;
+use warifu_pages::{Text, notes};
 use warifu_protocol::{Note, OfficerRole};
 
 use super::application::{self, rows};
@@ -18,6 +18,7 @@ use super::batches::note;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::encode;
+use crate::japanese;
 use crate::jobs::Done;
 use crate::offers::Offer;
 use crate::orders::{after_dealing, outcome};
@@ -168,8 +169,7 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
     let (orders, waiting, is_empty) = (sitting.orders(), sitting.waiting(), sitting.is_empty());
     let (decided, grounds, warning) = (sitting.decided().to_vec(), sitting.grounds(), sitting.warning());
     let texts = |all: &[LeftOut]| Vec::from_iter(all.iter().map(|one| one.text.clone()));
-    let (left_out, declined) =
-        (texts(sitting.left_out()), Vec::from_iter(sitting.declined().map(|item| item.title.clone())));
+    let (left_out, declined) = (texts(sitting.left_out()), Vec::from_iter(sitting.declined().map(japanese::title)));
     let mut offer = Offer::new(Tab::Applications, title).button(Text::new("署名する", "Sign")).details(move |page| {
         html! {
             (remarks(Tone::Bad, page.language, &left_out))
@@ -177,9 +177,9 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
             @if let Some((japanese, english)) = warning { (banner(Tone::Warning, &html! { (page.t(japanese, english)) })) }
             @if !decided.is_empty() { (rows(page, &decided)) }
             @if let [dossier] = decided.as_slice() { (application::comparison(page, dossier)) }
-            (lines(&grounds))
-            @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (words) } }
-            @if !declined.is_empty() { h2 { (page.t("却下する指示", "Orders that you decline")) } (lines(&declined)) }
+            (lines(grounds.iter().map(|text| text.get(page.language))))
+            @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (notes::shown(page.language, words.as_str())) } }
+            @if !declined.is_empty() { h2 { (page.t("却下する指示", "Orders that you decline")) } (lines(declined.iter().map(|text| text.get(page.language)))) }
             (remarks(Tone::Info, page.language, &waiting))
         }
     });

@@ -8,7 +8,7 @@ use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_desk::Silent;
 use warifu_desk::audit::{Auditor, EventRow, SearchResult};
-use warifu_pages::Text;
+use warifu_pages::{Language, Text};
 use warifu_protocol::audit_query::Filter;
 use warifu_protocol::{CredentialId, OfficerRole};
 use warifu_report::plot::{self, Buckets, Series, TimePlot};
@@ -21,7 +21,7 @@ use crate::jobs::{Done, Download};
 use crate::offers::Offer;
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, Tone, badge, banner, empty, input, lines, plain, select, subtabs, table, time};
+use crate::widgets::{Paging, Tone, badge, banner, empty, english, input, plain, select, subtabs, table, time};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -97,7 +97,8 @@ pub(super) async fn plot(app: &App, page: &Page) -> Markup {
     html! {
         (subtabs(SPANS.iter().map(|span| (page.link("span", span.0), page.t(span.2, span.3).to_owned(), span == chosen))))
         div.plot { (TimePlot { title: &label, buckets, series: &series }) }
-        div.quiet { (lines(counted.coverage.warnings())) }
+        @let warnings = counted.coverage.warnings();
+        @if !warnings.is_empty() { div.quiet { (page.t("すべてのログを数えられてはいません。", "")) (english(page.language, &warnings)) } }
     }
 }
 
@@ -199,7 +200,16 @@ fn gaps(page: &Page, found: &SearchResult) -> Markup {
     let warnings = found.warnings();
     html! {
         @if !warnings.is_empty() {
-            (banner(Tone::Warning, &html! { strong { (page.t("結果は完全でない可能性があります", "The result may be incomplete")) } (lines(&warnings)) }))
+            (banner(Tone::Warning, &html! {
+                strong { (page.t("結果は完全でない可能性があります", "The result may be incomplete")) }
+                @if page.language == Language::Japanese {
+                    @if !found.unknown.is_empty() { div { "指定した ID は、どのログにもありません。" } }
+                    @if !found.coverage.warnings().is_empty() { div { "応答のない拠点か、記録が欠けたログがあります。" } }
+                    @if !found.coverage.sees_every_signature { div { "表示されていない署名があるかもしれません。" } }
+                    @if let Some(at) = found.cut_at { div { "件数の上限に達しました。" (time(at)) " 以降は、条件を絞って検索してください。" } }
+                }
+                (english(page.language, &warnings))
+            }))
         }
     }
 }
@@ -215,7 +225,7 @@ fn events<'a>(page: &Page, rows: impl Iterator<Item = &'a EventRow>) -> Markup {
                 @if let Some(name) = &labels.name { div.quiet { (plain(name)) } }
             },
             html! { @if let Some(facility) = &labels.facility { span.whole { (facility) } } },
-            html! { div.name { (plain(&row.detail)) } @if let Some(id) = &row.document_id { div.quiet { (plain(&id.to_string())) } } },
+            html! { div.name { (english(page.language, [&row.detail])) } @if let Some(id) = &row.document_id { div.quiet { (plain(&id.to_string())) } } },
             html! { span.whole { (row.sites()) } },
         ]
     });

@@ -2,17 +2,36 @@
 
 use maud::{Markup, html};
 use warifu_desk::batch::{Line, Status};
-use warifu_desk::directory;
-use warifu_pages::Text;
+use warifu_desk::directory::{self, Tabular};
+use warifu_pages::{Language, Text};
 
 use crate::jobs::Done;
 use crate::page::Page;
-use crate::widgets::{Paging, Tone, badge, lines, plain, table, whole};
+use crate::widgets::{Paging, Tone, badge, english, lines, plain, table, whole};
 
 /// Returns the result that shows these lines and offers them as a file.
 pub(super) fn report(all: Vec<Line>, tone: Tone, text: Text) -> Done {
     let done = Done::new(text).tone(tone).download("report.csv", directory::csv(&all));
+    let done = done.download("report-ja.csv", directory::csv(&Vec::from_iter(all.iter().map(InJapanese))));
     done.details(move |page| view(page, &all))
+}
+
+struct InJapanese<'a>(&'a Line);
+
+impl Tabular for InJapanese<'_> {
+    const HEADER: &'static [&'static str] = &["行・ファイル", "ID", "名前", "処理", "状態", "理由"];
+
+    fn cells(&self) -> Vec<String> {
+        let Line { id, name, action, detail, .. } = self.0;
+        vec![
+            self.0.place(),
+            id.clone(),
+            name.clone(),
+            action.ja.clone(),
+            status(self.0.status).1.to_owned(),
+            detail.ja.clone(),
+        ]
+    }
 }
 
 /// Returns the result of a batch that has run.
@@ -64,7 +83,10 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
             whole(&line.id),
             html! { div.name { (plain(&line.name)) } },
             state(line.status),
-            lines([line.action.as_str(), line.detail.get(page.language)].into_iter().filter(|text| !text.is_empty())),
+            html! {
+                (lines([&line.action, &line.detail].map(|text| text.get(page.language)).into_iter().filter(|text| !text.is_empty())))
+                @if page.language == Language::Japanese && line.status >= Status::Unknown { (english(page.language, [&line.detail.en])) }
+            },
         ]
     });
     html! {

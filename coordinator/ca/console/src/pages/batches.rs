@@ -28,7 +28,7 @@ use crate::offers::Offer;
 use crate::orders::with_plan;
 use crate::page::{Page, Tab};
 use crate::submission::{Submission, no_file};
-use crate::widgets::{Tone, lines, select};
+use crate::widgets::{Tone, english, select};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/batches", get(choose)).route("/batches/{kind}", get(ask).post(upload))
@@ -47,14 +47,14 @@ pub(super) const KINDS: [Kind; 9] = [
     Kind {
         key: "enrol",
         title: ["加入者の登録", "Enrol holders"],
-        help: ["名簿の全員を登録し、署名用の鍵を作ります。", "Enrol everybody on a list, each with a new signing key."],
+        help: ["CSV の全員を登録し、署名用の鍵を作ります。", "Enrol everybody on a list, each with a new signing key."],
         columns: Some("holder, common_name, serial_number, (kanji, kana)"),
     },
     Kind {
         key: "requests",
         title: ["発行要求の書き出し", "Export certificate requests"],
         help: [
-            "認証局へ渡す CSR を ZIP にまとめます。名簿を選ばなければ、証明書待ちの全員が対象です。",
+            "認証局へ渡す CSR を ZIP にまとめます。CSV を選ばなければ、証明書待ちの全員が対象です。",
             "Save CSRs for the CA in a ZIP file. Without a list, everybody who has no certificate yet is included.",
         ],
         columns: Some("holder"),
@@ -81,7 +81,7 @@ pub(super) const KINDS: [Kind; 9] = [
         key: "suspend",
         title: ["一括で一時停止", "Suspend holders"],
         help: [
-            "名簿の全員の署名を、再開するまで止めます。",
+            "CSV の全員の署名を、再開するまで止めます。",
             "Stop everybody on a list from signing until they are resumed.",
         ],
         columns: Some("holder, (reason)"),
@@ -89,7 +89,7 @@ pub(super) const KINDS: [Kind; 9] = [
     Kind {
         key: "revoke",
         title: ["一括で失効", "Revoke holders"],
-        help: ["名簿の全員の署名を、永久に止めます。", "Stop everybody on a list from signing, permanently."],
+        help: ["CSV の全員の署名を、永久に止めます。", "Stop everybody on a list from signing, permanently."],
         columns: Some("holder, (reason)"),
     },
     Kind {
@@ -152,7 +152,7 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
         form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
             (page.token())
             label.field {
-                @if kind.columns.is_some() { (page.t("名簿（CSV）", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
+                @if kind.columns.is_some() { (page.t("CSV ファイル", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
                 input type="file" name="files" multiple[kind.columns.is_none()] required[kind.key != "requests"] autofocus;
             }
             @if let Some(columns) = kind.columns {
@@ -163,7 +163,7 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
             }
             @if kind.key == "enrol" { (key_fields(page, officers)) }
             @if ["suspend", "revoke"].contains(&kind.key) {
-                label.field { (page.t("理由（名簿に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
+                label.field { (page.t("理由（CSV に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
             }
             @if kind.columns.is_some() {
                 p { label { input type="checkbox" name="as-written"; " " (page.t("表計算ソフトが変えたように見える値も、そのまま受け付ける", "Accept values that a spreadsheet seems to have damaged")) } }
@@ -296,7 +296,7 @@ fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Offer {
         html! {
             p { (page.t("まだ何も実行していません。承認すると、次のとおり処理します。", "Nothing has been done yet. This is what happens when it is approved.")) " " a href="#orders" { (page.t("署名する内容へ", "Go to the orders")) } }
             (batch_lines::view(page, &all))
-            div.quiet { (lines(&reading)) }
+            div.quiet { (english(page.language, &reading)) }
         }
     })
 }

@@ -16,7 +16,7 @@ use crate::failure::{Failure, Reply};
 use crate::jobs::Done;
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Tone, badge, plain, table};
+use crate::widgets::{Tone, badge, english, plain, table};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/audit/evidence", get(ask_for_document).post(prove)).route("/audit/verify", post(verify))
@@ -92,7 +92,11 @@ fn verdict(verification: Verification) -> Done {
             vec![
                 html! { span.whole { (plain(check.title(page.language))) } },
                 badge(tone, text.get(page.language)),
-                plain(check.text(page.language)),
+                if check.japanese.is_some() {
+                    plain(check.text(page.language))
+                } else {
+                    english(page.language, [&check.reason])
+                },
             ]
         });
         table(&page.t(["項目", "結果", "根拠"], ["Check", "Result", "Reason"]), rows)

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use warifu_api::{CredentialEvent, CredentialView, Open};
 use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
 use warifu_desk::generation::OriginNote;
-use warifu_pages::Localize as _;
+use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
 
@@ -80,10 +80,10 @@ pub(super) fn view(
 fn summary(page: &Page, row: &HolderRow, view: &CredentialView, note: Option<&OriginNote>) -> Markup {
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => html! { (page.t("未登録", "None")) },
-        Some(Err(error)) => badge(Tone::Bad, &error.to_string()),
+        Some(Err(error)) => badge(Tone::Bad, page.t("証明書を読めません", &error.to_string())),
         Some(Ok(certificate)) => html! {
             (day(certificate.not_before())) " – " (day(certificate.not_after()))
-            div.quiet { (plain(&certificate.hc_roles().unwrap_or_default().join(", "))) }
+            div.quiet { (plain(&words::licences(page.language, &certificate))) }
             div.quiet { (plain(&certificate.issuer().to_string())) }
         },
     };
@@ -211,7 +211,7 @@ fn change(page: &Page, change: &CredentialChange) -> Markup {
         Change::CardResumed { card } => ("カードを再開", "Card resumed", short(card)),
         Change::State { state } => ("状態を変更", "New state", words::state_badge(page.language, *state)),
         Change::Renamed { from, to } => ("氏名を変更", "Renamed", plain(&format!("{from} → {to}"))),
-        Change::Annotated { note } => ("メモ:", "Note:", plain(note.as_str())),
+        Change::Annotated { note } => ("メモ:", "Note:", plain(&notes::shown(page.language, note.as_str()))),
     };
     html! { (page.t(japanese, english)) " " (detail) }
 }

@@ -21,6 +21,7 @@ use crate::jobs::Download;
 use crate::orders::{offer_order, offer_order_for};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
+use crate::widgets::shortened;
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -94,8 +95,8 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
                 p { (page.t("カードを停止すると、そのセッションも終了します。ほかのカードは引き続き使えます。", "Suspending a card ends its sessions. The holder's other cards keep working.")) }
                 div.actions.spaced {
                     @for card in &row.cards {
-                        @let digits = card.to_string().chars().take(12).collect::<String>();
-                        (card_button(page, (row.credential, &row.holder), "suspend-card", *card, &page.t(format!("{digits} を停止"), format!("Suspend {digits}"))))
+                        @let digits = shortened(card);
+                        (card_button(page, (row.credential, &row.holder), "suspend-card", *card, &page.t(format!("カード {digits} を停止"), format!("Suspend {digits}"))))
                     }
                 }
                 (runbooks::link(page, "binding-pending"))

@@ -14,7 +14,7 @@ use warifu_desk::applications::{Registrar, hold_back};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
-use warifu_pages::{Explain as _, Text};
+use warifu_pages::{Explain as _, Language, Localize as _, Text, notes};
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, Reference, Sha256};
 
 use super::{application, review};
@@ -25,9 +25,9 @@ use crate::orders::{self, deal, holders_of, is_dealer, outcome, send};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
 use crate::widgets::{
-    Paging, Tone, badge, banner, empty, facts, joined, lines, plain, remarks, search, subtabs, table, time,
+    Paging, Tone, badge, banner, empty, english, facts, joined, plain, remarks, search, subtabs, table, time,
 };
-use crate::words;
+use crate::{japanese, words};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -148,7 +148,7 @@ pub(super) fn list_view(
         let subject = match (first.credential.and_then(|credential| holders.get(&credential)), people(batch)) {
             (_, count @ 2..) => html! { (page.t(format!("加入者 {count} 名"), format!("{count} holders"))) },
             (Some(row), _) => html! { (plain(row.name())) " · " (row.holder) },
-            (None, _) => plain(&first.title),
+            (None, _) => page.say(&japanese::title(first)),
         };
         vec![
             html! { a href={ "/inbox/" (first.batch) } { (page.say(&title(batch))) } div.quiet { (subject) } },
@@ -340,7 +340,10 @@ fn explanation(page: &Page, item: &Item) -> Markup {
         InboxState::NeedsFiles => html! {
             (page.t("ファイルを持っている人が実行します: ", "Whoever has the files runs: ")) code { "warifu officer submit --inbox " (Reference::of(item.batch)) }
         },
-        InboxState::Blocked { reason } => lines([reason]),
+        InboxState::Blocked { reason } => html! {
+            @if page.language == Language::Japanese { (plain(&item.order_status().text().ja)) }
+            (english(page.language, [reason]))
+        },
         InboxState::Outdated { .. } => html! {
             (page.t(
                 "起案の後に対象が変更されたため、適用できません。却下して、起案し直してください。",
@@ -348,7 +351,9 @@ fn explanation(page: &Page, item: &Item) -> Markup {
             ))
         },
         InboxState::Done { at } => time(*at),
-        InboxState::Declined { by, reason } => html! { (by) ": " (plain(reason.as_str())) },
+        InboxState::Declined { by, reason } => {
+            html! { (by) ": " (plain(&notes::shown(page.language, reason.as_str()))) }
+        }
         InboxState::Submitting | InboxState::Expired => html! {},
     }
 }
@@ -357,7 +362,9 @@ fn explanation(page: &Page, item: &Item) -> Markup {
 fn awaited(page: &Page, item: &Item) -> String {
     match &item.state {
         // The policy has been relaxed since the order was posted.
-        InboxState::Waiting if item.missing.is_empty() && item.consents_missing == 0 => item.status(),
+        InboxState::Waiting if item.missing.is_empty() && item.consents_missing == 0 => {
+            item.order_status().text().localize(page.language)
+        }
         InboxState::Waiting => {
             let needs = words::needs(page.language, &item.missing, item.consents_missing);
             page.t(format!("あと{needs}"), format!("needs {needs}"))

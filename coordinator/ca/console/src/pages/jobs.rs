@@ -15,7 +15,7 @@ use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Download, Job};
 use crate::page::Page;
-use crate::widgets::{Tone, badge, banner, lines, table, time};
+use crate::widgets::{Tone, badge, banner, lines, remarks, table, time};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/jobs/{id}", get(watch)).route("/jobs/{id}/{name}", get(file))
@@ -64,7 +64,7 @@ fn view(page: &Page, job: &Job, has_ended: bool) -> Markup {
                         Some((done, total)) => { p { progress value=(done) max=(total) {} " " (done) " / " (total) } }
                         None => { p { progress {} } }
                     }
-                    (lines(&state.activity))
+                    (lines(state.activity.iter().map(|text| text.get(page.language))))
                     p.quiet {
                         (page.t(
                             "このページを離れても処理は続きます。「一括処理」の履歴から戻れます。",
@@ -74,9 +74,9 @@ fn view(page: &Page, job: &Job, has_ended: bool) -> Markup {
                 }
             }
         }
-        @if !state.warnings.is_empty() { (banner(Tone::Warning, &lines(&state.warnings))) }
+        (remarks(Tone::Warning, page.language, &Vec::from(state.warnings.clone())))
         @if !state.notes.is_empty() {
-            details open[!has_ended] { summary { (page.t("処理ログ", "Log")) } div.quiet { (lines(&state.notes)) } }
+            details open[!has_ended] { summary { (page.t("処理ログ", "Log")) } div.quiet { (lines(state.notes.iter().map(|text| text.get(page.language)))) } }
         }
     }
 }

@@ -24,3 +24,6 @@ mod runbooks;
 mod tests;
 
 pub(crate) use router::router;
+
+#[cfg(test)]
+pub(crate) use tests::row as sample_row;

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use warifu_core::officer_reserve;
 use warifu_desk::roster::{self, Change};
 use warifu_desk::{Request, Silent};
-use warifu_pages::Text;
+use warifu_pages::{Localize as _, Text};
 use warifu_protocol::{ClusterRecord, OfficerEntry, OfficerRole};
 
 use super::holder_actions::row_button;
@@ -86,7 +86,8 @@ pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
             }
         }
     };
-    let reserve = officer_reserve::warnings(&cluster.policy, &cluster.officers);
+    let reserve = officer_reserve::shortages(&cluster.policy, &cluster.officers);
+    let reserve = Vec::from_iter(reserve.into_iter().map(|one| words::shortage(one).localize(page.language)));
     html! {
         @if !cluster.officers.contains(&page.officer) {
             (banner(Tone::Bad, &html! { (page.t("あなたの鍵は現在の名簿にないため、承認できません。", "The current roster does not list your key, so you cannot approve anything.")) }))

@@ -8,17 +8,16 @@ use axum::routing::get;
 use maud::{Markup, html};
 use warifu_api::{StatusAnswer, SuiteReport};
 use warifu_desk::generation::QueueNote;
-use warifu_pages::Explain as _;
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Language, Text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
-use super::problems::{CrlAge, Problem, node_state, problems};
+use super::problems::{CrlAge, Problem, node_state, problems, remedy};
 use super::{audit, runbooks};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::page::{Page, Tab};
-use crate::widgets::{Tone, badge, banner, empty, lines, plain, short, table, time};
+use crate::widgets::{Tone, badge, banner, empty, english, plain, short, table, time};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/", get(overview))
@@ -51,8 +50,10 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
             view(&page, &Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures })
         }
         Err(error) => {
-            let text =
-                Text::new("コーディネーターから状態を取得できません。", "No coordinator reports the cluster's status.");
+            let text = Text::new(
+                "コーディネーターから状態を取得できません。運用担当者に連絡してください。",
+                "No coordinator reports the cluster's status.",
+            );
             html! { (page.failure(&Failure::input(text).because(&error))) p { (runbooks::link(&page, "coordinator-down")) } }
         }
     };
@@ -136,11 +137,11 @@ fn suite_tile(page: &Page, report: &SuiteReport) -> Markup {
 }
 
 fn problem(page: &Page, Problem { tone, text, details, runbook }: &Problem) -> Markup {
-    let more = details.len().saturating_sub(DETAILS_MAX);
+    let more = (details.len() > DETAILS_MAX).then(|| format!("and {} more", details.len() - DETAILS_MAX));
     let content = html! {
         strong { (page.say(text)) } " · " (runbooks::link(page, runbook))
-        (lines(details.iter().take(DETAILS_MAX)))
-        @if more > 0 { (page.t(format!("ほか {more} 件"), format!("and {more} more"))) }
+        @if page.language == Language::Japanese { div { (remedy(runbook)) } }
+        (english(page.language, details.iter().take(DETAILS_MAX).chain(&more)))
     };
     banner(*tone, &content)
 }

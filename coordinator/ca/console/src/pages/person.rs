@@ -10,10 +10,10 @@ use warifu_desk::batch::{Input, List};
 use warifu_desk::directory::{CredentialRef, HolderRow, Tabular, csv};
 use warifu_desk::orders::Attachment;
 use warifu_desk::{Plan, Request, Silent};
-use warifu_pages::text;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_pki::folding::half_width;
 use warifu_protocol::directory::Naming;
-use warifu_protocol::{CredentialId, Note, OrderCommand, SubjectFields, printable};
+use warifu_protocol::{CredentialId, Note, OrderCommand, SubjectFields, SubjectFieldsError, printable};
 
 use super::batches::{key_fields, note, start_enrolment};
 use crate::app::App;
@@ -69,8 +69,9 @@ pub(super) fn names(page: &Page, row: Option<&HolderRow>) -> Markup {
 pub(super) async fn rename(app: &App, credential: CredentialId, form: &Submission) -> Reply {
     let (inbox, row) = (app.inbox().await?, app.sites.credential(&CredentialRef::Credential(credential)).await?);
     let (old, latin): (_, String) = (&row.subject, form.text("common_name").chars().map(half_width).collect());
-    let wrong =
-        |error| Failure::input(text!("ローマ字氏名を確認してください。", "Check the Latin name.")).because(&error);
+    let wrong = |error: SubjectFieldsError| {
+        Failure::input(Text::new(error.japanese(), "Check the Latin name.")).because(&error)
+    };
     let subject = SubjectFields::new(old.country(), old.organization().map(str::to_owned), latin, old.serial_number())
         .map_err(wrong)?;
     let (kanji, kana) = (note(form, "kanji")?, note(form, "kana")?);

@@ -140,5 +140,14 @@ pub(super) fn problems(
     found
 }
 
+/// Says in Japanese what desk staff can do about a problem. The runbooks are for operations staff, and in English.
+pub(super) fn remedy(runbook: &str) -> &'static str {
+    match runbook {
+        "crl-stale" => "下の表で発行者を確認し、新しい CRL を登録してください。",
+        "officer-key" => "「担当者」のページで、その役割の担当者を追加してください。",
+        _ => "運用担当者に連絡し、次の詳細を伝えてください。",
+    }
+}
+
 /// CRLs are fetched every six hours, so with this much left at least one fetch has failed.
 const CRL_NOTICE_MILLIS: u64 = 12 * 60 * 60 * 1000;

@@ -56,7 +56,7 @@ async fn prepare(State(app): State<Arc<App>>, page: Page, form: Submission) -> R
         );
         let done = Done::new(text).tone(if not_met == 0 { Tone::Good } else { Tone::Warning });
         let done = done.download("report.html", signed.to_html()).download("report.json", signed.to_json());
-let done = done.download("annex.csv", report::annex_csv(&signed));
+        let done = done.download("annex.csv", report::annex_csv(&signed));
         Ok(done.details(move |page| criteria(page, &signed.report.criteria)))
     })
 }

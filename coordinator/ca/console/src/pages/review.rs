@@ -7,8 +7,8 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
-use warifu_pages::Text;
+use warifu_client::keys::{OfficerKey, OfficerKeyError, OfficerKeyFile, Passphrase};
+use warifu_pages::{Explain as _, text};
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};
@@ -94,13 +94,10 @@ async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submiss
 }
 
 fn open_key(file: &OfficerKeyFile, form: &Submission) -> Result<OfficerKey, Failure> {
-    let failed = |error: &dyn std::error::Error| {
-        let text = Text::new(
-            "鍵を開けませんでした。パスフレーズまたは PIN を確認してください。何も署名していません。",
-            "The key could not be opened. Nothing was signed.",
-        );
-        Failure::input(text).because(error)
-    };
-    let passphrase = Passphrase::new(form.raw("passphrase").to_owned()).map_err(|error| failed(&error))?;
-    file.open(&passphrase).map_err(|error| failed(&error))
+    let passphrase = Passphrase::new(form.raw("passphrase").to_owned()).map_err(OfficerKeyError::from);
+    passphrase.and_then(|passphrase| file.open(&passphrase)).map_err(|error| {
+        let cause = error.japanese();
+        Failure::input(text!("{cause}何も署名していません。", "The key could not be opened. Nothing was signed."))
+            .because(&error)
+    })
 }

@@ -34,7 +34,8 @@ fn view(page: &Page, file: &str) -> Markup {
 
 /// Renders a link to a runbook.
 pub(super) fn link(page: &Page, name: &str) -> Markup {
-    html! { a href={ "/runbooks/" (name) ".md" } { (page.t("手順書: ", "Runbook: ")) (if name == TRIAGE { "triage" } else { name }) } }
+    let english = format!("Runbook: {}", if name == TRIAGE { "triage" } else { name });
+    html! { a href={ "/runbooks/" (name) ".md" } { (page.t("運用手順書（英語）", &english)) } }
 }
 
 macro_rules! runbooks {

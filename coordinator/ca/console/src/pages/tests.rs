@@ -17,7 +17,7 @@ use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
-use warifu_pages::{Language, Text};
+use warifu_pages::{Language, Text, notes};
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
@@ -33,6 +33,7 @@ use super::problems::{CrlAge, problems};
 use super::{application, applications, audit, batch_lines, holder, holders, inbox, lists, overview, runbooks};
 use crate::fields::Fields;
 use crate::page::{Page, Tab};
+use crate::tests::japanese_text;
 
 /// Markup, a formula, a terminal's escape code and a change of direction.
 const HOSTILE: &str = "<img src=x>\"=1+1\u{1b}[2K\u{202e}";
@@ -51,7 +52,7 @@ fn id<const N: usize, T: From<[u8; N]>>(number: usize) -> T {
     T::from(std::array::from_fn(|place| hash[place]))
 }
 
-fn row(number: usize) -> HolderRow {
+pub(crate) fn row(number: usize) -> HolderRow {
     use CredentialState::{Active, Certified, Revoked, Suspended};
 
     HolderRow {
@@ -219,6 +220,7 @@ fn item(number: usize) -> Item {
         missing: vec![ApprovalRule { role: OfficerRole::Operator, count: 1 }],
         consents_missing: 0,
         objections: Vec::new(),
+        obstacle: None,
         state: InboxState::Waiting,
         order: None,
     }
@@ -228,7 +230,7 @@ fn line(number: usize) -> Line {
     let status = if [2, 900].contains(&number) { Status::Invalid } else { Status::Planned };
     let detail =
         if status == Status::Invalid { format!("no holder is called {}", label(number)) } else { String::new() };
-    let (id, action) = (format!("dr-{number}"), "revoke".to_owned());
+    let (id, action) = (format!("dr-{number}"), Text::new("失効", "revoke"));
     Line {
         source: String::new(),
         line: Some(number + 2),
@@ -237,7 +239,7 @@ fn line(number: usize) -> Line {
         credential: None,
         action,
         status,
-        detail: Text::untranslated(detail),
+        detail: Text::new(detail.replace("no holder is called", "未登録："), detail),
         orders: Vec::new(),
     }
 }
@@ -410,6 +412,9 @@ async fn names_stay_text_and_a_page_stays_short_however_many_rows_there_are() {
             assert!(!text.contains("<img") && !text.contains(['\u{1b}', '\u{202e}']), "{view}: {text}");
             assert_eq!(text.contains("&lt;img src=x&gt;&quot;=1+1\\u{1b}[2K\\u{202e}"), rows > 0, "{view}: {text}");
             assert!(text.matches("<tr>").count() <= 60, "{view}");
+            if language == Language::Japanese {
+                japanese_text(&text);
+            }
             if let Some(directory) = &directory {
                 std::fs::write(directory.join(format!("{view}-{rows}.{}.html", language.code())), &body)
                     .expect("writes");
@@ -448,4 +453,15 @@ fn each_problem_has_a_runbook_that_is_built_in() {
     ];
     assert_eq!(runbooks_of(1_000), expected);
     assert!(expected.into_iter().all(|name| runbooks::text(name).is_some()));
+}
+
+#[test]
+fn recorded_notes_are_translated_and_an_officers_words_are_kept() {
+    for note in dossier(1).possible_notes().into_iter().chain([warifu_application::Verdict::another_person()]) {
+        assert!(japanese_text(&notes::shown(Language::Japanese, note.as_str())).contains("申請"), "{note}");
+        assert_eq!(notes::shown(Language::English, note.as_str()), note.as_str());
+    }
+    assert_eq!(notes::shown(Language::Japanese, "revocation ordered: 退職"), "失効の理由：退職");
+    let forged = "an application was refused, and its binding 0123456789ab by mistake is void";
+    assert_eq!(notes::shown(Language::Japanese, forged), forged);
 }

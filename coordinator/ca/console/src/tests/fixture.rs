@@ -18,7 +18,7 @@ use warifu_client::connection::Connection;
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
 use warifu_desk::facts::Fallback;
-use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow, HolderRow};
 use warifu_protocol::{
     Blob, InboxCommand, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, ObjectVersion, OfficerRole,
     OfficerSignature, OrderCommand, Posting, Sha256,
@@ -47,6 +47,8 @@ pub(super) struct Script {
     /// If set, the entries lie this far apart, and each is a page of its own.
     pub(super) changes_per_entry: Option<u64>,
     pub(super) inbox_reads: usize,
+    /// The answer to every lookup.
+    pub(super) holder: Option<HolderRow>,
 }
 
 /// The console of the operator `desk-1`.
@@ -220,7 +222,7 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
             DirectoryQuery::EndingCards { .. } => {
                 DirectoryAnswer::EndingCards { rows: Vec::new(), next: Some(Blob(vec![1])) }
             }
-            _ => DirectoryAnswer::Found(vec![Vec::new()]),
+            _ => DirectoryAnswer::Found(vec![Vec::from_iter(script.lock().holder.clone())]),
         })
     };
     let routes = Router::new()

@@ -3,4 +3,7 @@
 mod approval;
 mod fixture;
 mod guards;
+mod japanese;
 mod long_lists;
+
+pub(crate) use japanese::japanese_text;

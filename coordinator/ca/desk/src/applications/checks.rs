@@ -6,7 +6,7 @@ use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, 
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text};
-use warifu_protocol::{InboxState, OrderCommand};
+use warifu_protocol::OrderCommand;
 
 use super::outcome::{LeftOut, about};
 use crate::inbox::Item;
@@ -61,16 +61,22 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
         let is_refused = matches!(dossier.standing.stage, Stage::Withdrawal | Stage::Refused);
         let reason =
             if is_refused { Some(dossier.standing.text()) } else { dossier.findings.hold.as_ref().map(Hold::text) };
-        held.extend(reason.map(|reason| (places(dossier), about(dossier, reason).en)));
+        held.extend(reason.map(|reason| (places(dossier), about(dossier, reason))));
     }
     for credential in
         decided.damaged_credentials.iter().filter(|id| running.iter().all(|one| one.standing.credential != **id))
     {
         let places = orders.get(credential).into_iter().flatten().map(|(place, _)| *place).collect();
-        held.push((places, "the registrar's record of its application is damaged".to_owned()));
+        held.push((
+            places,
+            Text::new(
+                "登録局にある申請の記録が壊れています。運用担当者に連絡してください。",
+                "the registrar's record of its application is damaged",
+            ),
+        ));
     }
     for (places, reason) in held {
-        places.into_iter().for_each(|place| items[place].state = InboxState::Blocked { reason: reason.clone() });
+        places.into_iter().for_each(|place| items[place].block(reason.clone()));
     }
     Ok(running)
 }

@@ -46,18 +46,28 @@ pub enum ApplicationError {
 }
 
 impl Explain for ApplicationError {
-    fn japanese(&self) -> Option<String> {
-        Some(match self {
-            Self::Registrar(error) => error.japanese()?,
-            Self::Order(error) => error.japanese()?,
-            Self::Facts(error) => error.japanese()?,
+    fn japanese(&self) -> String {
+        match self {
+            Self::Registrar(error) => error.japanese(),
+            Self::Order(error) => error.japanese(),
+            Self::Facts(error) => error.japanese(),
             Self::CheckNeeded { id, doubts } => {
                 format!("申請 {id} は、受理の前に人の確認が必要です（{}）。", doubts.ja)
             }
             Self::Closed { id, .. } => format!("申請 {id} は、すでに完了しているか、却下されています。"),
-            Self::Blocked { id, reason } => format!("申請 {id} は受理できません。{}", reason.japanese()?),
-            _ => return None,
-        })
+            Self::Blocked { id, reason } => format!("申請 {id} は受理できません。{}", reason.japanese()),
+            Self::Key(error) => error.japanese(),
+            Self::NoOtherHolder { id } => format!(
+                "申請 {id} には、番号だけが同じ加入者はいません。理由を入力して却下してください。\
+                 申請者の資格で別人が登録されている場合は、\
+                 再申請の前にセキュリティ責任者がその鍵を廃棄してください。"
+            ),
+            Self::OtherTerms { .. } | Self::Dealer { .. } => {
+                "登録局が求める鍵の種類か生成者を、この端末の設定では認められません。セキュリティ責任者に、\
+                 両方の [keys] の確認を依頼してください。"
+                    .to_owned()
+            }
+        }
     }
 }
 

@@ -1,30 +1,36 @@
 //! The line on which an officer reads why an application is carried out or withdrawn.
 
-use warifu_application::{Dossier, Verdict};
+use warifu_application::{Application, Dossier, Verdict};
+use warifu_pages::{Language, Text, notes, text};
 
-pub(super) fn ground(dossier: &Dossier) -> String {
-    let application = &dossier.application;
-    let mut parts = vec![format!(
-        "application {}: {} ({}), {} {}",
-        dossier.short_id(),
-        application.name,
-        application.latin_name,
-        application.licence,
-        application.registration_number
+pub(super) fn ground(dossier: &Dossier) -> Text {
+    let Application { name, latin_name, licence, registration_number: number, .. } = &dossier.application;
+    let (id, title) = (dossier.short_id(), licence.texts().0);
+    let mut parts = vec![text!(
+        "申請 {id}：{name}（{latin_name}）、{title} {number}",
+        "application {id}: {name} ({latin_name}), {licence} {number}"
     )];
     if !dossier.doubts.is_empty() {
         let identity = &dossier.signer.identity;
-        let name = identity.name.as_deref().or(identity.latin_name.as_deref());
-        parts.push(format!("signed by {}", name.unwrap_or("a certificate without a name")));
+        parts.push(match identity.name.as_deref().or(identity.latin_name.as_deref()) {
+            Some(name) => text!("署名者は {name}", "signed by {name}"),
+            None => text!("署名者の証明書に氏名がありません", "signed by a certificate without a name"),
+        });
     }
-    parts.extend(dossier.doubts.iter().map(|doubt| format!("CHECK: {}", doubt.texts().1)));
+    parts.extend(dossier.doubts.iter().map(|doubt| doubt.texts()).map(|(ja, en)| text!("要確認：{ja}", "CHECK: {en}")));
     for signed in &dossier.decisions {
         let officer = &signed.decision.officer;
         parts.push(match &signed.decision.verdict {
-            Verdict::Accept { checked: None } => format!("accepted by {officer}"),
-            Verdict::Accept { checked: Some(words) } => format!("accepted by {officer}: {words}"),
-            Verdict::Refuse { reason } => format!("REFUSED by {officer}: {reason}"),
+            Verdict::Accept { checked: None } => text!("{officer} が受理", "accepted by {officer}"),
+            Verdict::Accept { checked: Some(words) } => {
+                text!("{officer} が受理：{words}", "accepted by {officer}: {words}")
+            }
+            Verdict::Refuse { reason } => {
+                let shown = notes::shown(Language::Japanese, reason.as_str());
+                text!("{officer} が却下：{shown}", "REFUSED by {officer}: {reason}")
+            }
         });
     }
-    parts.join("; ")
+    let (ja, en): (Vec<_>, Vec<_>) = parts.into_iter().map(|part| (part.ja, part.en)).unzip();
+    Text::new(ja.join("／"), en.join("; "))
 }

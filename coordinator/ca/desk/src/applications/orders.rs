@@ -6,6 +6,7 @@ use warifu_application::{Dossier, Leftover, Stage, Task};
 use warifu_facts::applications::{
     Changes, Need, Obstacle, cards, carries_out, credentials_of, has_licence, is_cluster_clear, orders_for,
 };
+use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -34,7 +35,7 @@ pub(super) struct Agenda {
     /// Items to decline, with the reason.
     pub(super) declined: BTreeMap<Sha256, (Item, &'static str)>,
     /// One line for each application that was accepted earlier or has doubts.
-    pub(super) grounds: Vec<String>,
+    pub(super) grounds: Vec<Text>,
     /// The applications that wait for somebody else, by the reason in English and Japanese.
     pub(super) waiting: BTreeMap<(String, String), BTreeSet<String>>,
 }
@@ -82,12 +83,6 @@ pub(super) struct Planner<'a> {
     agenda: Agenda,
 }
 
-/// The reason with which the orders of a refused application are declined. Other applications of the same order for keys
-/// are not held up by it.
-pub(super) const APPLICATION_REFUSED: &str = "an application of this order was refused";
-/// Likewise, for an order for keys that is written again without the application.
-pub(super) const APPLICATION_HELD: &str = "an application of this order cannot go on";
-
 fn enrolments_of(item: &Item) -> Option<&[Enrolment]> {
     item.command()?.ordered_keys()
 }
@@ -95,16 +90,6 @@ fn enrolments_of(item: &Item) -> Option<&[Enrolment]> {
 /// Returns true if an item is an open order that carries the application out.
 fn is_for(item: &Item, dossier: &Dossier) -> bool {
     item.state.is_open() && item.command().is_some_and(|command| carries_out(command, dossier))
-}
-
-fn status(item: &Item) -> Text {
-    let japanese = match &item.state {
-        InboxState::Waiting => "ほかの担当者の承認を待っています".to_owned(),
-        InboxState::Dealing { dealer, .. } => format!("{dealer} による鍵の配布を待っています"),
-        InboxState::Declined { by, reason } => format!("{by} が指示を却下しました（{reason}）"),
-        _ => item.status(),
-    };
-    Text::new(japanese, item.status())
 }
 
 fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Request {
@@ -225,10 +210,10 @@ impl<'a> Planner<'a> {
         items()
             .filter(|item| item.posted_at == latest)
             .find(|item| matches!(&item.state, InboxState::Declined { reason, .. } if is_objection(item, reason)))
-            .map(status)
+            .map(|item| item.order_status().text())
             .map(|Text { ja, en }| {
                 text!(
-                    "{ja}。申請を却下するか、申請を指定して進めてください。",
+                    "{ja}申請を却下するか、申請を指定して進めてください。",
                     "{en}; refuse the application, or name it to order again"
                 )
             })
@@ -282,11 +267,11 @@ impl<'a> Planner<'a> {
                     {
                         enrolments.extend(wanted.get(&dossier.standing.credential).cloned());
                     } else {
-                        let Text { ja, en } = status(item);
+                        let Text { ja, en } = item.order_status().text();
                         self.wait(
                             dossier,
                             text!(
-                                "ほかの加入者か別の名義を含む指示があります（{ja}）。",
+                                "ほかの加入者か別の名義を含む指示があります。{ja}",
                                 "an order for more holders or another subject {en}"
                             ),
                         );
@@ -378,7 +363,7 @@ impl<'a> Planner<'a> {
 
     fn join(&mut self, dossier: &Dossier, item: &Item) {
         if !item.waits_for(self.officer) {
-            self.wait(dossier, status(item));
+            self.wait(dossier, item.order_status().text());
         } else if self.agenda.own.iter().all(|own| own.digest != item.digest) {
             self.agenda.own.push(item.clone());
         }

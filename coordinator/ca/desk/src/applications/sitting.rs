@@ -8,13 +8,14 @@ use warifu_application::{Dossier, Doubt, Leftover, RegistrarError, SignedDecisio
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_facts::applications::{Need, Obstacle};
+use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
 use super::checks::change;
 use super::error::ApplicationError;
 use super::grounds::ground;
-use super::orders::{APPLICATION_HELD, APPLICATION_REFUSED, Agenda, Planner, Selection};
+use super::orders::{Agenda, Planner, Selection};
 use super::outcome::{LeftOut, Outcome, about};
 use super::parts::Part;
 use super::registrar::Registrar;
@@ -237,10 +238,10 @@ impl Sitting {
         progress: &dyn Progress,
     ) -> Result<Self, ApplicationError> {
         let (Terms { suite, at_sites, .. }, keys_until) = (registrar.terms().await?, began + KEYS_DEADLINE);
-        let activity = Activity::start(progress, "reading the applications");
+        let activity = Activity::start(progress, &text!("申請を読み込んでいます", "reading the applications"));
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
         let stored = part.read(&registrar.client, &Stage::RUNNING).await?;
-        stored.warnings().for_each(|warning| progress.warn(&warning.en));
+        stored.warnings().for_each(|warning| progress.warn(&warning));
         registrar.client.check(&stored.applications).await?;
         let dossiers = loop {
             let dossiers = part.read(&registrar.client, &Stage::DECIDED).await?.applications;
@@ -257,9 +258,12 @@ impl Sitting {
                 break dossiers;
             }
             activity.update(&if keys > 0 {
-                format!("waiting for {keys} key(s) from the sites")
+                text!("拠点が鍵を生成しています（残り {keys} 本）", "waiting for {keys} key(s) from the sites")
             } else {
-                format!("waiting for {coming} certificate(s) from the CA")
+                text!(
+                    "認証局の証明書を待っています（残り {coming} 件）",
+                    "waiting for {coming} certificate(s) from the CA"
+                )
             });
             tokio::time::sleep((PAUSE_PER_APPLICATION * dossiers.len() as u32).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         };
@@ -309,7 +313,7 @@ impl Sitting {
     /// Describes the applications that were accepted earlier or have doubts, with the accepting officer's word. It is
     /// empty if there is nothing to sign.
     #[must_use]
-    pub fn grounds(&self) -> Vec<String> {
+    pub fn grounds(&self) -> Vec<Text> {
         if self.is_empty() { Vec::new() } else { self.agenda.grounds.clone() }
     }
 
@@ -382,10 +386,14 @@ impl Sitting {
 
     /// Returns the applications whose decisions the registrar has rejected.
     async fn record(&self, key: &OfficerKey, progress: &dyn Progress) -> Result<Vec<LeftOut>, ApplicationError> {
-        let (activity, mut rejected) = (Activity::start(progress, "recording the decisions"), Vec::new());
+        let (activity, mut rejected) =
+            (Activity::start(progress, &text!("判断を記録しています", "recording the decisions")), Vec::new());
         for (done, dossier) in self.dossiers.iter().enumerate() {
             let Some(verdict) = self.verdicts.get(&dossier.id()) else { continue };
-            activity.update(&format!("{done} of {} decisions recorded", self.dossiers.len()));
+            activity.update(&Text::new(
+                format!("判断を記録しています（{done} 件済み）"),
+                format!("{done} of {} decisions recorded", self.dossiers.len()),
+            ));
             let signed =
                 SignedDecision::new(self.inbox.desk().cluster.cluster, dossier.id(), verdict.clone(), key, now())?;
             match self.registrar.client.decide(&signed).await {

@@ -9,6 +9,7 @@ use warifu_archive::{Archive, AuditLog as _, StoreArchive};
 use warifu_client::error::chain;
 use warifu_core::audit::{open_cosigned, verify_consistency};
 use warifu_core::registry::MemoryStore;
+use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, Gap};
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::{ClusterRecord, CredentialId, Genesis, LogId, NodeId};
@@ -52,7 +53,7 @@ impl Copies {
     ) -> Result<(Self, Revisions), AuditError> {
         let (genesis, copies) = (genesis.clone(), copies.to_vec());
         let (opened, revisions) = blocking(move || Self::read(&genesis, &copies)).await?;
-        let activity = Activity::start(progress, "indexing the archive");
+        let activity = Activity::start(progress, &text!("アーカイブの索引を作成しています", "indexing the archive"));
         for CopiedLog { indexed, .. } in &opened.logs {
             loop {
                 let log = Arc::clone(indexed);
@@ -61,9 +62,10 @@ impl Copies {
                 };
                 match blocking(step).await? {
                     (true, _) => break,
-                    (false, done) => {
-                        activity.update(&format!("indexing the archive of {}: {done} entries", indexed.id()))
-                    }
+                    (false, done) => activity.update(&Text::new(
+                        format!("アーカイブの索引を作成しています（{done} 件）"),
+                        format!("indexing the archive of {}: {done} entries", indexed.id()),
+                    )),
                 }
             }
         }

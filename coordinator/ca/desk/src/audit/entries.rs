@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use warifu_core::audit::verify_inclusion;
+use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{
     AuditCall, AuditReply, Cursor, Filter, Gap, Labels, PAGE_ROWS_MAX, Page, Record, Records, Row, kind_of,
 };
@@ -220,7 +221,7 @@ impl Auditor {
         if filter.from.zip(filter.to).is_some_and(|(from, to)| from >= to) {
             return Err(AuditError::EmptyPeriod);
         }
-        let activity = Activity::start(progress, "searching the audit logs");
+        let activity = Activity::start(progress, &text!("監査ログを検索しています", "searching the audit logs"));
         let (mut paging, mut after, mut nodes) = (Paging::new(filter, limit.max(1)), Vec::new(), nodes.to_vec());
         let limit = u32::try_from(limit).unwrap_or(u32::MAX).clamp(1, PAGE_ROWS_MAX);
         let start = Instant::now();
@@ -261,7 +262,10 @@ impl Auditor {
             }
             nodes = after.iter().map(|(log, _)| log.node).collect();
             nodes.dedup();
-            activity.update(&format!("searching the audit logs: {} entries", paging.entries.len()));
+            activity.update(&Text::new(
+                "監査ログを検索しています",
+                format!("searching the audit logs: {} entries", paging.entries.len()),
+            ));
         }
         let Paging { logs, tally, mut entries, unknown, .. } = paging;
         entries.sort_by_key(|found| (found.entry.at, found.log, found.position));

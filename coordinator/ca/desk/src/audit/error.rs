@@ -55,7 +55,36 @@ pub enum AuditError {
     Api(#[from] ApiError),
 }
 
-impl warifu_pages::Explain for AuditError {}
+impl warifu_pages::Explain for AuditError {
+    fn japanese(&self) -> String {
+        match self {
+            Self::Refused(AuditRefusal::Refused(refusal)) => refusal.japanese(),
+            Self::Refused(AuditRefusal::Forbidden { .. }) => "この照会を行う権限がありません。".to_owned(),
+            Self::Refused(AuditRefusal::Expired { .. }) => {
+                "照会の許可が有効期間外です。時計を確認して、許可し直してください。".to_owned()
+            }
+            Self::Refused(_) | Self::NobodyHeard(_) => {
+                "拠点が照会に応じません。数分後にやり直し、続く場合は運用担当者に連絡してください。".to_owned()
+            }
+            Self::CoordinatorOutdated => {
+                "コーディネーターが古いため、照会できません。運用担当者に更新を依頼してください。".to_owned()
+            }
+            Self::Roster(_) | Self::ArchivedRoster(_) => {
+                "名簿がジェネシスと合いません。セキュリティ責任者に報告してください。".to_owned()
+            }
+            Self::NeedsCluster => "この操作には、稼働中のクラスターが必要です。".to_owned(),
+            Self::Archive { .. } | Self::Index(_) => {
+                "アーカイブの写しを使用できません。拠点から取得し直してください。".to_owned()
+            }
+            Self::CopyRefused { .. } => "このアーカイブの写しは信頼できません。入手元を確認してください。".to_owned(),
+            Self::EmptyPeriod => "終了日は、開始日以降にしてください。".to_owned(),
+            Self::Card(_) => "カードを使用できません。カードと暗証番号を確認してください。".to_owned(),
+            Self::ServedRoster(error) => error.japanese(),
+            Self::Key(error) => error.japanese(),
+            Self::Api(error) => error.japanese(),
+        }
+    }
+}
 
 impl AuditError {
     /// Classifies the error.

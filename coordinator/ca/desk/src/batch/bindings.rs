@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
-use warifu_pages::Explain as _;
+use warifu_pages::{Detail, Explain as _, Language, glossary, text};
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -38,9 +38,12 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
             if row.kanji.is_some() {
                 line.name = format!("{} ({})", row.name(), row.subject.common_name());
             }
-            let notice =
-                if matches!(order.0.body.command, OrderCommand::BindWithNotice { .. }) { " WITH NOTICE" } else { "" };
-            line.action = format!("bind the {}{notice}", card_kind(kind));
+            let (ja, en) = (glossary::card(Language::Japanese, kind), card_kind(kind));
+            line.action = if matches!(order.0.body.command, OrderCommand::BindWithNotice { .. }) {
+                text!("{ja}を予告付きでひも付け", "bind the {en} WITH NOTICE")
+            } else {
+                text!("{ja}をひも付け", "bind the {en}")
+            };
             if [&row.cards, &row.suspended_cards, &row.pending_cards].iter().any(|cards| cards.contains(&card)) {
                 return Ok(Changes::default());
             }
@@ -66,7 +69,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
 
 /// Reads an order that binds a card, and verifies the card's signature.
 pub(super) fn read(draft: &Draft<'_>, bytes: &[u8]) -> Result<(OrderFile, Binding), Reason> {
-    let order = OrderFile::parse(bytes).map_err(|reason| Reason::NoOrderFile { reason })?;
+    let order = OrderFile::parse(bytes).map_err(|reason| Reason::NoOrderFile { reason: Detail(reason) })?;
     let (OrderCommand::BindAuthenticator { binding, certificate, card_signature, .. }
     | OrderCommand::BindWithNotice { binding, certificate, card_signature, .. }) = &order.0.body.command
     else {

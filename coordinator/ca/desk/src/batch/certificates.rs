@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::parse_certificates;
-use warifu_pages::Explain as _;
+use warifu_pages::{Detail, Explain as _, Text, text};
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -36,7 +36,7 @@ pub(super) async fn plan(
     let mut found: Vec<(Line, Result<Certificate, Reason>)> = Vec::new();
     for Input { name, bytes } in files {
         match parse_certificates(bytes) {
-            Err(reason) => found.push((Line::of(name), Err(Reason::Certificate { reason }))),
+            Err(reason) => found.push((Line::of(name), Err(Reason::NoCertificate { reason: Detail(reason) }))),
             Ok(all) => {
                 let (of_cas, of_holders): (Vec<_>, Vec<_>) = all.into_iter().partition(Certificate::is_ca);
                 authorities.extend(of_cas);
@@ -63,7 +63,8 @@ pub(super) async fn plan(
     for ((mut line, certificate), id) in found.into_iter().zip(ids) {
         let row = id.and_then(|_| rows.next()?.pop());
         let changes = certificate.and_then(|certificate| {
-            line.action = format!("install the certificate, valid until {} JST", japan_time(certificate.not_after()));
+            let ends = japan_time(certificate.not_after());
+            line.action = text!("証明書を登録（{ends} まで有効）", "install the certificate, valid until {ends} JST");
             line.name = certificate.subject().common_name().unwrap_or_default().to_owned();
             let row = row.ok_or(Reason::KeyUnknown)?;
             line.identify(&row);
@@ -115,7 +116,7 @@ pub(super) fn changes(
         SigningCertificateError::Path {
             source: PathError::NoAnchor { issuer, .. } | PathError::NoIssuer { issuer, .. },
         } => Reason::IssuerUnknown { issuer },
-        error => Reason::Certificate { reason: chain(&error) },
+        error => Reason::Certificate { reason: Text::new(japanese(&error), chain(&error)) },
     })?;
     let command = OrderCommand::InstallCertificate {
         credential: row.credential,
@@ -123,4 +124,17 @@ pub(super) fn changes(
         intermediates: checked.path.intermediate().map(|authority| Blob::from(authority.der())).into_iter().collect(),
     };
     Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
+}
+
+const fn japanese(error: &SigningCertificateError) -> &'static str {
+    use SigningCertificateError as Error;
+
+    match error {
+        Error::KeyKind { .. } | Error::OtherKey => "加入者の鍵と異なります",
+        Error::Subject { .. } | Error::OtherSubject => "名義が正しくありません",
+        Error::HcRole { .. } | Error::NoHcRole => "資格を示す hcRole が正しくありません",
+        Error::Path { source: PathError::Expired { .. } } => "有効期限が過ぎています",
+        Error::Path { source: PathError::NotYetValid { .. } } => "有効期間が始まっていません",
+        Error::Path { .. } => "用途、ポリシー、発行者の署名のどれかが正しくありません",
+    }
 }

@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 use futures::stream::{self, StreamExt as _};
 use warifu_client::error::ErrorKind;
 use warifu_client::files::pem;
-use warifu_pages::Explain as _;
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::CredentialId;
 use warifu_protocol::directory::{HolderRow, LOOKUP_KEYS_MAX, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -37,7 +36,7 @@ pub async fn plan_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> R
     let plan = |Selected { mut line, row, .. }| {
         if let Some(row) = row {
             let name = file_of(&line);
-            line.action = format!("write {name}");
+            line.action = text!("{name} を書き出し", "write {name}");
             match existing.get(&name) {
                 _ if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) => {
                     line.refuse(&Reason::State { state: row.state });
@@ -71,14 +70,14 @@ pub async fn fetch_csrs(
             other => calls.extend(other.map(|credential| fetch(sites, place, credential, keys.remove(&credential)))),
         }
     }
-    let mut counter = Counter::start(progress, "CSRs signed", calls.len());
+    let mut counter = Counter::start(progress, text!("CSR に署名しました", "CSRs signed"), calls.len());
     let mut answers = stream::iter(calls).buffer_unordered(AT_ONCE);
     while let Some((place, answer)) = answers.next().await {
         let line = &mut lines[place];
         let is_unreachable = answer.as_ref().is_err_and(FactsError::is_offline);
         (line.status, line.detail) = match answer.map(|pem| save(Input { name: file_of(line), bytes: pem.into() })) {
             Ok(Ok(())) => (Status::Done, Text::default()),
-            Ok(Err(reason)) => (Status::Failed, Text::untranslated(reason)),
+            Ok(Err(reason)) => (Status::Failed, Text::new("ファイルを保存できません。", reason)),
             Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),
             Err(error) => (Status::Failed, error.text()),
         };

@@ -1,6 +1,7 @@
 //! The orders of a batch, while its lines are checked.
 
 use warifu_client::clock::now;
+use warifu_pages::{Explain as _, text};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
 use warifu_protocol::{Note, ObjectVersion, OrderCommand};
 
@@ -105,11 +106,13 @@ impl<'a> Draft<'a> {
     }
 }
 
-/// Reads an optional cell of free text.
-pub(super) fn optional_text(what: &'static str, cell: &str) -> Result<Option<Note>, Reason> {
+/// Reads an optional cell with a name.
+pub(super) fn optional_name(cell: &str) -> Result<Option<Note>, Reason> {
     if cell.is_empty() {
         Ok(None)
     } else {
-        cell.parse::<Note>().map(Some).map_err(|error| Reason::Text { what, rule: error.to_string() })
+        cell.parse::<Note>()
+            .map(Some)
+            .map_err(|error| Reason::Text { what: text!("名前", "name"), rule: error.text() })
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_api::ApiClient;
 use warifu_core::directory::fold;
-use warifu_pages::Explain as _;
+use warifu_pages::{Explain as _, text};
 use warifu_protocol::directory::{Lookup, ORDER_ENTRIES_MAX};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, SubjectFields};
@@ -49,7 +49,8 @@ pub async fn plan_enrolment(sites: &Sites, list: &List, is_rsa: bool) -> Result<
     }
     let mut first: BTreeMap<&Name, &ListedHolder> = BTreeMap::new();
     for (one, known) in read.holders.iter().zip(known) {
-        let (id, action) = (one.holder.to_string(), format!("enrol {}", one.subject));
+        let (id, subject) = (one.holder.to_string(), &one.subject);
+        let action = text!("登録：{subject}", "enrol {subject}");
         let mut line =
             Line { line: Some(one.line), id, name: one.subject.common_name().to_owned(), action, ..Line::of(name) };
         let known = known.into_iter().find(|row| row.state != CredentialState::Destroyed);

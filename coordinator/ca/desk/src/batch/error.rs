@@ -49,21 +49,23 @@ pub enum BatchError {
 }
 
 impl Explain for BatchError {
-    fn japanese(&self) -> Option<String> {
-        Some(match self {
-            Self::Directory(error) => error.japanese()?,
-            Self::Facts(error) => error.japanese()?,
-            Self::Order(error) => error.japanese()?,
-            Self::Api(error) => error.japanese()?,
-            Self::List { name, source } => format!("「{name}」を読めません。{}", source.japanese()?),
+    fn japanese(&self) -> String {
+        match self {
+            Self::Directory(error) => error.japanese(),
+            Self::Facts(error) => error.japanese(),
+            Self::Order(error) => error.japanese(),
+            Self::Api(error) => error.japanese(),
+            Self::List { name, source } => format!("「{name}」を読めません。{}", source.japanese()),
             Self::Empty { name, .. } => format!("「{name}」には、処理できる内容がありません。"),
-            Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()?),
+            Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()),
             Self::TooLong { max } => format!("{max} 行を超えています。ファイルを分けてください。"),
             Self::CannotGenerate(note) => {
-                format!("新しい鍵を生成できないおそれがあるため、鍵を交換しません。{}", note.japanese()?)
+                format!("新しい鍵を生成できないおそれがあるため、鍵を交換しません。{}", note.japanese())
             }
-            Self::File(_) | Self::Connection(_) | Self::ApprovalsApart => return None,
-        })
+            Self::ApprovalsApart => "鍵の交換は、すべての承認をそろえて一度に実行してください。".to_owned(),
+            Self::File(error) => error.japanese(),
+            Self::Connection(error) => error.japanese(),
+        }
     }
 }
 

@@ -24,7 +24,8 @@ pub struct Line {
     pub name: String,
     pub credential: Option<CredentialId>,
     /// The change that the line asks for.
-    pub action: String,
+    #[serde(serialize_with = "in_english")]
+    pub action: Text,
     pub status: Status,
     /// The reason for the status, or a warning.
     #[serde(serialize_with = "in_english")]
@@ -72,7 +73,7 @@ impl Line {
             id: String::new(),
             name: String::new(),
             credential: None,
-            action: String::new(),
+            action: Text::default(),
             status: Status::Planned,
             detail: Text::default(),
             orders: Vec::new(),
@@ -122,7 +123,7 @@ impl Tabular for Line {
 
     fn cells(&self) -> Vec<String> {
         let Self { id, name, action, status, detail, .. } = self;
-        vec![self.place(), id.clone(), name.clone(), action.clone(), status.to_string(), detail.en.clone()]
+        vec![self.place(), id.clone(), name.clone(), action.en.clone(), status.to_string(), detail.en.clone()]
     }
 }
 

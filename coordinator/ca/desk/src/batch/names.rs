@@ -1,11 +1,12 @@
 //! Holders' names in kanji and kana.
 
 use warifu_core::directory::fold;
+use warifu_pages::text;
 use warifu_protocol::CredentialId;
 use warifu_protocol::directory::Naming;
 
 use super::columns::{HOLDER, KANA, KANJI};
-use super::draft::{Changes, Draft, optional_text};
+use super::draft::{Changes, Draft, optional_name};
 use super::error::BatchError;
 use super::input::List;
 use super::reason::Reason;
@@ -20,7 +21,8 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Re
             draft.add_settled(line);
             continue;
         };
-        line.action = format!("record the name {kanji} {kana}").trim_end().to_owned();
+        let names = format!(" {kanji} {kana}").trim_end().to_owned();
+        line.action = text!("氏名を記録{names}", "record the name{names}");
         // Certificates separate the parts of a name with a full-width space, which a list's cell has lost.
         let has = |known: &Option<String>, new: &str| {
             new.is_empty() || known.as_ref().is_some_and(|known| known.replace('\u{3000}', " ") == new)
@@ -37,7 +39,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Re
 
 /// Returns the names of two cells. A cell in Latin letters is ignored, because the subject has that name.
 pub(super) fn naming(credential: CredentialId, kanji: &str, kana: &str) -> Result<Option<Naming>, Reason> {
-    let japanese = |cell: &str| if fold(cell).is_ascii() { Ok(None) } else { optional_text("name", cell) };
+    let japanese = |cell: &str| if fold(cell).is_ascii() { Ok(None) } else { optional_name(cell) };
     let (kanji, kana) = (japanese(kanji)?, japanese(kana)?);
     Ok((kanji.is_some() || kana.is_some()).then_some(Naming::Holder { credential, kanji, kana }))
 }

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::str::FromStr;
 
+use warifu_pages::{Detail, text};
 use warifu_protocol::directory::{FacilityRow, Naming, TerminalRow};
 use warifu_protocol::{Name, Note, ObjectVersion, OrderCommand, PublicKey, TerminalId};
 use warifu_sheet::SheetRow;
 
 use super::columns::{FACILITY, FACILITY_NAME, TERMINAL, TERMINAL_FACILITY, TERMINAL_KEY, TERMINAL_NAME};
-use super::draft::{Changes, Draft, optional_text};
+use super::draft::{Changes, Draft, optional_name};
 use super::error::BatchError;
 use super::input::List;
 use super::line::Line;
@@ -31,7 +32,7 @@ pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: 
             draft.add_settled(line);
             continue;
         };
-        (line.name, line.action) = (row.values[1].clone(), "enrol the facility".to_owned());
+        (line.name, line.action) = (row.values[1].clone(), text!("施設を登録", "enrol the facility"));
         let is_new = line.id.parse().is_ok_and(|id: Name| !known.contains_key(&id));
         let is_short = is_new && line.id.len() == CODE_DIGITS - 1 && line.id.bytes().all(|byte| byte.is_ascii_digit());
         let changes = if has_codes && !has_digit(row) {
@@ -78,8 +79,8 @@ pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &
             continue;
         };
         let facility = parse("", &values[2]).ok().and_then(|id: Name| facilities.get(&id)?.name.clone());
-        line.action =
-            format!("enrol the terminal at {} {}", values[2], facility.unwrap_or_default()).trim_end().to_owned();
+        let at = format!(" {} {}", values[2], facility.unwrap_or_default()).trim_end().to_owned();
+        line.action = text!("端末を登録：施設{at}", "enrol the terminal at{at}");
         line.name.clone_from(&values[3]);
         let changes = terminal_changes(draft, values, &known, &facilities).and_then(|changes| {
             match keys.insert(values[1].to_ascii_lowercase(), line.mention()) {
@@ -124,7 +125,8 @@ pub(super) fn terminal_changes(
 }
 
 pub(super) async fn plan_end(draft: &mut Draft<'_>, sites: &Sites, facility: Name) -> Result<(), BatchError> {
-    let mut line = Line { id: facility.to_string(), action: "END the facility".to_owned(), ..Line::of("") };
+    let mut line =
+        Line { id: facility.to_string(), action: text!("施設を廃止", "END the facility"), ..Line::of("") };
     let found = sites.facilities(std::slice::from_ref(&facility)).await?.pop();
     let changes = found.ok_or_else(|| Reason::FacilityUnknown { facility: facility.clone() }).map(|row| {
         line.name = row.name.clone().unwrap_or_default();
@@ -167,13 +169,13 @@ async fn facilities<const N: usize>(
 }
 
 fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, Reason> {
-    Ok(optional_text("name", cell)?.filter(|name| known != Some(name.as_str())))
+    Ok(optional_name(cell)?.filter(|name| known != Some(name.as_str())))
 }
 
 fn parse<T: FromStr<Err: Display>>(what: &'static str, cell: &str) -> Result<T, Reason> {
     cell.to_ascii_lowercase().parse::<T>().map_err(|error| Reason::Value {
         what,
         value: cell.to_owned(),
-        rule: error.to_string(),
+        rule: Detail(error.to_string()),
     })
 }

@@ -1,6 +1,6 @@
 //! The reasons for the status of a line.
 
-use warifu_pages::{Text, messages};
+use warifu_pages::{Detail, Text, messages};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name};
 
@@ -55,8 +55,8 @@ messages! {
         SecondCard { earlier: Mention } =>
             "{earlier}が、この加入者に別のカードをひも付けます。1 枚ずつ処理してください。",
             "{earlier} binds another card of this holder: bind one at a time";
-        NoOrderFile { reason: String } =>
-            "指示のファイルではありません（{reason}）。",
+        NoOrderFile { reason: Detail } =>
+            "指示のファイルではありません{reason}。カードが署名したひも付けのファイルを選んでください。",
             "it is not an order file: {reason}";
         NoBinding =>
             "カードをひも付ける指示ではありません。",
@@ -91,8 +91,11 @@ messages! {
         IssuerUnknown { issuer: String } =>
             "発行者「{issuer}」は、信頼する認証局にありません。中間認証局の証明書を追加するか、最新の名簿を使ってください。",
             "its issuer `{issuer}` is not pinned: add the intermediate CA's certificate, or use the current roster";
-        Certificate { reason: String } =>
-            "この証明書は使用できません（{reason}）。",
+        NoCertificate { reason: Detail } =>
+            "証明書として読めません{reason}。認証局が発行した PEM、DER、PKCS#7 のファイルを選んでください。",
+            "{reason}";
+        Certificate { reason: Text } =>
+            "この証明書は使用できません（{reason}）。発行元に確認してください。",
             "{reason}";
         OtherCsr { name: String } =>
             "{name} がすでにありますが、この加入者の現在の CSR ではありません。削除してください。",
@@ -100,11 +103,11 @@ messages! {
         NoName =>
             "漢字の氏名も、かなの氏名もありません。",
             "the line has no name in kanji or kana";
-        Text { what: &'static str, rule: String } =>
-            "「{what}」の内容は登録できません（{rule}）。",
+        Text { what: Text, rule: Text } =>
+            "「{what}」の内容は登録できません。{rule}",
             "the {what} is refused: {rule}";
-        Value { what: &'static str, value: String, rule: String } =>
-            "{what} の「{value}」は正しくありません（{rule}）。",
+        Value { what: &'static str, value: String, rule: Detail } =>
+            "{what} の「{value}」は形式が正しくありません{rule}。元の値を半角のまま写してください。",
             "the {what} `{value}` is refused: {rule}";
         LooksLikeHeader =>
             "表題か見出しの行のようです。ID の列の名前を「facility」にしてください。",

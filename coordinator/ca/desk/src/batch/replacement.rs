@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_client::clock::now;
-use warifu_pages::{Explain as _, Text};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::generation::QUEUE_KEYS_MAX;
@@ -98,8 +98,12 @@ fn replace(draft: &mut Draft<'_>, mut line: Line, row: &HolderRow, size: KeySize
     let credential = successor(row.credential);
     let enrolments = vec![Enrolment { credential, holder: row.holder.clone(), subject: row.subject.clone() }];
     let has_key = row.state != CredentialState::Destroyed;
-    line.action =
-        format!("{}queue {} as {credential}", if has_key { "DESTROY the key, and " } else { "" }, Suite::Rsa(size));
+    let suite = Suite::Rsa(size);
+    line.action = if has_key {
+        text!("鍵を廃棄して、{suite} の鍵を生成", "DESTROY the key, and queue {suite} as {credential}")
+    } else {
+        text!("{suite} の鍵を生成", "queue {suite} as {credential}")
+    };
     let [kanji, kana] = [&row.kanji, &row.kana].map(|name| name.as_deref().unwrap_or_default());
     let name = naming(credential, kanji, kana).unwrap_or_default();
     // Each holder has an order of her own, so that a key that is not destroyed holds nobody else up.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use warifu_pages::text;
 use warifu_protocol::{Blob, Name, Note};
 use warifu_threshold::rsa::KeySize;
 
@@ -44,7 +45,8 @@ impl Desk {
     /// Checks every line against the cluster, and drafts the orders for those that need a change. The cluster does not
     /// change. Invalid lines get no order, so the caller decides whether the others go ahead.
     pub async fn plan_batch(&self, request: BatchRequest, progress: &dyn Progress) -> Result<Batch, BatchError> {
-        let _activity = Activity::start(progress, "comparing the batch with the cluster");
+        let _activity =
+            Activity::start(progress, &text!("登録内容と照合しています", "comparing the batch with the cluster"));
         let (sites, mut draft) = (self.sites()?, Draft::new(self));
         match request {
             BatchRequest::Certificates { files, .. } | BatchRequest::Bindings { files } if files.len() > LINES_MAX => {

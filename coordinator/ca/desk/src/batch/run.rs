@@ -6,8 +6,7 @@ use warifu_api::StopReportState;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
-use warifu_pages::Explain as _;
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Text};
 use warifu_protocol::{OrderId, StopCommand};
 
 use super::draft::Repeat;
@@ -88,7 +87,10 @@ impl Batch {
                         id,
                         (
                             Status::Failed,
-                            Text::untranslated(format!("{refusal}; it has {}", approvals_text(&desk.cluster, order))),
+                            Text::new(
+                                refusal.japanese(),
+                                format!("{refusal}; it has {}", approvals_text(&desk.cluster, order)),
+                            ),
                         ),
                     );
                 }
@@ -129,7 +131,7 @@ fn result_of(sent: &Result<Sent, OrderError>, wait: StopWait) -> (Status, Text) 
     match sent {
         Ok(Sent { stop: Some(SentStop { report, .. }), .. }) if report.state != StopReportState::Done => {
             let is_enough = report.state == StopReportState::Draining && wait == StopWait::No;
-            (if is_enough { Status::Done } else { Status::Unknown }, Text::untranslated(stop_text(report)))
+            (if is_enough { Status::Done } else { Status::Unknown }, stop_text(report))
         }
         Ok(_) => (Status::Done, Text::default()),
         Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),

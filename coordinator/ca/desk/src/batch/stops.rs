@@ -3,6 +3,7 @@
 //! The rows come from the coordinator alone. So each stop names its holder, and no row is a reason to leave a stop out.
 
 use warifu_api::retry::patiently;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::directory::{Annotation, HolderRow};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderCommand};
@@ -37,8 +38,8 @@ pub(super) async fn plan(
             continue;
         };
         let reason = if reason.is_empty() { default_reason.map(Note::to_string).unwrap_or_default() } else { reason };
-        let verb = if stop == Stop::Revoke { "REVOKE" } else { "suspend" };
-        line.action = if reason.is_empty() { verb.to_owned() } else { format!("{verb}: {reason}") };
+        let (ja, en) = if stop == Stop::Revoke { ("失効", "REVOKE") } else { ("一時停止", "suspend") };
+        line.action = if reason.is_empty() { Text::new(ja, en) } else { text!("{ja}：{reason}", "{en}: {reason}") };
         let mut changes = changes(draft, stop, &row, is_by_holder, &reason);
         match signed.get(&row.credential) {
             Some(fact) if fact.holder == row.holder => line.identify(fact),
@@ -98,6 +99,7 @@ pub(super) fn changes(
     let has_note = !reason.is_empty() && (stop == Stop::Revoke || !has_ended(row));
     let noun = if stop == Stop::Revoke { "revocation" } else { "suspension" };
     let note = has_note.then(|| format!("{noun} ordered: {reason}").parse::<Note>());
-    let note = note.transpose().map_err(|error| Reason::Text { what: "reason", rule: error.to_string() })?;
+    let note =
+        note.transpose().map_err(|error| Reason::Text { what: text!("理由", "reason"), rule: error.text() })?;
     Ok(Changes { order: Some(order), note: note.map(|note| Annotation { credential, note }), name: None })
 }

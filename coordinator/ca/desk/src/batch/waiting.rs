@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
-use warifu_pages::Explain as _;
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
 
 use super::bindings::REMAINING_MILLIS_MIN;
@@ -40,8 +39,9 @@ impl Batch {
                         _ if awaits_destruction(&item) => Status::InInbox,
                         _ => Status::Failed,
                     };
-                    let detail = format!("{} (reference {})", item.status(), Reference::of(item.batch));
-                    (id, (status, Text::untranslated(detail)))
+                    let (Text { ja, en }, reference) = (item.order_status().text(), Reference::of(item.batch));
+                    let detail = text!("{ja}（参照番号 {reference}）", "{en} (reference {reference})");
+                    (id, (status, detail))
                 }))
             }
             Err(error) => {

@@ -123,7 +123,10 @@ mod tests {
 
     #[test]
     fn lines_with_the_same_fault_are_named_together() {
-        let fault = |line, reason: &str| LineFault { line, reason: RowFault::Missing { column: reason.to_owned() } };
+        let fault = |line, reason: &str| LineFault {
+            line,
+            reason: RowFault::Missing { column: warifu_pages::Text::alike(reason.to_owned()) },
+        };
         let faults =
             [fault(1, "a"), fault(2, "a"), fault(3, "b"), fault(4, "a"), fault(9, "c"), fault(10, "a"), fault(11, "a")];
         assert_eq!(

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
+use warifu_pages::{Text, text};
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, Sha256, SubjectFields};
 
@@ -64,7 +65,10 @@ pub async fn examine(
         if check == ClusterCheck::Required {
             return Err(error);
         }
-        progress.warn(&format!("NOT CHECKED against the cluster's credentials and CRLs: {}", chain(&error)));
+        progress.warn(&Text::new(
+            "登録内容と CRL には照合していません。",
+            format!("NOT CHECKED against the cluster's credentials and CRLs: {}", chain(&error)),
+        ));
         Ok(())
     };
     let memory = desk.sites().ok().and_then(|sites| sites.memory());
@@ -75,15 +79,18 @@ pub async fn examine(
     };
     let moduli = known_keys.moduli();
     if !moduli.is_empty() {
-        progress.note(&format!(
-            "{} imported key(s) have no hashes on this machine, and are compared by modulus",
-            moduli.len()
+        progress.note(&Text::new(
+            "ハッシュのない鍵は、公開鍵で比較します",
+            format!("{} imported key(s) have no hashes on this machine, and are compared by modulus", moduli.len()),
         ));
     }
     let KeyBatch { mut keys, mut faults, store } = files.read(holder, subject, &moduli, progress)?;
     let (shared, mut known) = (known_keys.shared_primes(&keys), Known::default());
     if let Some(online) = client.take() {
-        let _activity = Activity::start(progress, "looking for holders who have a credential already");
+        let _activity = Activity::start(
+            progress,
+            &text!("登録済みの加入者を探しています", "looking for holders who have a credential already"),
+        );
         match Known::fetch(&online, &keys, &Vec::from_iter(shared.iter().flatten().copied())).await {
             Ok(found) => (client, known) = (Some(online), found),
             Err(error) => unchecked(error.into())?,
@@ -138,7 +145,7 @@ async fn survey(
     progress: &dyn Progress,
 ) -> Result<(ApiClient, Option<Desk>), CredentialError> {
     let client = desk.connection.client()?;
-    let _activity = Activity::start(progress, "reading the cluster's public keys");
+    let _activity = Activity::start(progress, &text!("公開鍵を読み込んでいます", "reading the cluster's public keys"));
     let current = desk.refreshed().await.ok();
     keys.update(&client, current.as_ref().map(|desk| desk.cluster.revision())).await?;
     Ok((client, current))
@@ -152,11 +159,18 @@ async fn await_earlier_run(
     progress: &dyn Progress,
 ) -> Result<(), CredentialError> {
     if keys.iter().any(|key| known.is_pending(key)) {
-        progress
-            .note(&format!("an earlier run left keys unfinished; this run waits up to {GIVEN_UP_WITHIN:?} for them"));
+        progress.note(&text!(
+            "前回の配布が途中で止まっています",
+            "an earlier run left keys unfinished; this run waits up to {GIVEN_UP_WITHIN:?} for them"
+        ));
     }
-    let _activity =
-        Activity::start(progress, "waiting for the cluster to abandon the keys that an earlier run left unfinished");
+    let _activity = Activity::start(
+        progress,
+        &text!(
+            "前回の配布の取り消しを待っています",
+            "waiting for the cluster to abandon the keys that an earlier run left unfinished"
+        ),
+    );
     let until = Instant::now() + GIVEN_UP_WITHIN;
     while keys.iter().any(|key| known.is_pending(key)) && Instant::now() < until {
         tokio::time::sleep(PAUSE).await;
@@ -181,7 +195,8 @@ async fn certificate_faults(
         let check = check_certificate(key, &anchors, now());
         faults.extend(check.faults.into_iter().map(|reason| KeyFault::file(&key.source, reason)));
         match check.foreign {
-            Some(reason) if !knows_anchors => progress.warn(&format!("`{}`: {reason}", key.source.display())),
+            Some(reason) if !knows_anchors => progress
+                .warn(&Text::new("確認できない証明書があります。", format!("`{}`: {reason}", key.source.display()))),
             Some(reason) => faults.push(KeyFault::file(&key.source, reason).with(Some(Remedy::UseCurrentRoster))),
             None => {}
         }
@@ -191,7 +206,10 @@ async fn certificate_faults(
         match check_revocation(client, &lookups, now()).await {
             Ok(found) => faults.extend(found),
             // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
-            Err(error) => progress.warn(&format!("NOT CHECKED against the cluster's CRLs: {}", chain(&error))),
+            Err(error) => progress.warn(&Text::new(
+                "CRL には照合していません。",
+                format!("NOT CHECKED against the cluster's CRLs: {}", chain(&error)),
+            )),
         }
     }
     faults

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use warifu_api::{ApiClient, CredentialView, Open};
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_pages::Text;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{CredentialId, Origin, Sha256};
 
@@ -64,7 +65,10 @@ impl KnownKeys {
     /// Reads the file. Without an intact one, no key is known.
     pub(super) fn load(path: Option<PathBuf>, progress: &dyn Progress) -> Self {
         let read = path.as_deref().filter(|path| path.exists()).map(Self::read).transpose().unwrap_or_else(|error| {
-            progress.warn(&format!("the cluster's keys are read again, and compared by modulus: {}", chain(&error)));
+            progress.warn(&Text::new(
+                "公開鍵を読み込み直します。",
+                format!("the cluster's keys are read again, and compared by modulus: {}", chain(&error)),
+            ));
             None
         });
         Self { path, ..read.unwrap_or_default() }
@@ -85,7 +89,10 @@ impl KnownKeys {
         let content = postcard::to_allocvec(self).expect("maps of bytes serialize");
         let write = |()| files::replace(path, &[FORMAT, &sha256(&content), &content].concat(), MODE_SECRET);
         if let Err(error) = path.parent().map_or(Ok(()), files::make_directory).and_then(write) {
-            progress.warn(&format!("this machine cannot remember the keys for the next import: {}", chain(&error)));
+            progress.warn(&Text::new(
+                "次回のインポートのための記録を保存できません。",
+                format!("this machine cannot remember the keys for the next import: {}", chain(&error)),
+            ));
         }
     }
 

@@ -7,6 +7,7 @@ use warifu_api::retry::until_known;
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
+use warifu_pages::{Text, text};
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
     Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, OrderCommand, Posting, Reference,
@@ -208,9 +209,12 @@ impl Inbox {
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
-        let activity = Activity::start(progress, "sending to the inbox");
+        let activity = Activity::start(progress, &text!("承認箱へ送っています", "sending to the inbox"));
         for (sent, command) in commands.iter().enumerate() {
-            activity.update(&format!("sending part {} of {} to the inbox", sent + 1, commands.len()));
+            activity.update(&Text::new(
+                "承認箱へ送っています",
+                format!("sending part {} of {} to the inbox", sent + 1, commands.len()),
+            ));
             until_known(|| self.sites.client().change_inbox(command)).await.map_err(unsupported)?;
         }
         drop(activity);
@@ -247,7 +251,7 @@ impl Inbox {
     }
 
     async fn settle(&self, expected: &[Expected], progress: &dyn Progress) -> Result<Vec<Item>, OrderError> {
-        let activity = Activity::start(progress, "waiting for the nodes");
+        let activity = Activity::start(progress, &text!("拠点の応答を待っています", "waiting for the nodes"));
         let arrivals: BTreeMap<Sha256, &Arrival> = expected.iter().map(|one| (one.digest, &one.arrival)).collect();
         let has_arrived = |item: &Item| arrivals.get(&item.digest).is_some_and(|arrival| arrival.is_shown_by(item));
         let mut pending: Vec<Sha256> = expected.iter().map(|one| one.digest).collect();
@@ -271,7 +275,10 @@ impl Inbox {
             polled = if is_behind { POLLED_MIN } else { (2 * polled).min(INBOX_COMMAND_ORDERS_MAX) };
             if !settled.is_empty() {
                 pending.retain(|digest| !settled.contains(digest));
-                activity.update(&format!("{} of {} orders", expected.len() - pending.len(), expected.len()));
+                activity.update(&Text::new(
+                    "指示を適用しています",
+                    format!("{} of {} orders", expected.len() - pending.len(), expected.len()),
+                ));
                 until = Instant::now() + PROGRESS_DEADLINE;
             } else if Instant::now() >= until {
                 latest.extend(self.find(&pending).await?.into_iter().map(|item| (item.digest, item)));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use warifu_facts::applications::credentials_of;
+use warifu_pages::{Text, text};
 use warifu_protocol::{
     ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry,
     OrderCommand, OrderId, Posting, Reference, Sha256, UnixMillis, batch_of,
@@ -36,6 +37,9 @@ pub struct Item {
     /// The reasons of sites that declined to consent.
     pub objections: Vec<Objection>,
     pub state: InboxState,
+    /// See [`OrderStatus::obstacle`].
+    #[serde(skip)]
+    pub obstacle: Option<String>,
     /// The order; absent for a binding that has ended.
     #[serde(skip)]
     pub order: Option<OrderFile>,
@@ -61,6 +65,7 @@ impl Item {
             missing: Vec::new(),
             consents_missing: 0,
             objections: entry.objections,
+            obstacle: None,
             state,
             order: None,
         };
@@ -84,7 +89,7 @@ impl Item {
                     (cluster.approvals_missing(&order), cluster.consents_missing(&order));
             }
             if item.posted_by.is_none() && order.approvals.is_empty() {
-                item.state = InboxState::Blocked { reason: "no officer of the roster has signed it".to_owned() };
+                item.block(text!("名簿の担当者の署名がありません。", "no officer of the roster has signed it"));
             }
         }
         item.approved_by = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
@@ -137,7 +142,12 @@ impl Item {
             state: self.state.clone(),
             missing: self.missing.clone(),
             consents_missing: self.consents_missing,
+            obstacle: self.obstacle.clone(),
         }
+    }
+
+    pub(crate) fn block(&mut self, reason: Text) {
+        (self.state, self.obstacle) = (InboxState::Blocked { reason: reason.en }, Some(reason.ja));
     }
 }
 
@@ -172,7 +182,7 @@ pub(super) fn block_void_bindings(items: &mut [Item]) {
             item.command()
             && void.contains(binding.void_note().note.as_str())
         {
-            item.state = InboxState::Blocked { reason: "an officer has refused its application".to_owned() };
+            item.block(text!("もとになった申請は却下されています。", "an officer has refused its application"));
         }
     }
 }

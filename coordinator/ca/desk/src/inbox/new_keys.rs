@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
+use warifu_pages::{Text, text};
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{Enrolment, InboxState, ObjectVersion, OrderCommand, OrderId, Reference};
 use warifu_threshold::rsa::KeySize;
@@ -77,11 +78,18 @@ impl Inbox {
             } else if Instant::now() < until {
                 if tried.is_empty() && !std::mem::replace(&mut is_explained, true) {
                     let seconds = DEALING_MILLIS_MAX / 1000;
-                    progress.note(&format!(
+                    progress.note(&text!(
+                        "前回の配布が残っています。開始の {seconds} 秒後に取り消されます",
                         "an earlier dealing is still open; the nodes give it up {seconds} s after it began"
                     ));
                 }
-                let _activity = Activity::start(progress, "waiting for the cluster to finish or abandon a dealing");
+                let _activity = Activity::start(
+                    progress,
+                    &text!(
+                        "配布の完了か取り消しを待っています",
+                        "waiting for the cluster to finish or abandon a dealing"
+                    ),
+                );
                 tokio::time::sleep(PAUSE).await;
             } else {
                 return Err(OrderError::KeysNotDealt {
@@ -110,7 +118,10 @@ impl Inbox {
         let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
         let plan = Plan::new(vec![dealing], attachment);
         plan.send_all(&self.sites, Pace::InSequence, StopWait::No, progress).await.map_err(|failure| failure.error)?;
-        progress.note(&format!("{count} new key(s) of order {} were dealt", item.id));
+        progress.note(&Text::new(
+            format!("新しい鍵を {count} 本配布しました"),
+            format!("{count} new key(s) of order {} were dealt", item.id),
+        ));
         Ok(())
     }
 }

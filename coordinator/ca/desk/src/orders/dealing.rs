@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use rand_core::OsRng;
 use warifu_api::{ApiClient, ApiError, DealKeyBody, OrderAnswer, ProblemCode};
+use warifu_pages::{Text, text};
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
     Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyPacket, KeyToDeal, Name, NodeId, OrderBody,
@@ -49,7 +50,8 @@ pub(super) async fn submit_dealing(
         }
         other => other.into(),
     })?;
-    let activity = Activity::start(progress, "the nodes are generating one-time keys");
+    let activity =
+        Activity::start(progress, &text!("拠点が受け取りの準備をしています", "the nodes are generating one-time keys"));
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
     let recipients = Recipients::await_all(client, body, cluster, until, progress).await?;
     let bodies = in_parallel(&wanted, |(to_deal, key)| recipients.split(to_deal.enrolment.credential, key));
@@ -64,7 +66,10 @@ pub(super) async fn submit_dealing(
             Ok(()) => done += 1,
             Err(error) => faults.push(DealingFault::Key { holder, error }),
         }
-        activity.update(&format!("{done} of {} keys are dealt", wanted.len()));
+        activity.update(&Text::new(
+            format!("鍵を配布しています（{done} 本済み）"),
+            format!("{done} of {} keys are dealt", wanted.len()),
+        ));
     }
     if faults.is_empty() { Ok(submitted) } else { Err(OrderError::KeysNotDealt { done, faults }) }
 }
@@ -84,7 +89,8 @@ fn check_roster(order: &OrderFile, cluster: &ClusterRecord, progress: &dyn Progr
         Some(written) if written < known => return Err(OrderError::RosterOutdated { written }),
         Some(written) if written > known => return Err(OrderError::RosterUnknown { written, known }),
         Some(_) => {}
-        None => progress.warn(&format!(
+        None => progress.warn(&text!(
+            "旧バージョンの指示のため、拠点は名簿が最新かどうかを確認しません。",
             "an earlier release wrote this order, so the nodes do not check that roster version {known} is current"
         )),
     }
@@ -146,7 +152,10 @@ impl<'a> Recipients<'a> {
             }
             if warn_at.take_if(|at| Instant::now() >= *at).is_some() {
                 let (faults, minutes) = (joined(&faults, "; "), DEALING_MILLIS_MAX.div_ceil(60_000));
-                progress.warn(&format!("a dealing needs every node, and waits up to {minutes} minutes: {faults}"));
+                progress.warn(&text!(
+                    "鍵の配布には全拠点が必要です。応答のない拠点を最長 {minutes} 分待ちます。",
+                    "a dealing needs every node, and waits up to {minutes} minutes: {faults}"
+                ));
             }
             tokio::time::sleep(KEYS_PAUSE).await;
         };

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use warifu_api::{ApiClient, OrderAnswer, StopReportState};
 use warifu_client::error::ErrorKind;
+use warifu_pages::text;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, OrderId};
 
@@ -78,8 +79,8 @@ impl Plan {
         let is_together = matches!(pace, Pace::Together { .. });
         let kinds = self.orders.chunk_by(|one, other| one.0.body.command.kind() == other.0.body.command.kind());
         let parts: Vec<_> = kinds.flat_map(|kind| kind.chunks(if is_together { AT_ONCE } else { 1 })).collect();
-        let mut counter =
-            (is_together && !parts.is_empty()).then(|| Counter::start(progress, "orders sent", self.orders.len()));
+        let mut counter = (is_together && !parts.is_empty())
+            .then(|| Counter::start(progress, text!("指示を送りました", "orders sent"), self.orders.len()));
         let (mut verifier, mut awaited) = (StopVerifier::new(sites), 0);
         let mut results: Vec<Result<Sent, OrderError>> = Vec::new();
         for part in parts {
@@ -145,7 +146,10 @@ impl Plan {
 
 /// Waits until a ceremony has finished. Failed queries are retried until the deadline.
 async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Progress) -> Result<(), OrderError> {
-    let _activity = Activity::start(progress, "the nodes are generating the keys of the previous order");
+    let _activity = Activity::start(
+        progress,
+        &text!("前の指示の鍵を生成しています", "the nodes are generating the keys of the previous order"),
+    );
     let until = Instant::now() + KEYS_DEADLINE;
     loop {
         match client.ceremony(ceremony).await {

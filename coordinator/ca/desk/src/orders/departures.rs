@@ -31,6 +31,39 @@ pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command:
     warnings
 }
 
+/// The same warnings in Japanese.
+pub(super) fn departures_in_japanese(
+    now: Option<&NodesNow>,
+    local: &ClusterRecord,
+    command: &OrderCommand,
+) -> Vec<String> {
+    let (cluster, mut warnings) = (now.map_or(local, |now| &now.cluster), Vec::new());
+    if let Some(id) = cluster.leaving(command) {
+        warnings.extend(match now.map(|now| now.running.contains(&id)) {
+            Some(true) => {
+                Some(format!("ノード {id} は稼働中です。そのストアは永久に使えなくなります。番号を確認してください。"))
+            }
+            Some(false) => None,
+            None => Some(format!("ノード {id} が稼働中かどうかは未確認です。承認の前に拠点へ確認してください。")),
+        });
+        if let (OrderCommand::ReplaceStore { node: new, .. }, Some(old)) = (command, cluster.node(id)) {
+            if new.address != old.address {
+                warnings.push(format!("ノード {id} のアドレスが {} から {} に変わります。", old.address, new.address));
+            }
+            warnings.push(format!(
+                "新しいストアは全加入者のシェアを受け取ります。その鍵を拠点 {id} の管理者と照合してください。"
+            ));
+        }
+    }
+    let queued = now.map_or(0, |now| now.queued_keys);
+    if cluster.queue_warning(command, queued).is_some() {
+        warnings.push(format!(
+            "生成待ちの RSA 鍵 {queued} 本の登録が取り消されます。生成を待つか、「鍵生成中」の一覧を保存してください。"
+        ));
+    }
+    warnings
+}
+
 /// Returns true if the warnings for this order need [`NodesNow`].
 pub(super) fn concerns_nodes(command: &OrderCommand) -> bool {
     matches!(command.versioned_object(), Some(ObjectRef::Roster | ObjectRef::Policy))
@@ -38,7 +71,7 @@ pub(super) fn concerns_nodes(command: &OrderCommand) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ApprovalRule, ClusterId, CommandClass, OfficerRole};
+    use warifu_protocol::{ApprovalRule, ClusterId, CommandClass, NodeEntry, OfficerRole, StoreId};
 
     use super::*;
 
@@ -52,6 +85,19 @@ mod tests {
             let command = OrderCommand::UpdatePolicy { policy };
             assert!(concerns_nodes(&command));
             assert_eq!(departures(Some(&now), &cluster, &command).len(), warnings);
+            assert_eq!(departures_in_japanese(Some(&now), &cluster, &command).len(), warnings);
+        }
+    }
+
+    #[test]
+    fn each_warning_about_a_store_has_a_japanese_one() {
+        let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
+        let node = NodeEntry { address: "elsewhere:1".to_owned(), ..cluster.nodes[0].clone() };
+        let now = |running| Some(NodesNow { cluster: cluster.clone(), running, queued_keys: 1 });
+        let command = OrderCommand::ReplaceStore { node: node.clone(), store: StoreId::new([1; StoreId::LEN]) };
+        for (now, warnings) in [(None, 3), (now(BTreeSet::new()), 3), (now(BTreeSet::from([node.id])), 4)] {
+            assert_eq!(departures(now.as_ref(), &cluster, &command).len(), warnings);
+            assert_eq!(departures_in_japanese(now.as_ref(), &cluster, &command).len(), warnings);
         }
     }
 }

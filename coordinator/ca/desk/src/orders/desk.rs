@@ -6,6 +6,7 @@ use rand_core::OsRng;
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
+use warifu_pages::{Text, text};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::wire::ObjectRef;
@@ -213,10 +214,14 @@ pub(crate) async fn generate_keys(
     size: KeySize,
     progress: &dyn Progress,
 ) -> (Vec<KeyToDeal>, KeysInMemory) {
-    let (activity, count) = (Activity::start(progress, "generating keys"), enrolments.len());
+    let (activity, count) =
+        (Activity::start(progress, &text!("鍵を生成しています", "generating keys")), enrolments.len());
     let (mut secrets, mut keys) = (KeysInMemory::default(), Vec::with_capacity(count));
     for enrolment in enrolments {
-        activity.update(&format!("{} of {count} keys generated", keys.len()));
+        activity.update(&Text::new(
+            format!("鍵を {count} 本生成しています"),
+            format!("{} of {count} keys generated", keys.len()),
+        ));
         let key = tokio::task::spawn_blocking(move || SecretKey::generate(size, &mut OsRng)).await;
         keys.push(secrets.add(enrolment, key.expect("key generation does not panic"), KeyMaking::Dealt));
     }

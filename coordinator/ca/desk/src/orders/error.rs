@@ -6,7 +6,6 @@ use warifu_api::{ApiError, OrderAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
-use warifu_pages::{Explain, Language, glossary};
 use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, Reference, UnixMillis};
 use warifu_threshold::rsa::generate::Unsupported;
 
@@ -181,32 +180,6 @@ impl From<FactsError> for OrderError {
             FactsError::Connection(error) => Self::Connection(error),
             other => Self::Facts(other),
         }
-    }
-}
-
-impl Explain for OrderError {
-    fn japanese(&self) -> Option<String> {
-        Some(match self {
-            Self::Facts(error) => error.japanese()?,
-            Self::Api(error) => error.japanese()?,
-            Self::ApprovedAlready { officer } => format!("{officer} は承認済みです。別の担当者の承認が必要です。"),
-            Self::OfficerUnknown { officer } | Self::NotAnOfficer { officer } => {
-                format!("{officer} は、この鍵と役割では名簿にありません。")
-            }
-            Self::OfficerRole { officer, needed, .. } => {
-                format!("{officer} は承認できません。{}の承認が必要です。", glossary::role(Language::Japanese, *needed))
-            }
-            Self::NotAtSites(_) => "拠点で生成できるのは RSA-2048 と RSA-3072 の鍵で、しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。".to_owned(),
-            Self::NotInInbox { reference } => format!("承認箱に {reference} はありません。"),
-            Self::Expired { .. } => "指示の有効期限が過ぎています。作り直してください。".to_owned(),
-            Self::StopIncomplete { .. } => {
-                "停止は完了していません。同じ操作をもう一度実行して、確認してください。".to_owned()
-            }
-            Self::StopUnproved { url, .. } => format!(
-                "停止を確認できず、署名が続くおそれがあります。すぐに別のコーディネーターから停止し、{url} をセキュリティ責任者に報告してください。"
-            ),
-            _ => return None,
-        })
     }
 }
 

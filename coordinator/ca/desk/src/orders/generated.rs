@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use warifu_client::error::ErrorKind;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::Enrolment;
 use warifu_protocol::facts::QUESTIONS_MAX;
 use warifu_protocol::wire::CredentialState;
@@ -25,9 +26,12 @@ pub async fn await_generated(
     enrolments: &[Enrolment],
     progress: &dyn Progress,
 ) -> Result<(), OrderError> {
-    let (activity, total) = (Activity::start(progress, "the sites are generating the keys"), enrolments.len());
+    let (activity, total) = (
+        Activity::start(progress, &text!("拠点が鍵を生成しています", "the sites are generating the keys")),
+        enrolments.len(),
+    );
     let (mut done, mut abandoned, mut advanced) = (0, Vec::new(), Instant::now());
-    let mut reported = String::new();
+    let mut reported = Text::default();
     loop {
         // The queue keeps the order, so only the first keys can have changed.
         let next = &enrolments[done..total.min(done + QUESTIONS_MAX)];
@@ -51,13 +55,14 @@ pub async fn await_generated(
         let status = sites.client().generation().await.ok().flatten();
         let reasons = QueueNote::obstacles(status.as_ref());
         let is_retrying = status.is_some_and(|status| status.batches.is_some() && status.away.is_empty());
-        let why = reasons.first().map(|reason| format!("; {reason}")).unwrap_or_default();
+        let why = reasons.first().map(|reason| Text::new(reason.japanese(), format!("; {reason}")));
         if reasons.is_empty() {
             advanced = Instant::now();
         } else if advanced.elapsed() >= OBSTACLE_DEADLINE && !is_retrying {
             return Err(OrderError::KeysDelayed { left: total - done, reasons });
         }
-        let text = format!("{} of {total} keys generated{why}", done - abandoned.len());
+        let (Text { ja, en }, made) = (why.unwrap_or_default(), done - abandoned.len());
+        let text = text!("{total} 本中 {made} 本の鍵を生成しました。{ja}", "{made} of {total} keys generated{en}");
         if text != reported {
             // The wait can take hours, and a log file shows no activity.
             progress.note(&text);

@@ -16,9 +16,9 @@ use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::SessionView;
-use warifu_protocol::{ClusterRecord, CredentialId, SessionId};
+use warifu_protocol::{ClusterRecord, CredentialId, OrderCommand, SessionId, Statement};
 
-use super::departures::{NodesNow, concerns_nodes};
+use super::departures::{NodesNow, concerns_nodes, departures_in_japanese};
 use super::desk::Desk;
 use super::file::OrderFile;
 use super::holder_sources::{
@@ -75,6 +75,18 @@ impl HolderLookup {
     pub fn row(&self, credential: CredentialId) -> Option<(&HolderRow, bool)> {
         let unsigned = || Some((self.unsigned.get(&credential)?.1.as_ref()?, false));
         self.signed.get(&credential).map(|row| (&**row, true)).or_else(unsigned)
+    }
+
+    /// Returns the statement of a session that an order closes.
+    #[must_use]
+    pub fn session(&self, session: SessionId) -> Option<&Statement> {
+        self.sessions.get(&session).map(|view| &view.statement)
+    }
+
+    /// Returns [`Review::departures`](super::Review::departures) in Japanese.
+    #[must_use]
+    pub fn departures_in_japanese(&self, local: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
+        departures_in_japanese(self.nodes.as_ref(), local, command)
     }
 
     async fn ask_cluster(&mut self, sites: &Sites, orders: &[OrderFile]) {

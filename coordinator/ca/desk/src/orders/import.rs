@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, OrderAnswer, PacketState};
 use warifu_client::files::{self, FileError};
+use warifu_pages::{Text, text};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::IMPORT_PACKET_BYTES_MAX;
 use warifu_protocol::wire::CeremonyView;
@@ -36,8 +37,13 @@ pub(super) async fn submit_import(
 ) -> Result<OrderAnswer, OrderError> {
     check_packets(order, packets)?;
     let submitted = send_order(client, order).await?;
-    let activity = Activity::start(progress, "sending the packets");
-    let report = |confirmed| activity.update(&format!("{confirmed} of {} nodes have their share", packets.len()));
+    let activity = Activity::start(progress, &text!("シェアを送っています", "sending the packets"));
+    let report = |confirmed| {
+        activity.update(&Text::new(
+            format!("{confirmed} 拠点がシェアを受け取りました"),
+            format!("{confirmed} of {} nodes have their share", packets.len()),
+        ))
+    };
     deliver(client, order, packets, report).await?;
     Ok(submitted)
 }

@@ -13,6 +13,7 @@ mod generated;
 mod holder_lookup;
 mod holder_sources;
 mod import;
+mod japanese;
 mod journals;
 mod plan;
 mod send;

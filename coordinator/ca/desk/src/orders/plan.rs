@@ -1,6 +1,7 @@
 //! A plan, and the last step of its orders: submission.
 
 use warifu_api::OrderAnswer;
+use warifu_pages::{Text, text};
 use warifu_pki::Crl;
 use warifu_protocol::{ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
 
@@ -65,7 +66,7 @@ pub struct SubmitError {
 }
 
 impl warifu_pages::Explain for SubmitError {
-    fn japanese(&self) -> Option<String> {
+    fn japanese(&self) -> String {
         self.error.japanese()
     }
 }
@@ -100,7 +101,8 @@ impl Plan {
             Ok(applied) => (applied, None),
             Err(SubmitError { applied, order, error }) => (applied, Some((order, error))),
         };
-        let _activity = Activity::start(progress, "waiting for the sites to confirm");
+        let _activity =
+            Activity::start(progress, &text!("拠点の確認を待っています", "waiting for the sites to confirm"));
         let unconfirmed = self.unconfirmed(sites, &Vec::from_iter(&self.orders[..applied.len()])).await;
         let unconfirmed = unconfirmed.into_iter().next().map(|(place, error)| {
             applied.truncate(place);
@@ -196,8 +198,10 @@ impl Plan {
             (_, Attachment::None) => {
                 let answer = send_order(client, order).await?;
                 if answer.index.is_none() && !order.0.body.command.is_stopping() {
-                    progress
-                        .note(&format!("the coordinator reports that order {} was applied before", order.0.body.id));
+                    progress.note(&Text::new(
+                        "コーディネーターによると、適用済みの指示があります",
+                        format!("the coordinator reports that order {} was applied before", order.0.body.id),
+                    ));
                 }
                 Ok(answer)
             }

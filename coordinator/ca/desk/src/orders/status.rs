@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use warifu_pages::{Language, Text, glossary, notes};
 use warifu_protocol::{ApprovalRule, InboxState};
 
 /// The state of an order, with what it still needs. Its text says who must act.
@@ -10,6 +11,35 @@ pub struct OrderStatus {
     pub state: InboxState,
     pub missing: Vec<ApprovalRule>,
     pub consents_missing: u8,
+    /// The reason in Japanese, if this machine has blocked the order. The nodes give theirs only in English.
+    pub obstacle: Option<String>,
+}
+
+impl OrderStatus {
+    #[must_use]
+    pub fn text(&self) -> Text {
+        let needs = glossary::needs(Language::Japanese, &self.missing, self.consents_missing);
+        let japanese = match &self.state {
+            InboxState::Waiting if needs.is_empty() => {
+                "現在のポリシーでは承認がそろっています。担当者がコマンドで送信してください。".to_owned()
+            }
+            InboxState::Waiting if self.consents_missing > 0 => format!("承認と同意を待っています（あと{needs}）。"),
+            InboxState::Waiting => format!("あと{needs}の承認を待っています。"),
+            InboxState::Submitting => "承認がそろい、適用中です。".to_owned(),
+            InboxState::NeedsFiles => "承認がそろいました。ファイルを持っている人が送信してください。".to_owned(),
+            InboxState::Dealing { dealer, .. } => format!("{dealer} による鍵の配布を待っています。"),
+            InboxState::Blocked { .. } => self.obstacle.as_deref().unwrap_or(BLOCKED).to_owned(),
+            InboxState::Outdated { .. } => {
+                "起案の後に対象が変更されました。却下して、起案し直してください。".to_owned()
+            }
+            InboxState::Done { .. } => "完了しています。".to_owned(),
+            InboxState::Declined { by, reason } => {
+                format!("{by} が指示を却下しました（{}）。", notes::shown(Language::Japanese, reason.as_str()))
+            }
+            InboxState::Expired => "期限切れです。起案し直してください。".to_owned(),
+        };
+        Text::new(japanese, self.to_string())
+    }
 }
 
 impl fmt::Display for OrderStatus {
@@ -43,3 +73,5 @@ impl fmt::Display for OrderStatus {
         f.write_str(&text)
     }
 }
+
+const BLOCKED: &str = "拠点は、この指示を現在は適用できません。対象の状態と CRL を確認し、不要なら却下してください。";

@@ -6,6 +6,7 @@ use warifu_api::retry::patiently;
 use warifu_api::{ApiError, MissingReceipt, OrderAnswer, ProblemCode, StopReport, StopReportState};
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
+use warifu_pages::{Text, text};
 use warifu_protocol::{ClusterRecord, ReceiptQuorum, StopCommand, StopKind};
 
 use super::error::OrderError;
@@ -94,7 +95,14 @@ pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<(StopRepor
 /// Waits until the stops are complete. They began together, so the others are complete or nearly so once the first is.
 pub(super) async fn await_stops(sites: &Sites, stops: Vec<&mut SentStop>, progress: &dyn Progress) {
     let (until, total) = (Instant::now() + STOP_DEADLINE, stops.len());
-    let mut counter = Counter::start(progress, "stops complete; signatures that had begun expire within 30 s", total);
+    let mut counter = Counter::start(
+        progress,
+        text!(
+            "停止が完了。開始済みの署名は、最長 30 秒間は完了することがあります",
+            "stops complete; signatures that had begun expire within 30 s"
+        ),
+        total,
+    );
     let show = |report: &StopReport| {
         if total == 1 {
             progress.activity(Some(&stop_text(report)));
@@ -217,16 +225,25 @@ fn reasons(report: &StopReport) -> Vec<ReceiptFault> {
 
 /// Describes the state of a stop in one line.
 #[must_use]
-pub fn stop_text(report: &StopReport) -> String {
+pub fn stop_text(report: &StopReport) -> Text {
+    let object = &report.object;
     let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
-        (StopReportState::Done, _) => format!("done: {} can no longer sign; {given}", report.object),
+        (StopReportState::Done, _) => {
+            text!("停止が完了し、署名できなくなりました。", "done: {object} can no longer sign; {given}")
+        }
         (StopReportState::Draining, Some(until)) => {
-            format!("draining until {until}: {} cannot start a new signature; {given}", report.object)
+            text!(
+                "新しい署名は止まりました。開始済みの署名は、最長 30 秒間は完了することがあります。",
+                "draining until {until}: {object} cannot start a new signature; {given}"
+            )
         }
         (StopReportState::Draining | StopReportState::Incomplete, _) => {
             let missing = report.missing.iter().map(|missing| missing.node.to_string()).collect::<Vec<_>>().join(", ");
-            format!("incomplete: {} may still sign; {given}; missing: nodes {missing}", report.object)
+            text!(
+                "停止は未完了で、まだ署名できるおそれがあります。ノード {missing} の受領証がありません。",
+                "incomplete: {object} may still sign; {given}; missing: nodes {missing}"
+            )
         }
     }
 }

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, owner_only};
+use warifu_pages::Text;
 use warifu_protocol::{KeyToDeal, Name, SubjectFields};
 use warifu_sheet::{ListedHolder, SHEET_LINES_MAX, read_holders_up_to, read_passphrases};
 use zeroize::Zeroizing;
@@ -58,15 +59,20 @@ impl KeyFiles {
             None => Holders::Specified(holder, subject),
         };
         let (sources, named) = (find(&self.keys)?, find(&self.certificates)?);
-        let (passphrases, activity) =
-            (Passphrases::new(own, self.passphrase.clone()), Activity::start(progress, READING));
+        let (passphrases, activity) = (
+            Passphrases::new(own, self.passphrase.clone()),
+            Activity::start(progress, &Text::new("鍵を読み込んでいます", READING)),
+        );
         let (files, certificates) = (read(&sources, &passphrases, moduli), read(&named, &passphrases, &[]));
         drop(activity);
 
         let is_other = |file: &&KeyFile| file.is_other && Some(&file.path) != self.list.as_ref();
         let others: Vec<String> = files.iter().filter(is_other).map(|file| file.path.display().to_string()).collect();
         if !others.is_empty() {
-            progress.note(&format!("skipped files without a key or certificate: {}", others.join(", ")));
+            progress.note(&Text::new(
+                "鍵も証明書もないファイルを除きました",
+                format!("skipped files without a key or certificate: {}", others.join(", ")),
+            ));
         }
         let keys = files.iter().filter(|file| file.key.is_some()).count();
         let has_list = self.list.is_some();
@@ -107,7 +113,7 @@ impl KeyStore {
     ) -> Result<Self, RsaKeyError> {
         let (own, _) = list.map(|path| read_list(path, progress)).transpose()?.unwrap_or_default();
         let (sources, passphrases) = (find(paths)?, Passphrases::new(own, passphrase));
-        let activity = Activity::start(progress, READING);
+        let activity = Activity::start(progress, &Text::new("鍵を読み込んでいます", READING));
         let files = read(&sources, &passphrases, &[]);
         drop(activity);
         let store = Self::new(&files, passphrases);
@@ -124,9 +130,12 @@ fn read_list(path: &Path, progress: &dyn Progress) -> Result<List, RsaKeyError> 
     let bytes = Zeroizing::new(files::read(path, "holder list", LIST_BYTES_MAX)?);
     let Some(list) = read_passphrases(&bytes) else { return Ok((BTreeMap::new(), Some(bytes))) };
     if let Ok(Some(mode)) = File::open(path).and_then(|file| owner_only::exposed(&file)) {
-        progress.warn(&format!(
-            "`{}` holds passphrases and others can read it (mode {mode:04o}): run `chmod 600` on it",
-            path.display()
+        progress.warn(&Text::new(
+            "パスフレーズのファイルをほかのユーザーが読めます。権限を 600 にしてください。",
+            format!(
+                "`{}` holds passphrases and others can read it (mode {mode:04o}): run `chmod 600` on it",
+                path.display()
+            ),
         ));
     }
     Ok((list.by_holder, list.has_subjects.then_some(bytes)))
@@ -142,7 +151,7 @@ fn holders_in(
 ) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
     let list = read_holders_up_to(bytes, as_written, SHEET_LINES_MAX)
         .map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
-    progress.note(&format!("{}: {}", path.display(), list.reading));
+    progress.note(&Text::new("CSV を読み込みました", format!("{}: {}", path.display(), list.reading)));
     faults.extend(list.faults.iter().map(|fault| {
         KeyFault::line(path, fault.line, KeyReason::Row(fault.reason.clone())).with(Remedy::of_line(fault))
     }));

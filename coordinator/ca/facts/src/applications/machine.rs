@@ -183,7 +183,8 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
             )),
         ),
         Need::Certificate(_) => {
-            let problem = |reason: &String| text!("認証局の証明書が届いていません（{reason}）。", "{reason}");
+            let problem =
+                |reason: &String| text!("認証局の証明書が届いていません。発行の状況を確認してください。", "{reason}");
             (Stage::Certificate, dossier.findings.ca_problem.as_ref().map(problem))
         }
         Need::Orders(changes) if !changes.is_empty() => (Stage::Installation, None),

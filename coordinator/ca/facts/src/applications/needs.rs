@@ -157,7 +157,7 @@ fn step(
     if install {
         let Some(issued) = &dossier.issued else { return Ok(Need::Certificate(row.clone())) };
         check_issued(issued, dossier, row, &rules.anchors, now)
-            .map_err(|fault| Obstacle::Certificate { reason: chain(&fault) })?;
+            .map_err(|fault| Obstacle::Certificate { reason: warifu_pages::Detail(chain(&fault)) })?;
     }
     Ok(Need::Orders(Changes { annotate: !observed.is_noted, install, unbind, bind, row: row.clone() }))
 }

@@ -1,6 +1,6 @@
 //! The reasons why an application cannot advance without a person.
 
-use warifu_pages::{Text, messages};
+use warifu_pages::{Detail, Text, messages};
 use warifu_pki::{CertificateError, SigningCertificateError};
 use warifu_protocol::Name;
 
@@ -28,8 +28,8 @@ messages! {
         OtherLicence =>
             "この鍵の証明書は、別の資格のものです。申請を却下してください。",
             "its credential is certified for another licence; refuse the application";
-        Certificate { reason: String } =>
-            "発行された証明書を登録できません（{reason}）。申請を却下してください。",
+        Certificate { reason: Detail } =>
+            "発行された証明書は、申請と合わないか無効なため、登録できません{reason}。申請を却下してください。",
             "the registrar's certificate cannot be installed: {reason}; refuse the application";
         BindingCancelled =>
             "カードのひも付けが、予告期間中に取り消されました。申請を却下してください。",

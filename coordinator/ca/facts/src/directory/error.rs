@@ -25,16 +25,22 @@ pub enum DirectoryError {
 }
 
 impl Explain for DirectoryError {
-    fn japanese(&self) -> Option<String> {
-        Some(match self {
-            Self::Api(error) => error.japanese()?,
+    fn japanese(&self) -> String {
+        match self {
+            Self::Api(error) => error.japanese(),
             Self::Unknown { id } => format!("ID が「{id}」の加入者はいません。"),
             Self::Reference { text } => {
                 format!("「{text}」は加入者 ID ではありません。使える文字は a-z 0-9 - _ . です。")
             }
             Self::Indexing => "起動後の検索の準備中です。1 分ほど待ってください。".to_owned(),
-            Self::Unsupported | Self::Unexpected | Self::Connection(_) => return None,
-        })
+            Self::Unsupported => {
+                "コーディネーターが古いため、検索できません。運用担当者に更新を依頼してください。".to_owned()
+            }
+            Self::Unexpected => {
+                "応答が照会と合いません。セキュリティ責任者に報告し、別のコーディネーターを使ってください。".to_owned()
+            }
+            Self::Connection(error) => error.japanese(),
+        }
     }
 }
 

@@ -123,7 +123,7 @@ fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) ->
         (text!("セッションの最長時間", "Longest session"), time(session_millis_max)),
         (
             text!("セッションの最大署名数", "Most signatures of a session"),
-            Text::untranslated(session_signatures_max.to_string()),
+            Text::alike(session_signatures_max.to_string()),
         ),
         (text!("CRL を使用できる期間", "Greatest age of a CRL"), time(crl_age_millis_max)),
         (text!("時計のずれの許容値", "Clock skew"), time(clock_skew_millis_max)),

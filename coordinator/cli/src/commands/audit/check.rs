@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_archive::{Archive, CheckProgress, CheckReport, StoreReport};
 use warifu_client::cluster::load_genesis;
-use warifu_desk::Progress as _;
 
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
@@ -55,12 +54,12 @@ pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandErr
         console.warn("without --genesis, the archive's own genesis is trusted: compare the cluster id with yours");
     }
     let mut progress = |CheckProgress { done, total }| {
-        console.activity(Some(&format!("checked {done} of {total} segments")));
+        Console::spin(Some(&format!("checked {done} of {total} segments")));
         ControlFlow::Continue(())
     };
     let archive = Archive::new(&args.directory, args.keys.as_deref());
     let report = warifu_archive::check(&archive, genesis.as_ref(), &mut progress);
-    console.activity(None);
+    Console::spin(None);
     let report = report?;
     let verdict = if !report.problems.is_empty() {
         Verdict::Damaged

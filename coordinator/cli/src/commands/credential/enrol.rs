@@ -14,7 +14,7 @@ use warifu_desk::credential::{
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::generation::QueueNote;
 use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile, await_generated};
-use warifu_desk::{Desk, Plan, Progress as _, Request};
+use warifu_desk::{Desk, Plan, Request};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::{Enrolment, Name, SubjectFields};
@@ -318,10 +318,10 @@ async fn enrolled(
     if listed.is_empty() {
         return Ok(BTreeMap::new());
     }
-    console.activity(Some("checking for existing credentials"));
+    Console::spin(Some("checking for existing credentials"));
     let found = async { Ok(find_enrolled(desk.sites()?, listed.iter().map(|one| &one.holder)).await?) };
     let found = found.await;
-    console.activity(None);
+    Console::spin(None);
     match found {
         Err(error) if !args.order.submits() && !args.skip_existing => Ok(unchecked(&error, console)),
         other => other,

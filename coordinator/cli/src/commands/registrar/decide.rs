@@ -144,7 +144,7 @@ impl OfficerArgs {
             .filter(|dossier| !dossier.doubts.is_empty())
             .filter_map(view::both_people)
             .for_each(|table| console.print_lines(table));
-        sitting.grounds().iter().for_each(|line| console.print(line));
+        sitting.grounds().iter().for_each(|line| console.print(&line.en));
         orders
             .iter()
             .flat_map(|order| warifu_core::describe::order(&order.0.body))

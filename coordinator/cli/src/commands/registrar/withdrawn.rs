@@ -2,7 +2,6 @@
 
 use serde::Serialize;
 use warifu_application::{LicenceFinding, LicenceRow, RegistrarClient};
-use warifu_desk::Progress as _;
 use warifu_desk::directory::Tabular;
 
 use crate::args::RowsArgs;
@@ -48,12 +47,12 @@ pub(super) async fn run(
 ) -> Result<(), CommandError> {
     let (mut found, mut compared, mut next) = (Vec::new(), 0, Some(String::new()));
     while let Some(after) = next {
-        console.activity(Some(&format!("{compared} holders compared with the register")));
-        let page = registrar.licences(&after).await.inspect_err(|_| console.activity(None))?;
+        Console::spin(Some(&format!("{compared} holders compared with the register")));
+        let page = registrar.licences(&after).await.inspect_err(|_| Console::spin(None))?;
         found.extend(page.rows);
         (compared, next) = (page.compared.saturating_add(compared), page.next);
     }
-    console.activity(None);
+    Console::spin(None);
     let [withdrawn, doubtful, unchecked] =
         [LicenceFinding::Withdrawn, LicenceFinding::NumberWithdrawn, LicenceFinding::Unchecked]
             .map(|finding| found.iter().filter(|row| row.finding == finding).count());

@@ -271,7 +271,11 @@ fn claim(item: &Item) -> Option<Claim> {
 async fn check_sitting(office: &Office, sitting: &Sitting, signed: &Signed) -> anyhow::Result<()> {
     let (application, credential) = (&signed.application, signed.credential());
     ensure!(sitting.decided().iter().all(|one| one.id() == signed.id && one.application == *application));
-    ensure!(sitting.grounds().iter().all(|line| line.ends_with("accepted by security-1")), "{:?}", sitting.grounds());
+    ensure!(
+        sitting.grounds().iter().all(|line| line.en.ends_with("accepted by security-1")),
+        "{:?}",
+        sitting.grounds()
+    );
     for (command, _) in orders(sitting) {
         let is_true = match &command {
             OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer } => {

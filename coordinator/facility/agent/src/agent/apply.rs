@@ -262,9 +262,12 @@ fn failure(language: Language, error: &RegistrarError) -> String {
     if let RegistrarError::Refused(refusal) = error {
         return language.of_pair((refusal.japanese(), refusal.english()));
     }
-    let text = (
+
+    let cause = chain(error);
+    tracing::warn!(?cause, "the registrar did not serve a request");
+    text!(
         "登録局で処理できませんでした。しばらくしてからもう一度お試しください。",
-        "The registrar could not serve the request. Try again later.",
-    );
-    format!("{} ({})", language.of_pair(text), chain(error))
+        "The registrar could not serve the request. Try again later. ({cause})"
+    )
+    .localize(language)
 }

@@ -59,7 +59,8 @@ pub(crate) fn localized(language: Language, failure: &ErrorBody) -> String {
 pub(crate) fn refusal(language: Language, failure: &ErrorBody) -> Markup {
     html! {
         p.banner.bad role="alert" { (localized(language, failure)) }
-        p.quiet { code #code { (failure.code) } @if let Some(detail) = &failure.detail { ": " (detail) } }
+        p.quiet { code #code { (failure.code) } }
+        @if let Some(detail) = &failure.detail { details { summary { (Texts::of(language).for_support) } (detail) } }
     }
 }
 

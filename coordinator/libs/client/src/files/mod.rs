@@ -77,7 +77,25 @@ pub enum FileError {
     },
 }
 
-impl warifu_pages::Explain for FileError {}
+impl warifu_pages::Explain for FileError {
+    fn japanese(&self) -> String {
+        match self {
+            Self::System { path, .. } => {
+                format!("「{}」を読み書きできません。場所、権限、ディスクの空きを確認してください。", path.display())
+            }
+            Self::TooLarge { path, limit, .. } => {
+                format!("「{}」は上限の {limit} バイトを超えています。", path.display())
+            }
+            Self::Exposed { path, .. } => format!(
+                "「{}」をほかのユーザーが読めます。権限を 600 にし、読まれたおそれがあれば交換してください。",
+                path.display()
+            ),
+            Self::Malformed { path, .. } => {
+                format!("「{}」の内容が正しくありません。ファイルを確認してください。", path.display())
+            }
+        }
+    }
+}
 
 /// Reads a file of at most `limit` bytes.
 ///

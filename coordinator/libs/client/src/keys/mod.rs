@@ -1,5 +1,6 @@
 //! The keys of officers, terminals and sessions, which are stored in files on this machine.
 
+mod japanese;
 mod local;
 mod officer;
 mod passphrase;

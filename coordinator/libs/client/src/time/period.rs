@@ -17,8 +17,8 @@ use warifu_pki::folding::half_width;
 pub struct TimeError;
 
 impl warifu_pages::Explain for TimeError {
-    fn japanese(&self) -> Option<String> {
-        Some("日付は 2026-04-01、2026/4/1、令和8年4月1日 のように入力してください。".to_owned())
+    fn japanese(&self) -> String {
+        "日付は 2026-04-01、2026/4/1、令和8年4月1日 のように入力してください。".to_owned()
     }
 }
 

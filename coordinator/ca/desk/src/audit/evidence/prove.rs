@@ -9,6 +9,7 @@ use std::time::Duration;
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::json_bytes;
+use warifu_pages::text;
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Record, Records};
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{
@@ -61,7 +62,22 @@ pub enum ProveError {
     Audit(#[from] AuditError),
 }
 
-impl warifu_pages::Explain for ProveError {}
+impl warifu_pages::Explain for ProveError {
+    fn japanese(&self) -> String {
+        match self {
+            Self::Document { .. } => {
+                "この文書には有効な署名がありません。署名されたままの XML を選んでください。".to_owned()
+            }
+            Self::Undecided { .. } | Self::NotFound => {
+                "このクラスターの署名かどうかは不明です。全拠点が稼働しているときに、やり直してください。".to_owned()
+            }
+            Self::Unwitnessed => {
+                "署名の記録はありますが、ほかの拠点の連署がまだありません。後でやり直してください。".to_owned()
+            }
+            Self::Audit(error) => error.japanese(),
+        }
+    }
+}
 
 /// The same entry or record in several logs. The evidence needs one of them.
 type Copies = Vec<FoundEntry>;
@@ -121,7 +137,10 @@ pub async fn prove_either(
     if let Some(millis) =
         (document.signed_at.0 + margin + 1000).checked_sub(now().0).filter(|_| document.signed_at <= now())
     {
-        progress.note("waiting until the sites would no longer sign for the document's time");
+        progress.note(&text!(
+            "文書の時刻での署名が締め切られるまで待っています",
+            "waiting until the sites would no longer sign for the document's time"
+        ));
         tokio::time::sleep(Duration::from_millis(millis)).await;
     }
     let testimonies = auditor.testimonies(&[document.sought()], progress).await?;
@@ -161,7 +180,10 @@ impl Collector<'_> {
         let key = document.rsa_key().map(|key| (credential, (None, key)));
         let origin = self.auditor.origin_proofs(key.into_iter().collect()).await.pop();
         if key.is_some() && origin.is_none() {
-            self.progress.note("no site gave a proof of origin, so the evidence shows the key as dealt or imported");
+            self.progress.note(&text!(
+                "生成証明を取得できないため、証拠では配布またはインポートされた鍵として扱います",
+                "no site gave a proof of origin, so the evidence shows the key as dealt or imported"
+            ));
         }
         Ok(Evidence {
             format: FORMAT.to_owned(),
@@ -203,7 +225,9 @@ impl Collector<'_> {
                 filter.from = found.cut_at;
                 continue;
             }
-            found.coverage.warnings().iter().for_each(|warning| self.progress.warn(warning));
+            for warning in found.coverage.warnings() {
+                self.progress.warn(&text!("検索できなかったログがあります。", "{warning}"));
+            }
             return Err(ProveError::NotFound);
         }
     }
@@ -280,7 +304,9 @@ impl Collector<'_> {
             is_wanted(index, &command_in(found)?).then_some((index, hash))
         });
         if copies.is_empty() {
-            reasons.iter().for_each(|reason| self.progress.warn(&format!("cannot include {what}: {reason}")));
+            reasons.iter().for_each(|reason| {
+                self.progress.warn(&text!("証拠に含められない記録があります。", "cannot include {what}: {reason}"))
+            });
         }
         Ok(copies)
     }
@@ -316,13 +342,15 @@ impl Collector<'_> {
             if entries.is_empty() {
                 continue;
             }
-            self.progress.activity(Some(&format!("proving entries of {log}")));
+            self.progress.activity(Some(&text!("記録の証明を集めています", "proving entries of {log}")));
             match self.excerpt(log, &entries).await {
                 Ok(excerpt) => {
                     excerpts.push(excerpt);
                     unproved.retain(|copies| copies.iter().all(|copy| copy.log != log));
                 }
-                Err(reason) => self.progress.warn(&format!("the log of {log} is left out: {reason}")),
+                Err(reason) => self
+                    .progress
+                    .warn(&text!("証拠に含められないログがあります。", "the log of {log} is left out: {reason}")),
             }
         }
         if excerpts.is_empty() { Err(ProveError::Unwitnessed) } else { Ok(excerpts) }

@@ -1,6 +1,7 @@
 //! Signed documents against the sites' logs.
 
 use serde::Serialize;
+use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::SOUGHT_MAX;
 use warifu_protocol::{DocumentKind, Name, UnixMillis};
 use warifu_report::japan_time;
@@ -76,9 +77,10 @@ pub async fn reconcile(
     files: impl Iterator<Item = (String, Result<Vec<u8>, String>)>,
     progress: &dyn Progress,
 ) -> Result<Vec<Reconciled>, AuditError> {
-    let (mut rows, mut valid, step) = (Vec::new(), Vec::new(), Activity::start(progress, "verifying the documents"));
+    let (mut rows, mut valid, step) =
+        (Vec::new(), Vec::new(), Activity::start(progress, &text!("文書を検証しています", "verifying the documents")));
     for (count, (file, content)) in files.enumerate() {
-        step.update(&format!("verifying document {}", count + 1));
+        step.update(&Text::new("文書を検証しています", format!("verifying document {}", count + 1)));
         let row = |result, signature, detail| Reconciled {
             result,
             file: file.clone(),
@@ -101,7 +103,10 @@ pub async fn reconcile(
     // Signatures of one time share the entries that a site must read.
     valid.sort_by_key(|(sought, _)| sought.signed_at);
     for (done, part) in valid.chunks(SOUGHT_MAX).enumerate() {
-        step.update(&format!("{} of {} signatures compared with the logs", done * SOUGHT_MAX, valid.len()));
+        step.update(&Text::new(
+            "署名をログと照合しています",
+            format!("{} of {} signatures compared with the logs", done * SOUGHT_MAX, valid.len()),
+        ));
         let testimonies = auditor.testimonies(&Vec::from_iter(part.iter().map(|(sought, _)| *sought)), &Silent).await?;
         for (place, (sought, row)) in part.iter().enumerate() {
             let weighed = Weighed::of(&auditor.revisions, &testimonies, place, sought.signed_at);

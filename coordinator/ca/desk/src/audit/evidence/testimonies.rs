@@ -152,7 +152,8 @@ impl Auditor {
     ) -> Result<Vec<NodeSigned<Testimony>>, AuditError> {
         let call = AuditCall::Examine { sought: sought.to_vec(), margin_millis: self.revisions.largest_skew_millis() };
         let (mut valid, mut asked, start) = (BTreeMap::new(), self.cluster().node_ids(), Instant::now());
-        let _activity = Activity::start(progress, "the sites are reading their logs");
+        let _activity =
+            Activity::start(progress, &text!("拠点がログを読んでいます", "the sites are reading their logs"));
         while !asked.is_empty() && start.elapsed() < READING_DEADLINE {
             let heard = match self.call(&call, &std::mem::take(&mut asked)).await {
                 // Sites of an earlier release cannot decode the call.
@@ -164,7 +165,13 @@ impl Auditor {
             for (node, reply) in heard {
                 let AuditReply::Testimony(signed) = reply else { continue };
                 match check_testimony(&self.revisions, &signed, sought) {
-                    Err(Flaw::False(reason) | Flaw::Missing(reason)) => progress.warn(&reason),
+                    Err(Flaw::False(reason)) => progress.warn(&text!(
+                        "ノード {node} の証言が正しくありません。セキュリティ責任者に報告してください。",
+                        "{reason}"
+                    )),
+                    Err(Flaw::Missing(reason)) => {
+                        progress.warn(&text!("ノード {node} の証言は使用できません。", "{reason}"))
+                    }
                     Ok(()) if signed.node == node => {
                         asked.extend(
                             signed.body.logs.iter().any(|log| log.findings.contains(&Presence::Unread)).then_some(node),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use warifu_pages::text;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, CREDENTIALS_ASKED_MAX, Filter, KIND_SIGNATURE, Records};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::{AuditEvent, CredentialId, StopObject, UnixMillis};
@@ -25,7 +26,7 @@ pub(super) async fn read(
     history: &RosterHistory<'_>,
     step: &Activity<'_>,
 ) -> Result<Vec<Ending>, AuditError> {
-    step.update("reading receipts");
+    step.update(&text!("受領証を読み込んでいます", "reading receipts"));
     let mut endings = since(reader, history, Some(reader.period.from.minus(ORDER_MILLIS_MAX))).await?;
     // A node that was away, or has a new store, acts late on an ending of an earlier period. Only then is the whole log searched.
     if endings.iter().any(|ending| ending.took_millis().is_none()) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
+use warifu_pages::{Text, text};
 use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::audit_query::BUCKET_MILLIS_MIN;
@@ -28,16 +29,16 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let period = Period { from: period.from.minus(period.from.0 % BUCKET_MILLIS_MIN), to };
     let reader = Reader::new(auditor, period);
 
-    let step = Activity::start(progress, "reading alarms and orders");
+    let step = Activity::start(progress, &text!("アラームと指示を読み込んでいます", "reading alarms and orders"));
     let incidents = events::incidents(&reader).await?;
     let history = RosterHistory::read(&reader).await?;
     let mut bindings = events::bindings(&reader).await?;
     let mut endings = endings::read(&reader, &history, &step).await?;
-    step.update("counting signatures");
+    step.update(&text!("署名を数えています", "counting signatures"));
     let activity = events::activity(&reader).await?;
-    step.update("verifying a sample of signatures");
+    step.update(&text!("署名の標本を検証しています", "verifying a sample of signatures"));
     let sample = sample::check(&reader, &history).await?;
-    step.update("asking the sites");
+    step.update(&text!("拠点に問い合わせています", "asking the sites"));
     let (sites, retentions) = state::sites(&reader).await?;
     let (crls, refresh) = (state::crls(auditor, progress).await?, state::refresh(auditor).await);
     let replacements_need_consent = state::replacements_need_consent(auditor).await;
@@ -69,8 +70,10 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     drop(step);
     let [gaps, retired_logs] = reader.into_gaps();
     for gap in gaps.iter().chain(&retired_logs) {
-        progress
-            .warn(&gap.node.map_or_else(|| gap.reason.en.clone(), |node| format!("node {node}: {}", gap.reason.en)));
+        let Text { ja, en } = &gap.reason;
+        progress.warn(
+            &gap.node.map_or_else(|| gap.reason.clone(), |node| text!("ノード {node}：{ja}", "node {node}: {en}")),
+        );
     }
     let (cluster, orders) = (auditor.cluster(), auditor.roster_orders());
     let mut changes = cluster_changes(history.records, orders, &history.times, period);

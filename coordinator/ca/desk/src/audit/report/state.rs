@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
+use warifu_pages::text;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, KeyHistory, SiteFacts};
 use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
@@ -123,7 +124,7 @@ pub(super) async fn keys(
     let (mut census, mut after, mut count) = (KeyCensus::default(), None, 0);
     let (mut generated_rsa, mut proved_origins) = (0, 0);
     loop {
-        step.update(&format!("reading keys: {count}"));
+        step.update(&text!("鍵を読み込んでいます（{count} 本）", "reading keys: {count}"));
         let read = Read::Credentials { after, limit: CREDENTIALS_PAGE };
         let Some(View::Credentials(page)) = agreed(auditor, read, progress).await? else { return Ok(None) };
         let Some(last) = page.last() else {
@@ -150,6 +151,9 @@ async fn agreed(auditor: &Auditor, read: Read, progress: &dyn Progress) -> Resul
         return Ok(view);
     }
     let needed = auditor.cluster().liars + 1;
-    progress.warn(&format!("the registry cannot be read: fewer than {needed} nodes give the same answer"));
+    progress.warn(&text!(
+        "同じ回答をするノードが {needed} に満たず、登録内容を読めません。",
+        "the registry cannot be read: fewer than {needed} nodes give the same answer"
+    ));
     Ok(None)
 }

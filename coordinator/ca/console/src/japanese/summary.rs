@@ -1,14 +1,20 @@
-//! A summary of each order in Japanese. The full text of an order is English, the same on every page and terminal.
+//! What each kind of order does.
 
-use warifu_pages::Language;
+use warifu_desk::inbox::Item;
+use warifu_pages::{Language, Text, notes};
 use warifu_protocol::directory::Naming;
-use warifu_protocol::{ClusterRecord, Enrolment, KeyMaking, OfficerEntry, OrderCommand, RetentionOrder};
+use warifu_protocol::{Enrolment, KeyMaking, OrderCommand, RetentionOrder};
 
 use crate::widgets::joined;
 use crate::words;
 
-/// Summarizes an order from its own bytes and the verified roster.
-pub(crate) fn japanese(cluster: &ClusterRecord, command: &OrderCommand) -> String {
+/// Names an item of the inbox in a list.
+pub(crate) fn title(item: &Item) -> Text {
+    let japanese = item.order.as_ref().map(|order| summary(&order.0.body.command));
+    Text::new(japanese.unwrap_or_default(), &item.title)
+}
+
+pub(super) fn summary(command: &OrderCommand) -> String {
     use OrderCommand as Order;
 
     let card = |kind| words::card(Language::Japanese, kind);
@@ -50,15 +56,19 @@ pub(crate) fn japanese(cluster: &ClusterRecord, command: &OrderCommand) -> Strin
         ),
         Order::UnbindAuthenticator { .. } => "カード 1 枚のひも付けを解除し、そのセッションを終了します。".into(),
         Order::SuspendBinding { .. } => {
-            "カード 1 枚を停止し、そのセッションを終了します。ほかのカードは使えます。".into()
+            "カード 1 枚を一時停止し、そのセッションを終了します。ほかのカードは使えます。".into()
         }
-        Order::ResumeBinding { .. } => "停止中のカード 1 枚を、再び使えるようにします。".into(),
+        Order::ResumeBinding { .. } => "一時停止中のカード 1 枚を、再び使えるようにします。".into(),
         Order::Suspend { .. } => "この加入者の署名を再開まで止め、セッションを終了します。".into(),
         Order::Resume { .. } => "この加入者の一時停止を解除します。".into(),
         Order::Revoke { .. } => "この加入者の署名を永久に止め、セッションを終了します。".into(),
         Order::Destroy { .. } => "この加入者の鍵を全ノードで廃棄し、セッションとカードのひも付けを終了します。".into(),
-        Order::Rename { subject, .. } => format!("この加入者の名義を {subject} に変更します。"),
-        Order::Annotate { note, .. } => format!("この加入者の履歴にメモ「{note}」を残します。"),
+        Order::Rename { subject, .. } => {
+            format!("この加入者の名義を {subject} に変更します。同一人物であることを確認してください。")
+        }
+        Order::Annotate { note, .. } => {
+            format!("この加入者の履歴にメモ「{}」を残します。", notes::shown(Language::Japanese, note.as_str()))
+        }
         Order::AnnotateAll { notes } => format!("加入者の履歴にメモを {} 件残します。", notes.len()),
         Order::RecordNames { names, .. } => {
             let holders = names.iter().filter(|name| matches!(name, Naming::Holder { .. })).count();
@@ -83,28 +93,24 @@ pub(crate) fn japanese(cluster: &ClusterRecord, command: &OrderCommand) -> Strin
         Order::RefreshAll { held_by: Some(node) } => {
             format!("ノード {node} がシェアを持つすべての鍵のシェアを更新します。")
         }
-        Order::UpdatePolicy { .. } => "ポリシー全体を置き換えます。変更点の - は現在の値、+ は新しい値です。".into(),
+        Order::UpdatePolicy { .. } => "ポリシー全体を置き換えます。".into(),
         Order::UpdateAnchors { anchors } => {
             format!(
                 "信頼する認証局を、この {} 件に置き換えます。誰を加入者と認めるかは、これらの認証局が決めます。",
                 anchors.len()
             )
         }
-        Order::UpdateRoster { nodes, coordinators, officers } => {
-            let mut text = "名簿を置き換えます。".to_owned();
-            text.extend(officers_only_in(&cluster.officers, officers).map(|who| format!("{who}を外します。")));
-            text.extend(officers_only_in(officers, &cluster.officers).map(|who| format!("{who}を加えます。")));
-            if *nodes != cluster.nodes || *coordinators != cluster.coordinators {
-                text.push_str("ノードまたはコーディネーターが変わります。");
-            }
-            text
-        }
+        Order::UpdateRoster { .. } => "名簿を置き換えます。".into(),
         Order::ReplaceStore { node, .. } => {
             format!("ノード {} の失われたストアを交換します。以後、古いディスクと鍵は拒否されます。", node.id)
         }
         Order::SetMinorityThreshold { allowed } => {
             format!("過半数に満たないしきい値を{}します。", if *allowed { "許可" } else { "禁止" })
         }
+        Order::Retention(RetentionOrder::Set { rule }) if rule.card_years == 0 => format!(
+            "監査ログを {} 年保存し、カードの証明書は保存しません。以後の署名の証拠は不完全になります。",
+            rule.log_years
+        ),
         Order::Retention(RetentionOrder::Set { rule }) => {
             format!("監査ログを {} 年、カードの証明書を {} 年保存する規則にします。", rule.log_years, rule.card_years)
         }
@@ -123,32 +129,5 @@ fn people<'a>(enrolments: impl IntoIterator<Item = &'a Enrolment>) -> String {
     format!("加入者 {} 名（{}{more}）", holders.len(), joined(holders.iter().take(HOLDERS_NAMED)))
 }
 
-/// Names the officers whom the other roster lacks, or has with another role or key.
-fn officers_only_in<'a>(roster: &'a [OfficerEntry], other: &'a [OfficerEntry]) -> impl Iterator<Item = String> + 'a {
-    let only = roster.iter().filter(move |officer| !other.contains(officer));
-    only.map(|officer| format!("{}（{}）", officer.id, words::role(Language::Japanese, officer.role)))
-}
-
-/// The full text below the summary names all holders.
+/// The particulars below the summary name all holders.
 const HOLDERS_NAMED: usize = 3;
-
-#[cfg(test)]
-mod tests {
-    use warifu_desk::roster::{Change, members};
-    use warifu_testkit::{Officers, name};
-
-    use super::*;
-
-    #[test]
-    fn a_roster_summary_names_who_leaves_and_who_joins_and_hides_no_other_change() {
-        let cluster = ClusterRecord::founded(&Officers::default().found(|_| {}));
-        let summary = |change| japanese(&cluster, &members(&cluster, change).expect("a change"));
-        let (old, new) = (&cluster.officers[0], OfficerEntry { id: name("new"), ..cluster.officers[0].clone() });
-        let role = words::role(Language::Japanese, old.role);
-        assert_eq!(
-            summary(Change::ReplaceOfficer { old: old.id.clone(), new }),
-            format!("名簿を置き換えます。{}（{role}）を外します。new（{role}）を加えます。", old.id)
-        );
-        assert!(summary(Change::RemoveNode(cluster.nodes[0].id)).contains("ノード"));
-    }
-}
