@@ -16,7 +16,8 @@ FLAWS = r"""const flaws = [...document.querySelectorAll('input:not([type=hidden]
 if (document.documentElement.scrollWidth > innerWidth) flaws.push('it scrolls sideways');
 if (getComputedStyle(document.body).margin !== '0px') flaws.push('it has no style');
 if (document.documentElement.lang === 'ja') {
-    let text = document.body.innerText;
+    // The names in certificates are not ours to translate.
+    let text = document.body.innerText.replace(/\b(OU?|CN)=[^,\n]*/g, '');
     for (const it of document.querySelectorAll('code, article[lang=en]')) text = text.replace(it.innerText, '');
     flaws.push(...(text.match(/\b[A-Za-z]+( [a-z]+\b){2,}/g) ?? []).map(words => `it shows English: ${words}`));
 }

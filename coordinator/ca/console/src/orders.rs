@@ -100,8 +100,8 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
     html! {
         h2 #orders { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
         (table(&page.t(["指示", "件数", "必要な承認"], ["Order", "Count", "Needs"]), totals))
-        @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }
         @if is_to_sign {
+            @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }
             @if orders.len() > ORDERS_ON_A_SCREEN { p { a href="#approve" { (page.t("承認欄へ移動", "Go to the approval")) } } }
         }
         div.card.signed {

@@ -72,10 +72,6 @@ pub(crate) fn caution(kind: &str) -> Option<Text> {
             "このカードと PIN を持つ人は誰でも、加入者として署名できます。本人のカードであることを確認してください。",
             "Anyone with this card and its PIN can sign as the holder. Make sure that it is the holder's own.",
         ),
-        "new-keys-ordered" | "new-keys-dealt" | "dealing-ordered" => (
-            "配布するパソコンは、完全な鍵を一時的に持ちます。それを操れる人は、鍵を残して加入者として署名できます。",
-            "The dealer's machine briefly has each whole key. Whoever controls it could keep one, and sign as its holder.",
-        ),
         "roster-updated" => (
             "新しい公開鍵は、電話や対面で本人に確認してください。",
             "Confirm each new public key with its owner, by telephone or in person.",

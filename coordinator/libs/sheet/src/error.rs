@@ -64,7 +64,7 @@ messages! {
             "「{value}」は値ではありません。値を入力するか、任意の項目なら空欄にしてください。",
             "`{value}` is not a value: enter the value, or leave the cell empty if it is optional; if it is correct, \
              accept it as written";
-        Damaged { column: &'static str, value: String, damage: Damage } =>
+        Damaged { column: Text, value: String, damage: Damage } =>
             "{column} の「{value}」は、{damage}。列の書式を「文字列」にして、入力し直してください。",
             "{column} `{value}` {damage}: format the column as text, enter it again and save the list; if it is \
              correct, accept it as written";

@@ -189,12 +189,15 @@ type Column = fn(&Line) -> &str;
 
 /// Marks the lines with values that a spreadsheet has changed.
 fn find_damage(lines: &mut [Line], separator: char) {
-    let columns: [(&str, Column); 2] = [("holder", |line| &line.holder), ("serial number", |line| &line.serial_number)];
+    let columns: [(Text, Column); 2] = [
+        (text!("加入者 ID", "holder"), |line| &line.holder),
+        (text!("登録番号", "serial number"), |line| &line.serial_number),
+    ];
     for (name, value) in columns {
         let values: Vec<&str> = lines.iter().map(value).collect();
         for (place, damage) in damaged(&values, separator) {
             let line = &mut lines[place];
-            let fault = RowFault::Damaged { column: name, value: value(line).to_owned(), damage };
+            let fault = RowFault::Damaged { column: name.clone(), value: value(line).to_owned(), damage };
             line.fault.get_or_insert(fault);
         }
     }

@@ -216,11 +216,9 @@ fn check_column<const N: usize>(
             faults.push((row, RowFault::SpreadsheetError { column: name, value: (*value).to_owned() }));
         }
     }
-    faults.extend(
-        damaged
-            .into_iter()
-            .map(|(row, damage)| (row, RowFault::Damaged { column: name, value: values[row].to_owned(), damage })),
-    );
+    faults.extend(damaged.into_iter().map(|(row, damage)| {
+        (row, RowFault::Damaged { column: Text::alike(name.to_owned()), value: values[row].to_owned(), damage })
+    }));
     for (row, fault) in faults {
         rows[row].fault.get_or_insert(fault);
     }

@@ -47,6 +47,12 @@ impl<'a> Reader<'a> {
         };
         let mut warnings =
             Vec::from_iter(short.into_iter().map(|one| format!("この指示の後は、{}", words::shortage(one).ja)));
+        if matches!(
+            command,
+            OrderCommand::NewRsaKeys { .. } | OrderCommand::DealKeys { .. } | OrderCommand::DealNewKeys { .. }
+        ) {
+            warnings.push(WHOLE_KEYS.to_owned());
+        }
         if let Some(credential) = command.credential() {
             let row = self.lookup.row(credential);
             // Otherwise the heading has the holder, on the sites' word.
@@ -198,4 +204,6 @@ fn describe(der: &Blob, card: Option<AuthenticatorKind>) -> Vec<String> {
     vec![owner, format!("発行者：{}", certificate.issuer()), format!("有効期間：{from} ～ {to}")]
 }
 
+const WHOLE_KEYS: &str =
+    "配布するパソコンは、完全な鍵を一時的に持ちます。それを操れる人は、鍵を残して加入者として署名できます。";
 const UNCHECKED: &str = "（未確認です。承認の前に、認証局の台帳で確認してください）";

@@ -11,7 +11,7 @@ use http::header::{COOKIE, HOST, LOCATION, ORIGIN, SET_COOKIE};
 use http::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use tower::ServiceExt as _;
-use warifu_api::{InboxChanged, Proxy, RosterAnswer, paths};
+use warifu_api::{ConsentRuleAnswer, InboxChanged, Proxy, RosterAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
@@ -228,6 +228,7 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
     let routes = Router::new()
         .route(paths::DIRECTORY, post(look_up))
         .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
+        .route(paths::CONSENT_RULE, get(async || Json(ConsentRuleAnswer { rule: None })))
         .route(paths::INBOX_LOOKUP, post(read))
         .route(paths::INBOX, post(change))
         .with_state(script);
