@@ -74,6 +74,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn refusal_of_the_registrar_is_explained_in_japanese() {
+        let problem = Problem::new(409, "licence-withdrawn", warifu_protocol::Fault::Request, "it is withdrawn");
+        let failure = Failure::from(warifu_application::RegistrarError::Problem(Box::new(problem)));
+        assert!(failure.text.ja.contains("取り消されている"), "{failure:?}");
+    }
+
+    #[test]
     fn refusal_of_the_cluster_is_explained_in_japanese() {
         let refused = ApiError::Problem(Box::new(Problem::from(&Refusal::CardRevoked)));
         let failure = Failure::from(BatchError::Order(refused.into()));

@@ -234,10 +234,19 @@ pub(crate) fn after_dealing(page: &Page) -> Markup {
 /// Reports what has become of items of the inbox.
 pub(crate) fn outcome(items: &[Item]) -> Done {
     let Some(worst) = items.iter().min_by_key(|item| state(&item.state).0) else { return Done::new(applied_text()) };
+    let is_open_stop = |item: &Item| {
+        item.state == InboxState::Waiting && item.order.iter().any(|order| order.0.body.command.is_stopping())
+    };
+    let is_unstopped = items.iter().any(is_open_stop);
     let text = match &worst.state {
+        InboxState::Waiting if is_unstopped => Text::new(
+            "まだ停止しておらず、署名できる状態です。権限のある担当者に、すぐに承認を依頼してください。",
+            "NOT STOPPED YET: signing goes on. Ask an officer with the right role to approve it in the inbox at once.",
+        ),
+        InboxState::Outdated { .. } | InboxState::Blocked { .. } => worst.order_status().text(),
         InboxState::Done { .. } => applied_text(),
         InboxState::Waiting => Text::new(
-            "署名しました。この指示は承認箱で、残りの承認を待っています。",
+            "署名しました。この指示は承認箱で、残りの承認や同意を待っています。",
             "You have signed. The order waits in the inbox for the remaining approvals.",
         ),
         InboxState::Dealing { dealer, .. } => Text::new(
@@ -247,7 +256,8 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
         other => state(other).1,
     };
     let link = Text::new("承認箱で見る", "Show in the inbox");
-    Done::new(text).tone(state(&worst.state).0).next(format!("/inbox/{}", worst.batch), link)
+    let tone = if is_unstopped { Tone::Bad } else { state(&worst.state).0 };
+    Done::new(text).tone(tone).next(format!("/inbox/{}", worst.batch), link)
 }
 
 /// Names the state of an item of the inbox.

@@ -16,7 +16,8 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 use super::commands::{Desk, Ended, words};
 use super::{READY, Running, running};
 
-const ENROL: &str = "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
+pub(super) const ENROL: &str =
+    "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
 
 /// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it.
 pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
@@ -31,7 +32,7 @@ pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
     }
 }
 
-fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<Ended> {
+pub(super) fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<Ended> {
     let desk = Desk { run };
     desk.by("security-1", code, &format!("{line} --yes --approve-with {}", desk.key_of("security-2")))
 }

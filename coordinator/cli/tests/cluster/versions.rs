@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use warifu_client::keys::KeyKind;
-use warifu_protocol::{Enrolment, LOG_ENTRY_VERSION, NodeId, OrderCommand, Policy, SubjectFields, versions};
+use warifu_protocol::{LOG_ENTRY_VERSION, NodeId, OrderCommand, Policy, versions};
 use warifu_testkit::node;
 use warifu_testkit::until;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
+use crate::cluster::generation::{ENROL, by_both};
 use crate::cluster::hammer::{Hammer, SharedSession};
 use crate::cluster::{ALONE, READY, Running};
 
@@ -156,10 +157,8 @@ async fn no_document_fails_in_a_rolling_upgrade_from_the_last_release() -> anyho
         Ok(desk.credential(doctor.credential).await.is_ok_and(|view| view.epoch > epoch))
     })
     .await?;
-    // Only the new log format has this order.
-    let subject = SubjectFields::new("JP", None, "TRIAL new", "1")?;
-    let enrolments = vec![Enrolment { credential: [1; 16].into(), holder: "new".parse()?, subject }];
-    run.cluster.order(OrderCommand::GenerateRsaKeys { enrolments, bits: 2048 }, None).await?;
+    // Only the new log format has orders for keys that the sites generate.
+    by_both(&run, 0, ENROL)?;
     load.sign_on(MORE).await?;
     asked.extend(load.end().await);
     let failed = Vec::from_iter(asked.iter().filter_map(|asked| asked.outcome.as_ref().err()));

@@ -44,7 +44,10 @@ impl warifu_pages::Explain for RegistrarError {
     fn japanese(&self) -> String {
         match self {
             Self::Refused(refusal) => refusal.japanese(),
-            Self::Problem(problem) => problem.japanese(),
+            Self::Problem(problem) => match Reason::ALL.iter().find(|reason| reason.code() == problem.code()) {
+                Some(reason) => Refusal::from(*reason).japanese(),
+                None => problem.japanese(),
+            },
             Self::Connection(error) => error.japanese(),
             Self::Unreachable { url, .. } => {
                 format!("登録局（{url}）に接続できません。少し待ってやり直し、続く場合は運用担当者に連絡してください。")

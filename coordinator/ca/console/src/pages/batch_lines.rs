@@ -103,7 +103,7 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
 const fn status(status: Status) -> (Tone, &'static str, &'static str) {
     match status {
         Status::Planned => (Tone::Info, "実行予定", "Planned"),
-        Status::AlreadyDone => (Tone::Neutral, "処理済み", "Already done"),
+        Status::AlreadyDone => (Tone::Neutral, "処理不要", "Already done"),
         Status::Invalid => (Tone::Bad, "誤り", "Invalid"),
         Status::Done => (Tone::Good, "完了", "Done"),
         Status::InInbox => (Tone::Info, "承認待ち", "In the inbox"),

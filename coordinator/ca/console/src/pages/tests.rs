@@ -23,9 +23,9 @@ use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
 use warifu_protocol::{
     ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState,
-    LogId, NodeId, ObjectVersion, OfficerRole, Origin, SubjectFields, UnixMillis,
+    LogId, NodeId, ObjectVersion, OfficerRole, OrderCommand, Origin, SubjectFields, UnixMillis,
 };
-use warifu_testkit::{NOW, Officers, name};
+use warifu_testkit::{NOW, Officers, name, order_body, unapproved};
 
 use super::holder::Holder;
 use super::overview::Overview;
@@ -464,4 +464,15 @@ fn recorded_notes_are_translated_and_an_officers_words_are_kept() {
     assert_eq!(notes::shown(Language::Japanese, "revocation ordered: 退職"), "失効の理由：退職");
     let forged = "an application was refused, and its binding 0123456789ab by mistake is void";
     assert_eq!(notes::shown(Language::Japanese, forged), forged);
+}
+
+#[test]
+fn a_stop_that_waits_for_approval_says_that_signing_goes_on() {
+    let credential = id(1);
+    for (command, is_stop) in
+        [(OrderCommand::Suspend { credential }, true), (OrderCommand::Resume { credential }, false)]
+    {
+        let order = Some(unapproved(order_body(id(0), 1, NOW, command)).into());
+        assert_eq!(crate::orders::outcome(&[Item { order, ..item(1) }]).text.en.contains("NOT STOPPED"), is_stop);
+    }
 }

@@ -50,7 +50,7 @@ impl Explain for OrderError {
             | Self::AttachmentShared(_)
             | Self::KeysMissing { .. } => OTHER_FILES.to_owned(),
             Self::StopIncomplete { .. } => {
-                "停止は完了していません。同じ操作をもう一度実行して、確認してください。".to_owned()
+                "停止は未完了です。すぐに運用担当者に連絡し、同じ操作をもう一度実行してください。".to_owned()
             }
             Self::StopUnproved { url, .. } => format!(
                 "停止を確認できず、署名が続くおそれがあります。すぐに別のコーディネーターから停止し、\
@@ -76,7 +76,7 @@ impl Explain for OrderError {
                 "鍵を生成できませんでした。全拠点の稼働を確認して、もう一度登録してください。".to_owned()
             }
             Self::NotAtSites(_) => "拠点で生成できるのは RSA-2048 と RSA-3072 の鍵で、\
-                 しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。"
+                 しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。それ以外は、生成者に担当者を選んでください。"
                 .to_owned(),
             Self::KeysAbandoned { holder, count } => format!(
                 "{holder} など {count} 名の鍵は、生成されずに取り消されました。必要ならもう一度登録してください。"

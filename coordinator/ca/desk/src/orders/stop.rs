@@ -230,7 +230,7 @@ pub fn stop_text(report: &StopReport) -> Text {
     let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
         (StopReportState::Done, _) => {
-            text!("停止が完了し、署名できなくなりました。", "done: {object} can no longer sign; {given}")
+            text!("停止が完了しました。", "done: {object} can no longer sign; {given}")
         }
         (StopReportState::Draining, Some(until)) => {
             text!(
