@@ -145,7 +145,11 @@ async fn no_document_fails_in_a_rolling_upgrade_from_the_last_release() -> anyho
     for place in [1, 0] {
         run.cluster.kill_coordinator(place);
         run.cluster.start_coordinator(place)?;
-        run.cluster.wait_ready(READY).await?;
+        let probe = run.cluster.client_of(place, LocalCluster::CLIENT_OPERATIONS, Duration::from_secs(15))?;
+        until("the coordinator is ready", async || {
+            Ok(probe.status().await.is_ok_and(|status| status.reasons.is_empty()))
+        })
+        .await?;
         asked.extend(std::mem::replace(&mut load, load_at(place)).end().await);
         load.sign_on(MORE).await?;
     }
