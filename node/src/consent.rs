@@ -89,8 +89,8 @@ impl ConsentService {
         let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         let runs =
             |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
-        warnings.extend(view.cluster()?.departure_warnings(&order.body.command, "consent", runs));
-        warnings.extend(view.cluster()?.queue_warning(&order.body.command, view.generation()?.queued));
+        let departures = view.cluster()?.departure_warnings(&order.body.command, view.generation()?.queued, runs);
+        warnings.extend(departures.iter().map(|warning| warning.describe("consent")));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
         lines.push(format!("SHA-256 of the order: {}", order.body.digest()));

@@ -2,7 +2,7 @@
 //! before approving.
 
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::{AuthenticatorKind, Blob, ClusterRecord, OrderBody, OrderCertificates, printable};
+use warifu_protocol::{AuthenticatorKind, Blob, ClusterRecord, OrderBody, OrderCertificates, Refusal, printable};
 
 use warifu_pki::{Certificate, CertificateError, DistinguishedName};
 
@@ -38,32 +38,54 @@ pub fn order(body: &OrderBody) -> Vec<String> {
     lines
 }
 
+/// The cluster after an order that adds or removes nodes.
+#[derive(Debug)]
+pub struct NodeChange {
+    pub sites: usize,
+    pub threshold: usize,
+    pub removes_node: bool,
+    /// The reason why these nodes cannot hold RSA keys.
+    pub rsa_misfit: Option<Refusal>,
+}
+
+impl NodeChange {
+    /// Returns `None` for any other order.
+    #[must_use]
+    pub fn of(cluster: &ClusterRecord, body: &OrderBody) -> Option<Self> {
+        let revised = cluster.revised(body).ok().filter(|revised| revised.node_ids() != cluster.node_ids())?;
+        Some(Self {
+            sites: revised.nodes.len(),
+            threshold: usize::from(revised.threshold.0),
+            removes_node: cluster.nodes.iter().any(|node| revised.node(node.id).is_none()),
+            rsa_misfit: rsa_misfit(cluster, &revised),
+        })
+    }
+}
+
 /// Describes the order's changes to the current cluster and, if nodes are added or removed, the consequences for the
 /// keys of each suite.
 #[must_use]
 pub fn change(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> {
     let mut lines = cluster.describe_change(&body.command);
-    let Some(revised) = cluster.revised(body).ok().filter(|revised| revised.node_ids() != cluster.node_ids()) else {
+    let Some(NodeChange { sites, threshold, removes_node, rsa_misfit }) = NodeChange::of(cluster, body) else {
         return lines;
     };
-    let (sites, threshold) = (revised.nodes.len(), usize::from(revised.threshold.0));
     lines.push(format!(
         "afterwards {threshold} of {sites} nodes are needed to sign, and {} may fail",
         sites.saturating_sub(threshold)
     ));
-    let goes = cluster.nodes.iter().any(|node| revised.node(node.id).is_none());
-    lines.push(match rsa_misfit(cluster, &revised) {
+    lines.push(match rsa_misfit {
         Some(refusal) => format!("RSA keys: THE NODES REFUSE THIS ORDER WHILE ANY RSA KEY EXISTS: {refusal}"),
         None => format!(
             "RSA keys: all are refreshed in the background, which needs ALL {sites} nodes running version 0.3.0 or later; until then only the remaining old nodes sign with them"
         ),
     });
-    lines.push(if goes {
+    lines.push(if removes_node {
         format!("Ed25519 keys: all are refreshed in the background, which needs {} nodes that hold them", threshold + 1)
     } else {
         format!("Ed25519 keys: a new node receives its shares in the background, from {threshold} nodes that hold them")
     });
-    if goes {
+    if removes_node {
         lines.push(
             "a removed node's shares stay valid until these refreshes finish: keep its disk safe, then destroy it"
                 .to_owned(),

@@ -57,16 +57,21 @@ pub fn shortages(policy: &Policy, officers: &[OfficerEntry]) -> Vec<Shortage> {
     most_needed.into_iter().filter_map(shortage).collect()
 }
 
-/// The [`warnings`] for the cluster as an order would leave it; none for an order that names neither officers nor a
+/// The [`shortages`] of the cluster as an order would leave it; none for an order that names neither officers nor a
 /// policy.
 #[must_use]
-pub fn warnings_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
-    let found = if let OrderCommand::UpdateRoster { officers, .. } = command {
-        warnings(&cluster.policy, officers)
+pub fn shortages_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<Shortage> {
+    if let OrderCommand::UpdateRoster { officers, .. } = command {
+        shortages(&cluster.policy, officers)
     } else if let OrderCommand::UpdatePolicy { policy } = command {
-        warnings(policy, &cluster.officers)
+        shortages(policy, &cluster.officers)
     } else {
         Vec::new()
-    };
-    found.into_iter().map(|warning| format!("after this order {warning}")).collect()
+    }
+}
+
+/// Describes the [`shortages_after`] an order.
+#[must_use]
+pub fn warnings_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
+    shortages_after(cluster, command).iter().map(|shortage| format!("after this order {shortage}")).collect()
 }

@@ -22,46 +22,77 @@ impl ClusterRecord {
         self.node_ids().into_iter().find(|id| nodes.iter().all(|node| node.id != *id))
     }
 
-    /// Returns the warning for an order that abandons the `queued` keys.
-    #[must_use]
-    pub fn queue_warning(&self, command: &OrderCommand, queued: u32) -> Option<String> {
-        let abandons = if let OrderCommand::UpdatePolicy { policy } = command {
+    fn abandons_queue(&self, command: &OrderCommand) -> bool {
+        if let OrderCommand::UpdatePolicy { policy } = command {
             policy.rules_for(CommandClass::Import) != self.policy.rules_for(CommandClass::Import)
         } else {
             command.versioned_object() == Some(ObjectRef::Roster)
-        };
-        (abandons && queued > 0).then(|| {
-            format!(
-                "this change abandons the {queued} RSA key(s) that wait to be generated, and deletes their credentials: \
-                 let the queue empty first, or save the list of credentials in the state `generating`"
-            )
-        })
+        }
     }
 
-    /// Returns the warnings for somebody who is about to `act`: approve or consent. `runs` gives `None` for a node that
-    /// could not be asked.
+    /// Returns the warnings for an order, while `queued` keys wait. `runs` gives `None` for a node that could not be asked.
     pub fn departure_warnings(
         &self,
         command: &OrderCommand,
-        act: &str,
+        queued: u32,
         runs: impl Fn(NodeId) -> Option<bool>,
-    ) -> Vec<String> {
-        let Some(id) = self.leaving(command) else { return Vec::new() };
-        let mut lines = Vec::from_iter(match runs(id) {
-            Some(true) => {
-                Some(format!("node {id} is running, and this order retires its store for good: check the number"))
-            }
+    ) -> Vec<DepartureWarning> {
+        let mut warnings = Vec::from_iter(self.leaving(command).and_then(|id| match runs(id) {
+            Some(true) => Some(DepartureWarning::Running(id)),
             Some(false) => None,
-            None => Some(format!("NOT CHECKED whether node {id} still runs: ask its site before you {act}")),
-        });
-        if let (OrderCommand::ReplaceStore { node: new, .. }, Some(old)) = (command, self.node(id)) {
+            None => Some(DepartureWarning::Unchecked(id)),
+        }));
+        if let OrderCommand::ReplaceStore { node: new, .. } = command
+            && let Some(old) = self.node(new.id)
+        {
             if new.address != old.address {
-                lines.push(format!("node {id}: its address changes from {} to {}", old.address, new.address));
+                warnings.push(DepartureWarning::Moves {
+                    id: new.id,
+                    from: old.address.clone(),
+                    to: new.address.clone(),
+                });
             }
-            lines.push(format!(
-                "the new store gets a share of every key: compare its keys with the administrator of site {id}"
-            ));
+            warnings.push(DepartureWarning::NewStore(new.id));
         }
-        lines
+        if queued > 0 && self.abandons_queue(command) {
+            warnings.push(DepartureWarning::AbandonsQueue(queued));
+        }
+        warnings
+    }
+}
+
+/// A consequence of an order that its approvers must check.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum DepartureWarning {
+    /// The node that leaves is running.
+    Running(NodeId),
+    /// The node that leaves could not be asked.
+    Unchecked(NodeId),
+    /// The new store has another address.
+    Moves { id: NodeId, from: String, to: String },
+    /// The new store gets shares.
+    NewStore(NodeId),
+    /// This many queued keys are abandoned.
+    AbandonsQueue(u32),
+}
+
+impl DepartureWarning {
+    /// Describes it to somebody who is about to `act`: approve or consent.
+    #[must_use]
+    pub fn describe(&self, act: &str) -> String {
+        match self {
+            Self::Running(id) => {
+                format!("node {id} is running, and this order retires its store for good: check the number")
+            }
+            Self::Unchecked(id) => format!("NOT CHECKED whether node {id} still runs: ask its site before you {act}"),
+            Self::Moves { id, from, to } => format!("node {id}: its address changes from {from} to {to}"),
+            Self::NewStore(id) => {
+                format!("the new store gets a share of every key: compare its keys with the administrator of site {id}")
+            }
+            Self::AbandonsQueue(queued) => format!(
+                "this change abandons the {queued} RSA key(s) that wait to be generated, and deletes their credentials: \
+                 let the queue empty first, or save the list of credentials in the state `generating`"
+            ),
+        }
     }
 }

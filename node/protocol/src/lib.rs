@@ -68,6 +68,7 @@ pub use cluster::{ClusterRecord, RetiredNode, RosterChainError, RosterFile, veri
 pub use command::*;
 pub use crl_set::CrlSet;
 pub use dealing::*;
+pub use departure::DepartureWarning;
 pub use document::DocumentKind;
 pub use genesis::{Genesis, GenesisBody, GenesisDocument, GenesisError, GenesisSignature};
 pub use history::{CredentialChange, CredentialEvent};

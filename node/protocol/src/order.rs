@@ -349,17 +349,20 @@ impl OrderBody {
     /// The order in words, one fact a line: what an officer reads before the key is used.
     #[must_use]
     pub fn describe(&self) -> Vec<String> {
-        let spec = self.command.spec();
-        let is_stopping = spec.stops.is_some();
-        let mut lines = (spec.words)();
-        if let Some(roster) = self.dealing_roster() {
-            lines.push(format!("written for the nodes of roster version {roster}"));
-        } else if !is_stopping {
-            lines.push(format!("written for object version {}", self.object_version.0));
-        }
-        lines.push(format!("valid until {}", self.not_after));
-        lines.push(format!("order {} in cluster {}", self.id, self.cluster));
+        let (mut lines, (version, id)) = ((self.command.spec().words)(), self.references());
+        lines.extend(version.into_iter().chain([format!("valid until {}", self.not_after), id]));
         lines
+    }
+
+    /// Returns the lines of [`Self::describe`] that give the version that the order was written for, and its identifier.
+    #[must_use]
+    pub fn references(&self) -> (Option<String>, String) {
+        let version = match self.dealing_roster() {
+            Some(roster) => Some(format!("written for the nodes of roster version {roster}")),
+            None if self.command.spec().stops.is_some() => None,
+            None => Some(format!("written for object version {}", self.object_version.0)),
+        };
+        (version, format!("order {} in cluster {}", self.id, self.cluster))
     }
 }
 

@@ -111,13 +111,9 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
 }
 
 fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &ShownOrder) -> Markup {
-    let (changes, warnings, departures) = page.t(
-        (&japanese.changes, &japanese.warnings, &japanese.departures),
-        (&review.changes, &review.warnings, &review.departures),
-    );
-    let is_folded = |line: &&String| {
-        page.language == Language::Japanese || line.starts_with("written for ") || line.starts_with("order ")
-    };
+    let (changes, warnings) = page.t((&japanese.changes, &japanese.warnings), (&review.changes, &review.warnings));
+    let departures = Vec::from_iter(review.departures.iter().map(|text| text.get(page.language)));
+    let is_folded = |line: &&String| page.language == Language::Japanese || review.references.contains(line);
     let (folded, open): (Vec<_>, Vec<_>) = review.description.iter().chain(&review.holders).partition(is_folded);
     html! {
         section {

@@ -1,6 +1,7 @@
 //! The console's phrases, built from the glossary.
 
 use maud::{Markup, html};
+use warifu_application::Licence;
 use warifu_core::officer_reserve::Shortage;
 use warifu_desk::directory::{CardState, CardStatus};
 pub(crate) use warifu_pages::glossary::{KINDS, card, kind, needs, role, state};
@@ -13,11 +14,9 @@ use crate::widgets::{Tone, badge, day, joined};
 
 /// Names the roles of a holder's certificate.
 pub(crate) fn licences(language: Language, certificate: &Certificate) -> String {
-    joined(certificate.hc_roles().unwrap_or_default().iter().map(|role| match (language, &role[..]) {
-        (Language::Japanese, "Medical Doctor") => "医師",
-        (Language::Japanese, "Dentist") => "歯科医師",
-        (Language::Japanese, "Pharmacist") => "薬剤師",
-        (_, role) => role,
+    joined(certificate.hc_roles().unwrap_or_default().iter().map(|role| {
+        let licence = Licence::ALL.into_iter().find(|licence| licence.role() == role);
+        language.pick(licence.map_or(role.as_str(), |licence| licence.texts().0), role.as_str())
     }))
 }
 

@@ -228,7 +228,7 @@ impl OrderArgs {
             reviews(desk, plan.orders(), &[], !self.submits()).await?
         {
             description.iter().chain(&holders).for_each(|line| console.print(line));
-            departures.iter().for_each(|line| console.warn(line));
+            departures.iter().for_each(|text| console.warn(&text.en));
         }
         Ok(())
     }
@@ -301,7 +301,7 @@ pub(crate) async fn reviews(
 
 /// Shows everything that an officer reads before the key is used.
 pub(crate) fn print_review(
-    Review { description, changes, warnings, departures, holders, digest }: Review,
+    Review { description, changes, warnings, departures, holders, digest, references: _ }: Review,
     console: Console,
 ) {
     description.iter().for_each(|line| console.print(line));
@@ -309,7 +309,7 @@ pub(crate) fn print_review(
         console.print("changes to the cluster, according to the local genesis and roster:");
         changes.iter().for_each(|line| console.print(format!("  {line}")));
     }
-    warnings.iter().chain(&departures).for_each(|warning| console.warn(warning));
+    warnings.iter().chain(departures.iter().map(|text| &text.en)).for_each(|warning| console.warn(warning));
     holders.iter().for_each(|line| console.print(line));
     console.print(format!("SHA-256 of the order: {digest}"));
 }

@@ -44,10 +44,9 @@ impl warifu_pages::Explain for RegistrarError {
     fn japanese(&self) -> String {
         match self {
             Self::Refused(refusal) => refusal.japanese(),
-            Self::Problem(problem) => match Reason::ALL.iter().find(|reason| reason.code() == problem.code()) {
-                Some(reason) => Refusal::from(*reason).japanese(),
-                None => problem.japanese(),
-            },
+            Self::Problem(problem) => {
+                reason_of(problem).map_or_else(|| problem.japanese(), |reason| Refusal::from(reason).japanese())
+            }
             Self::Connection(error) => error.japanese(),
             Self::Unreachable { url, .. } => {
                 format!("登録局（{url}）に接続できません。少し待ってやり直し、続く場合は運用担当者に連絡してください。")
@@ -85,9 +84,13 @@ impl From<ApiError> for RegistrarError {
     }
 }
 
+fn reason_of(problem: &Problem) -> Option<Reason> {
+    Reason::ALL.iter().copied().find(|reason| reason.code() == problem.code())
+}
+
 /// Returns the refusal that a problem document reports. A registrar of version 0.3.0 has the particulars only in `detail`.
 fn refusal_in(problem: &Problem, document: &Value) -> Option<Refusal> {
-    let reason = *Reason::ALL.iter().find(|reason| reason.code() == problem.code())?;
+    let reason = reason_of(problem)?;
     let detail = problem.detail.trim_start_matches(reason.texts().1).trim();
     let from_detail = |_| Refusal { reason, particulars: (!detail.is_empty()).then(|| detail.to_owned()) };
     Some(Refusal::deserialize(&document["refusal"]).unwrap_or_else(from_detail))

@@ -1,13 +1,13 @@
 //! An order's changes to the roster, the policy or the pinned CAs. Keys stand in full, because officers compare them.
 
-use warifu_core::registry::rsa_misfit;
+use warifu_core::describe::NodeChange;
 use warifu_pages::Language;
-
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
     AnchorEntry, AnchorKind, ClusterRecord, CommandClass, CoordinatorEntry, NodeEntry, OfficerEntry, OrderBody,
     OrderCommand, Policy, Sha256,
 };
+use warifu_report::facts::policy_settings;
 
 use crate::words;
 
@@ -32,18 +32,21 @@ pub(super) fn changes(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> 
 }
 
 fn consequences(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> {
-    let Some(revised) = cluster.revised(body).ok().filter(|revised| revised.node_ids() != cluster.node_ids()) else {
+    if let OrderCommand::UpdatePolicy { policy } = &body.command
+        && policy.destroy_after_revocation_millis.is_some()
+        && policy.destroy_after_revocation_millis != cluster.policy.destroy_after_revocation_millis
+    {
+        return vec!["失効させられる人は誰でも、鍵を永久に廃棄できます。".to_owned()];
+    }
+    let Some(NodeChange { sites, threshold, removes_node, rsa_misfit }) = NodeChange::of(cluster, body) else {
         return Vec::new();
     };
-    let rsa = match rsa_misfit(cluster, &revised) {
+    let rsa = match rsa_misfit {
         Some(_) => "この構成では RSA 鍵を保管できません。RSA 鍵がある間、拠点はこの指示を拒否します。",
         None => "RSA 鍵のシェアを更新します。全ノードの稼働が必要で、完了までは元からあるノードだけが署名します。",
     };
-    let mut lines = vec![
-        format!("変更後は、{} ノード中 {} ノードで署名します。", revised.nodes.len(), revised.threshold.0),
-        rsa.to_owned(),
-    ];
-    if cluster.nodes.iter().any(|node| revised.node(node.id).is_none()) {
+    let mut lines = vec![format!("変更後は、{sites} ノード中 {threshold} ノードで署名します。"), rsa.to_owned()];
+    if removes_node {
         lines.push("外すノードのシェアは更新の完了まで有効です。ディスクは保管し、完了後に廃棄してください。".into());
     }
     lines
@@ -76,48 +79,12 @@ fn anchor(AnchorEntry { kind, certificate, policies }: &AnchorEntry) -> String {
 }
 
 fn settings(policy: &Policy) -> Vec<String> {
-    let Policy {
-        session_millis_max,
-        session_signatures_max,
-        crl_age_millis_max,
-        clock_skew_millis_max,
-        ceremony_millis_max,
-        order_millis_max,
-        binding_delay_millis,
-        refresh_after_millis,
-        destroy_after_revocation_millis,
-        approvals: _,
-    } = *policy;
-    let mut lines = vec![
-        format!("セッションの最長時間：{}", span(session_millis_max)),
-        format!("セッションの最大署名数：{session_signatures_max}"),
-        format!("CRL を使用できる期間：{}", span(crl_age_millis_max)),
-        format!("時計のずれの許容値：{}", span(clock_skew_millis_max)),
-        format!("鍵の生成や更新の制限時間：{}", span(ceremony_millis_max)),
-        format!("指示の最長有効期間：{}", span(order_millis_max)),
-        format!("カード追加の予告期間：{}", span(binding_delay_millis)),
-        match refresh_after_millis {
-            0 => "シェアの定期更新：なし".to_owned(),
-            millis => format!("シェアの定期更新：{}ごと", span(millis)),
-        },
-        match destroy_after_revocation_millis {
-            None => "失効後の自動廃棄：なし".to_owned(),
-            Some(millis) => {
-                format!("失効後の自動廃棄：{}後。失効させられる人は誰でも、鍵を永久に廃棄できます", span(millis))
-            }
-        },
-    ];
+    let mut lines =
+        Vec::from_iter(policy_settings(policy).iter().map(|(name, value)| format!("{}：{}", name.ja, value.ja)));
     lines.extend(CommandClass::ALL.map(|class| {
         format!("{}の承認：{}", class_name(class), words::needs(Language::Japanese, &policy.rules_for(class), 0))
     }));
     lines
-}
-
-/// Writes a duration without rounding, which could hide a change.
-fn span(millis: u64) -> String {
-    let mut units = [(86_400_000, "日"), (3_600_000, "時間"), (60_000, "分"), (1_000, "秒")].into_iter();
-    let (size, unit) = units.find(|(size, _)| millis.is_multiple_of(*size)).unwrap_or((1, "ミリ秒"));
-    format!("{} {unit}", millis / size)
 }
 
 const fn class_name(class: CommandClass) -> &'static str {

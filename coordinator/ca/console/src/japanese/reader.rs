@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use warifu_core::officer_reserve::shortages;
+use warifu_core::officer_reserve::shortages_after;
 use warifu_desk::orders::{HolderLookup, OrderFile};
 use warifu_pages::{Language, notes};
 use warifu_pki::Certificate;
@@ -20,7 +20,6 @@ pub(crate) struct Reading {
     pub(crate) description: Vec<String>,
     pub(crate) changes: Vec<String>,
     pub(crate) warnings: Vec<String>,
-    pub(crate) departures: Vec<String>,
 }
 
 /// Describes the orders of one page.
@@ -40,11 +39,7 @@ impl<'a> Reader<'a> {
         let (cluster, command) = (self.cluster, &order.body.command);
         let mut description = vec![summary(command)];
         description.extend(self.particulars(command).iter().map(|line| format!("・{line}")));
-        let short = match command {
-            OrderCommand::UpdateRoster { officers, .. } => shortages(&cluster.policy, officers),
-            OrderCommand::UpdatePolicy { policy } => shortages(policy, &cluster.officers),
-            _ => Vec::new(),
-        };
+        let short = shortages_after(cluster, command);
         let mut warnings =
             Vec::from_iter(short.into_iter().map(|one| format!("この指示の後は、{}", words::shortage(one).ja)));
         if matches!(
@@ -74,12 +69,7 @@ impl<'a> Reader<'a> {
             }
         }
         description.push(format!("承認の期限：{}", japan_time(order.body.not_after)));
-        Reading {
-            description,
-            changes: changes(cluster, &order.body),
-            warnings,
-            departures: self.lookup.departures_in_japanese(cluster, command),
-        }
+        Reading { description, changes: changes(cluster, &order.body), warnings }
     }
 
     fn particulars(&self, command: &OrderCommand) -> Vec<String> {

@@ -78,7 +78,7 @@ async fn folding_the_english_hides_no_holder_key_setting_or_warning() {
         (roster(Change::PutOfficer(OfficerEntry { key, ..old })), [&key.to_string(), "予備がいません"]),
         (roster(Change::RemoveNode(cluster.nodes[0].id)), ["【削除】ノード 1", "稼働中かどうかは未確認"]),
         (OrderCommand::Revoke { credential: [7; 16].into() }, [&"07".repeat(16), "加入者を確認できません"]),
-        (OrderCommand::UpdatePolicy { policy }, ["【追加】時計のずれの許容値：30001 ミリ秒", "永久に廃棄できます"]),
+        (OrderCommand::UpdatePolicy { policy }, ["【追加】時計のずれの許容値：30.001 秒", "永久に廃棄できます"]),
     ] {
         let text = read(&fixture, fixture.entry(1, command, None)).await;
         assert!(expected.iter().all(|part| text.contains(part)), "{expected:?}: {text}");

@@ -3,6 +3,7 @@
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_core::{describe, officer_reserve};
+use warifu_pages::Text;
 use warifu_protocol::{Approval, ClusterRecord, OfficerRole, Sha256};
 
 use super::departures::departures;
@@ -17,12 +18,14 @@ use super::plan::Plan;
 pub struct Review {
     /// The order itself.
     pub description: Vec<String>,
+    /// The lines of the description that only give a version or an identifier.
+    pub references: Vec<String>,
     /// Its changes to the roster, policy or anchors, compared with the local roster.
     pub changes: Vec<String>,
     /// Roles that it leaves without a spare officer.
     pub warnings: Vec<String>,
     /// The nodes or stores that it takes away: whether they are running, and whether an address changes.
-    pub departures: Vec<String>,
+    pub departures: Vec<Text>,
     /// The holders that it affects, with the source of each statement.
     pub holders: Vec<String>,
     /// The hash that an approval signs.
@@ -34,8 +37,10 @@ impl Desk {
     #[must_use]
     pub fn review(&self, order: &OrderFile, lookup: &HolderLookup) -> Review {
         let body = &order.0.body;
+        let (version, id) = body.references();
         Review {
             description: describe::order(body),
+            references: version.into_iter().chain([id]).collect(),
             changes: describe::change(&self.cluster, body),
             warnings: officer_reserve::warnings_after(&self.cluster, &body.command),
             departures: departures(lookup.nodes.as_ref(), &self.cluster, &body.command),

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use warifu_pages::Text;
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{ClusterRecord, NodeId, OrderCommand};
+use warifu_protocol::{ClusterRecord, DepartureWarning, NodeId, OrderCommand};
 
 use super::desk::Desk;
 
@@ -23,45 +24,28 @@ impl NodesNow {
     }
 }
 
-pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
-    let mut warnings = now
-        .map_or(local, |now| &now.cluster)
-        .departure_warnings(command, "approve", |id| Some(now?.running.contains(&id)));
-    warnings.extend(now.and_then(|now| now.cluster.queue_warning(command, now.queued_keys)));
-    warnings
+pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command: &OrderCommand) -> Vec<Text> {
+    let (cluster, queued) = now.map_or((local, 0), |now| (&now.cluster, now.queued_keys));
+    let warnings = cluster.departure_warnings(command, queued, |id| Some(now?.running.contains(&id)));
+    warnings.iter().map(|warning| Text::new(japanese(warning), warning.describe("approve"))).collect()
 }
 
-/// The same warnings in Japanese.
-pub(super) fn departures_in_japanese(
-    now: Option<&NodesNow>,
-    local: &ClusterRecord,
-    command: &OrderCommand,
-) -> Vec<String> {
-    let (cluster, mut warnings) = (now.map_or(local, |now| &now.cluster), Vec::new());
-    if let Some(id) = cluster.leaving(command) {
-        warnings.extend(match now.map(|now| now.running.contains(&id)) {
-            Some(true) => {
-                Some(format!("ノード {id} は稼働中です。そのストアは永久に使えなくなります。番号を確認してください。"))
-            }
-            Some(false) => None,
-            None => Some(format!("ノード {id} が稼働中かどうかは未確認です。承認の前に拠点へ確認してください。")),
-        });
-        if let (OrderCommand::ReplaceStore { node: new, .. }, Some(old)) = (command, cluster.node(id)) {
-            if new.address != old.address {
-                warnings.push(format!("ノード {id} のアドレスが {} から {} に変わります。", old.address, new.address));
-            }
-            warnings.push(format!(
-                "新しいストアは全加入者のシェアを受け取ります。その鍵を拠点 {id} の管理者と照合してください。"
-            ));
+fn japanese(warning: &DepartureWarning) -> String {
+    match warning {
+        DepartureWarning::Running(id) => {
+            format!("ノード {id} は稼働中です。そのストアは永久に使えなくなります。番号を確認してください。")
         }
-    }
-    let queued = now.map_or(0, |now| now.queued_keys);
-    if cluster.queue_warning(command, queued).is_some() {
-        warnings.push(format!(
+        DepartureWarning::Unchecked(id) => {
+            format!("ノード {id} が稼働中かどうかは未確認です。承認の前に拠点へ確認してください。")
+        }
+        DepartureWarning::Moves { id, from, to } => format!("ノード {id} のアドレスが {from} から {to} に変わります。"),
+        DepartureWarning::NewStore(id) => {
+            format!("新しいストアは全加入者のシェアを受け取ります。その鍵を拠点 {id} の管理者と照合してください。")
+        }
+        DepartureWarning::AbandonsQueue(queued) => format!(
             "生成待ちの RSA 鍵 {queued} 本の登録が取り消されます。生成を待つか、「鍵生成中」の一覧を保存してください。"
-        ));
+        ),
     }
-    warnings
 }
 
 /// Returns true if the warnings for this order need [`NodesNow`].
@@ -85,19 +69,17 @@ mod tests {
             let command = OrderCommand::UpdatePolicy { policy };
             assert!(concerns_nodes(&command));
             assert_eq!(departures(Some(&now), &cluster, &command).len(), warnings);
-            assert_eq!(departures_in_japanese(Some(&now), &cluster, &command).len(), warnings);
         }
     }
 
     #[test]
-    fn each_warning_about_a_store_has_a_japanese_one() {
+    fn the_warnings_about_a_store_depend_on_whether_its_node_runs() {
         let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
         let node = NodeEntry { address: "elsewhere:1".to_owned(), ..cluster.nodes[0].clone() };
         let now = |running| Some(NodesNow { cluster: cluster.clone(), running, queued_keys: 1 });
         let command = OrderCommand::ReplaceStore { node: node.clone(), store: StoreId::new([1; StoreId::LEN]) };
         for (now, warnings) in [(None, 3), (now(BTreeSet::new()), 3), (now(BTreeSet::from([node.id])), 4)] {
             assert_eq!(departures(now.as_ref(), &cluster, &command).len(), warnings);
-            assert_eq!(departures_in_japanese(now.as_ref(), &cluster, &command).len(), warnings);
         }
     }
 }

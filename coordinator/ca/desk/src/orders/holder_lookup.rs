@@ -18,7 +18,7 @@ use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::SessionView;
 use warifu_protocol::{ClusterRecord, CredentialId, OrderCommand, SessionId, Statement};
 
-use super::departures::{NodesNow, concerns_nodes, departures_in_japanese};
+use super::departures::{NodesNow, concerns_nodes};
 use super::desk::Desk;
 use super::file::OrderFile;
 use super::holder_sources::{
@@ -81,12 +81,6 @@ impl HolderLookup {
     #[must_use]
     pub fn session(&self, session: SessionId) -> Option<&Statement> {
         self.sessions.get(&session).map(|view| &view.statement)
-    }
-
-    /// Returns [`Review::departures`](super::Review::departures) in Japanese.
-    #[must_use]
-    pub fn departures_in_japanese(&self, local: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
-        departures_in_japanese(self.nodes.as_ref(), local, command)
     }
 
     async fn ask_cluster(&mut self, sites: &Sites, orders: &[OrderFile]) {

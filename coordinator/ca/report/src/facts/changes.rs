@@ -1,7 +1,7 @@
 //! Changes of sites, officers, policy and pinned CAs, in words.
 
 use serde::{Deserialize, Serialize};
-use warifu_pages::{Text, text};
+use warifu_pages::{Language, Text, glossary, text};
 use warifu_protocol::{ClusterRecord, CommandClass, Name, NodeId, OfficerRole, Order, OrderId, Policy, UnixMillis};
 
 use super::whole::Anchor;
@@ -44,13 +44,7 @@ pub fn cluster_changes(
 }
 
 fn role_text(role: OfficerRole) -> Text {
-    let japanese = match role {
-        OfficerRole::SecurityOfficer => "セキュリティ責任者",
-        OfficerRole::Administrator => "システム管理者",
-        OfficerRole::Operator => "オペレーター",
-        OfficerRole::Auditor => "監査者",
-    };
-    Text::new(japanese, role.to_string())
+    Text::new(glossary::role(Language::Japanese, role), role.to_string())
 }
 
 fn differences(old: &ClusterRecord, new: &ClusterRecord) -> Vec<Text> {
@@ -96,8 +90,9 @@ fn differences(old: &ClusterRecord, new: &ClusterRecord) -> Vec<Text> {
     found
 }
 
-/// Returns the name and the value of each setting.
-fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) -> Vec<(Text, Text)> {
+/// Returns the name and the value of each setting of a policy, except its approvals.
+#[must_use]
+pub fn policy_settings(policy: &Policy) -> Vec<(Text, Text)> {
     let Policy {
         session_millis_max,
         session_signatures_max,
@@ -119,7 +114,7 @@ fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) ->
         _ => duration(millis),
     };
     let optional = |millis: Option<u64>| millis.map_or_else(|| text!("行わない", "never"), time);
-    let mut all = vec![
+    vec![
         (text!("セッションの最長時間", "Longest session"), time(session_millis_max)),
         (
             text!("セッションの最大署名数", "Most signatures of a session"),
@@ -135,11 +130,15 @@ fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) ->
             optional(Some(refresh_after_millis).filter(|millis| *millis > 0)),
         ),
         (text!("失効後の自動廃棄", "Destruction after revocation"), optional(destroy_after_revocation_millis)),
-        (
-            text!("過半数未満のしきい値", "Threshold below a majority"),
-            if *minority_threshold { text!("許可", "allowed") } else { text!("禁止", "forbidden") },
-        ),
-    ];
+    ]
+}
+
+fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) -> Vec<(Text, Text)> {
+    let mut all = policy_settings(policy);
+    all.push((
+        text!("過半数未満のしきい値", "Threshold below a majority"),
+        if *minority_threshold { text!("許可", "allowed") } else { text!("禁止", "forbidden") },
+    ));
     for class in CommandClass::ALL {
         let rule = policy.approvals_for(class);
         let name = serde_json::json!(class);

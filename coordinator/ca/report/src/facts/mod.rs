@@ -9,7 +9,7 @@ mod supplement;
 mod whole;
 
 pub use activity::{Activity, EventCount, Refreshes, RefusalCount, RefusalOf};
-pub use changes::{ClusterChange, cluster_changes};
+pub use changes::{ClusterChange, cluster_changes, policy_settings};
 pub use endings::{Ending, EndingKind, Erasure, SiteReceipt};
 pub use keys::{KeyCensus, KeyGroup, KeyOrigin, Keys};
 pub use sample::{Defect, DefectKind, Sample, SampledSignature};
