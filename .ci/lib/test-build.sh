@@ -1,0 +1,8 @@
+# shellcheck shell=bash
+# The settings of the build that the gate and .ci/tests share.
+
+# The compiler's allocator then asks for huge pages, which saves a tenth of its time in a virtual machine.
+export MALLOC_CONF=thp:always,metadata_thp:always
+# AWS-LC then takes its seed from the kernel. Gathering CPU jitter in every process costs a twentieth of the tests' time.
+export AWS_LC_SYS_NO_JITTER_ENTROPY=1
+if clippy-driver --version >/dev/null 2>&1; then export RUSTC_WORKSPACE_WRAPPER="$PWD/.ci/lib/compiler"; fi
