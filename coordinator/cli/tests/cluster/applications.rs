@@ -373,6 +373,11 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     ensure!(page.contains("「ローマ字氏名」") && page.contains("&lt;b&gt;"), "{page}");
     let page = post("WRONG123")?;
     ensure!(page.contains("署名用パスワード: ") && page.contains("残り2回") && !page.contains("WRONG123"), "{page}");
+    let signature = warifu_client::card::SoftwareCard::signature_path(&holder.card_file);
+    fs::rename(&signature, signature.with_extension("away"))?;
+    let page = post("SIGN1234")?;
+    ensure!(page.contains("署名用電子証明書が見つかりません"), "{page}");
+    fs::rename(signature.with_extension("away"), &signature)?;
     let response = post("SIGN1234")?;
     let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
     ensure!(http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?.contains("waiting for review"));

@@ -197,7 +197,12 @@ async fn a_holder_or_card_that_was_stopped(run: &Running, hospital: &Hospital, d
     let other = run.holder("dr-2", "Medical Doctor").await?;
     let card = Certificate::parse(&other.card()?.certificate()?)?;
     hospital.insert(&other)?;
+    let agent = Agent::start(&configure(run, "reception", &run.clinic, &[(doctor, false), (&other, true)])?, None)?;
+    let status_says = |text| hospital.fresh.clone().get(&format!("http://{}/?lang=en", agent.address))?.must_say(text);
+    ensure!(agent.log_in("dr-2")?.0 == 200);
+    status_says("logged in until")?;
     run.cluster.order(OrderCommand::SuspendBinding { credential: other.credential, card: card.hash() }, None).await?;
+    eventually(async || status_says("Log in to sign documents")).await?;
     eventually(async || hospital.pin_page("dr-2")?.1.must_say("the CA has suspended the card")).await?;
     let crl = run.cluster.jpki.crl(2, &[*card.serial()], now(), now().plus(DAY))?;
     run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;

@@ -23,7 +23,7 @@ use zeroize::Zeroizing;
 
 use crate::agent::app::App;
 use crate::agent::pages::{PageQuery, home_address, label, notice};
-use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_body::ErrorBody;
 use crate::shared::layout::{localized, page};
 use crate::shared::page_texts::Texts;
 
@@ -31,6 +31,7 @@ messages! {
     /// The title of the form and the labels of its fields.
     enum Label {
         Title => "署名用の鍵を申請する", "Apply for a signing key";
+        Applicant => "申請者", "Applicant";
         Name => "氏名", "Name";
         Kana => "ふりがな", "Name in kana";
         Contact => "連絡先", "Contact";
@@ -47,6 +48,10 @@ messages! {
 /// Longer than the registrar waits for a licence register.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 const REFRESH_SECONDS: u32 = 20;
+const NO_SIGNATURE_CERTIFICATE: (&str, &str) = (
+    "署名用電子証明書が見つかりません。カードを置き直しても同じなら、発行元（マイナンバーカードは市区町村）にご相談ください。",
+    "The card shows no signature certificate. Put it on the reader again, and ask its issuer if that does not help.",
+);
 
 /// The fields of the form.
 #[derive(Default, Deserialize)]
@@ -101,11 +106,10 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
         let field = field.localize(language);
         text!("「{field}」の入力内容を確認してください。", "Check the field “{field}”.").localize(language)
     };
-    let unknown = || localized(language, &ErrorBody::new(Code::HolderUnknown));
     let choice = match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
         Some(holder) => app.agent.cards(Some(&holder)).first(),
         None if app.agent.config.holders_by_card => app.agent.cards(None).first(),
-        None => return Err(unknown()),
+        None => return Err(wrong(Label::Applicant)),
     };
     let applicant = Applicant::new(
         &fields.name,
@@ -146,8 +150,15 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     application.kana = kana;
     let file = application.to_bytes();
     let signed = block_in_place(|| cms::sign(&file, choice.open_for_signature(&password)?.as_mut(), &password));
-    let submission =
-        Submission { cms: Blob(signed.map_err(|error| of_card(Label::Password, &error))?), application: None, contact };
+    let signed = signed.map_err(|error| match error {
+        // The card has signed with its other key a moment ago.
+        CardError::NoToken { .. }
+        | CardError::NoObject { .. }
+        | CardError::NoCertificate { .. }
+        | CardError::File { .. } => language.of_pair(NO_SIGNATURE_CERTIFICATE).to_owned(),
+        error => of_card(Label::Password, &error),
+    })?;
+    let submission = Submission { cms: Blob(signed), application: None, contact };
     registrar.submit(&submission).await.map_err(|error| failure(language, &error))
 }
 
@@ -209,7 +220,7 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             input type="hidden" name="lang" value=(language.code());
             input type="hidden" name="form" value=(app.forms.issue());
             label {
-                (language.pick("申請者", "Applicant"))
+                (Label::Applicant.localize(language))
                 select name="holder" required[!by_card] {
                     option value="" { @if by_card { (language.pick("リーダー上のカードの本人", "The owner of the card on the reader")) } }
                     @for holder in app.agent.config.holders.iter().map(|holder| &holder.name) {

@@ -22,6 +22,9 @@ use crate::shared::result_cache::Metadata;
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = Language::negotiate(query.lang.as_deref(), &headers);
+    // The CA may have ended a session. The page does not wait for the answer: a later refresh shows it.
+    let own = Arc::clone(&app);
+    tokio::spawn(async move { own.agent.check_next_session().await });
     let (status, signed) = (app.agent.status().await, app.agent.stores.results.signed_today(now()));
     let mut waiting = Vec::new();
     for (folder, state) in &app.agent.folders {

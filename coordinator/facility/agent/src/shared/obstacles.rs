@@ -56,6 +56,20 @@ impl Agent {
         outcome
     }
 
+    /// Checks the logged-in holder whose last check is the oldest. One at a time stays within the facility's rate.
+    pub(crate) async fn check_next_session(&self) {
+        let logged_in = self.holders().filter(|state| state.session().is_some());
+        let checked = logged_in.filter_map(|state| {
+            let at = state.standing.try_lock().ok()?.as_ref().map(|(at, _)| *at);
+            Some((at, state))
+        });
+        let next = checked.min_by_key(|(at, _)| *at);
+        if let Some((_, state)) = next {
+            // She is told the obstacle when she logs in again.
+            let _ = self.check_standing(&state).await;
+        }
+    }
+
     pub(crate) async fn check_terminal(&self) -> Result<(), ErrorBody> {
         check_terminal(&self.coordinators, &self.config.facility, &self.terminal).await
     }
