@@ -8,9 +8,9 @@ use http::request::Parts;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use warifu_client::clock::now;
 use warifu_client::time::{parse_end, parse_start};
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_pki::folding::half_width;
-use warifu_protocol::UnixMillis;
+use warifu_protocol::{ParseNameError, UnixMillis};
 use zeroize::Zeroizing;
 
 use crate::failure::Failure;
@@ -43,19 +43,18 @@ impl Fields {
     pub(crate) fn optional<T: FromStr<Err: std::error::Error>>(&self, name: &str) -> Result<Option<T>, Failure> {
         let text: String = self.text(name).chars().map(half_width).collect();
         let wrong = |error: T::Err| {
-            Failure::input(Text::new(
-                format!("「{text}」は入力形式が正しくありません。"),
-                format!("“{text}” is not valid here."),
-            ))
-            .because(&error)
+            let (Text { ja, en }, rule) = describe(name);
+            Failure::input(text!("{ja}「{text}」は形式が正しくありません。{rule}", "The {en} “{text}” is not valid."))
+                .because(&error)
         };
         (!text.is_empty()).then(|| text.parse().map_err(wrong)).transpose()
     }
 
     /// As [`Self::optional`], for a field that must be filled in.
     pub(crate) fn required<T: FromStr<Err: std::error::Error>>(&self, name: &str) -> Result<T, Failure> {
+        let Text { ja, en } = describe(name).0;
         self.optional(name)?
-            .ok_or_else(|| Failure::input(Text::new("未入力の必須項目があります。", "A required field is empty.")))
+            .ok_or_else(|| Failure::input(text!("「{ja}」を入力してください。", "The {en} is missing.")))
     }
 
     /// Returns the first instant of a day or month in Japan.
@@ -80,6 +79,17 @@ impl Fields {
         let filled = changed.0.iter().filter(|(_, value)| !value.is_empty());
         let pairs: Vec<String> = filled.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
         format!("{path}?{}", pairs.join("&"))
+    }
+}
+
+/// Returns a field's label, and its format in Japanese. The parser's error gives the format in English.
+fn describe(name: &str) -> (Text, String) {
+    match name {
+        "id" | "holder" => (text!("ID", "identifier"), ParseNameError.japanese()),
+        "facility" => (text!("施設", "facility"), "施設名ではなく、医療機関コードを入力してください。".into()),
+        "key" => (text!("公開鍵", "public key"), "「ed25519:」などの先頭も含めて、全体を写してください。".into()),
+        "document" => (text!("文書 ID", "document id"), "文書の ID を、そのまま写してください。".into()),
+        _ => (text!("値", "value"), "ページを開き直してください。".into()),
     }
 }
 

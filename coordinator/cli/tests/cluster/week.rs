@@ -135,6 +135,12 @@ async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
     // The second operator's run finds the first one's approval in the inbox.
     must_report(&approved(desk, &[0], "credential bind-collected cards")?, 0, &["in-inbox"])?;
     must_report(&approved(desk, &[1], "credential bind-collected cards")?, 0, &["done"])?;
+    desk.json(&words(
+        "credential bind dr-02 --kind mnc --card dr-01/card.json --pin-file dr-01/pin --order-out cards/2.json",
+    ))?;
+    let taken = approved(desk, &[0], "credential bind-collected cards --dry-run")?;
+    must_report(&taken, 1, &["already-done", "invalid"])?;
+    ensure!(taken.out.contains("bound to another credential"), "{}", taken.out);
 
     doctor.log_in(cluster, &directory.join("session.json"), KeyKind::Ed25519, 5).await?;
     let platform = &cluster.identity(LocalCluster::CLIENT_CLINIC).files;

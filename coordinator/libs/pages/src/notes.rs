@@ -59,3 +59,16 @@ fn application(note: &str) -> Option<String> {
 fn short(id: &str) -> Option<&str> {
     id.get(..12).filter(|_| id.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_that_imitates_the_product_is_shown_whole() {
+        let note = |id: &str| format!("application {id} (jpki signature; licence: register)");
+        assert!(shown(Language::Japanese, &note("0123456789abcdef")).starts_with("申請 0123456789ab（"));
+        let imitation = note("0123456789ab and hidden words");
+        assert_eq!(shown(Language::Japanese, &imitation), imitation);
+    }
+}

@@ -49,7 +49,7 @@ pub use due::DESTROYED_PER_ENTRY_MAX;
 pub use evidence::{login, retention};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use holder_card::check_holder_card;
-pub use inbox::{inbox_page, inbox_progress, inbox_revision, inbox_used_percent, next_to_submit};
+pub use inbox::{inbox_page, inbox_progress, inbox_revision, inbox_used_percent, may_decline, next_to_submit};
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};
 pub use plan::membership_applied;
 pub use reader::{

@@ -205,7 +205,10 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
             ))
             .tone(Tone::Warning)
         } else if orders.is_empty() {
-            Done::new(Text::new("記録しました。", "The decision is recorded."))
+            Done::new(Text::new(
+                "決定を登録局に記録しました。申請者は、申請のページで結果を確認できます。",
+                "The decision is recorded. The applicant sees it on her application's page.",
+            ))
         } else {
             outcome(&items)
         };

@@ -6,13 +6,29 @@ use warifu_desk::directory::{self, Tabular};
 use warifu_pages::{Language, Text};
 
 use crate::jobs::Done;
-use crate::page::Page;
+use crate::page::{Page, Tab};
 use crate::widgets::{Paging, Tone, badge, english, lines, plain, table, whole};
+
+/// Removes the row number and the file name from the line of a form for one person, where they mean nothing.
+pub(super) fn simplify(tab: Tab, all: &mut [Line]) {
+    if let [line] = all
+        && tab != Tab::Batches
+    {
+        (line.line, line.source) = (None, String::new());
+    }
+}
+
+fn is_form(all: &[Line]) -> bool {
+    matches!(all, [line] if line.place().is_empty())
+}
 
 /// Returns the result that shows these lines and offers them as a file.
 pub(super) fn report(all: Vec<Line>, tone: Tone, text: Text) -> Done {
-    let done = Done::new(text).tone(tone).download("report.csv", directory::csv(&all));
-    let done = done.download("report-ja.csv", directory::csv(&Vec::from_iter(all.iter().map(InJapanese))));
+    let mut done = Done::new(text).tone(tone);
+    if !is_form(&all) {
+        done = done.download("report.csv", directory::csv(&all));
+        done = done.download("report-ja.csv", directory::csv(&Vec::from_iter(all.iter().map(InJapanese))));
+    }
     done.details(move |page| view(page, &all))
 }
 
@@ -38,6 +54,11 @@ impl Tabular for InJapanese<'_> {
 pub(super) fn finished(all: Vec<Line>) -> Done {
     let tone = all.iter().map(|line| status(line.status).0).min().unwrap_or(Tone::Good).min(Tone::Good);
     let text = match tone {
+        Tone::Bad | Tone::Warning if is_form(&all) => Text::new(
+            "完了していません。原因を取り除いて、もう一度操作してください。",
+            "It did not complete. Remove the cause and try again.",
+        ),
+        Tone::Good if is_form(&all) => Text::new("完了しました。", "It is done."),
         Tone::Bad | Tone::Warning => Text::new(
             "完了しなかった行があります。原因を取り除いて同じファイルをもう一度送ると、残りだけを処理します。",
             "Some lines did not complete. Remove the cause and send the same files again: only the rest is repeated.",
@@ -56,7 +77,14 @@ pub(super) fn obstacle(all: &[Line]) -> Option<Done> {
     let count = |wanted| all.iter().filter(|line| line.status == wanted).count();
     let (tone, text) = match (count(Status::Invalid), count(Status::Planned)) {
         (0, 1..) => return None,
-        (0, 0) => (Tone::Good, Text::new("処理が必要な行はありません。", "There is nothing to do.")),
+        (0, 0) => (Tone::Good, Text::new("処理の必要はありません。", "There is nothing to do.")),
+        _ if is_form(all) => (
+            Tone::Bad,
+            Text::new(
+                "入力内容に誤りがあります。何も実行していません。前のページに戻って直してください。",
+                "Nothing was done, because the input is invalid. Go back and correct it.",
+            ),
+        ),
         (wrong, _) => {
             let text = Text::new(
                 format!("{wrong} 行に誤りがあります。何も実行していません。修正して、もう一度送ってください。"),
@@ -77,6 +105,7 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
         let (tone, japanese, english) = status(of);
         badge(tone, page.t(japanese, english))
     };
+    let first_column = usize::from(is_form(all));
     let rows = paging.rows(&sorted).map(|line| {
         vec![
             html! { @if let Some(number) = line.line { (number) } @else { (plain(&line.source)) } },
@@ -87,14 +116,15 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
                 (lines([&line.action, &line.detail].map(|text| text.get(page.language)).into_iter().filter(|text| !text.is_empty())))
                 @if page.language == Language::Japanese && line.status >= Status::Unknown { (english(page.language, [&line.detail.en])) }
             },
-        ]
-    });
+].split_off(first_column) });
     html! {
-        p #totals .actions.spaced {
-            @for same in sorted.chunk_by(|one, other| one.status == other.status) { span { (state(same[0].status)) " " (same.len()) } }
+        @if !is_form(all) {
+            p #totals .actions.spaced {
+                @for same in sorted.chunk_by(|one, other| one.status == other.status) { span { (state(same[0].status)) " " (same.len()) } }
+            }
         }
         @if !all.is_empty() {
-            (table(&page.t(["行・ファイル", "ID", "名前", "状態", "内容"], ["Line or file", "Identifier", "Name", "State", "Details"]), rows))
+            (table(&page.t(["行・ファイル", "ID", "名前", "状態", "内容"], ["Line or file", "Identifier", "Name", "State", "Details"])[first_column..], rows))
             (paging.links(page.language, &page.path, &page.query))
         }
     }

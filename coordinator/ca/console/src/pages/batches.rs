@@ -13,9 +13,9 @@ use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List
 use warifu_desk::directory::Search;
 use warifu_desk::orders::Attachment;
 use warifu_desk::{Plan, Request, StopWait};
-use warifu_pages::Text;
+use warifu_pages::{Text, text};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Name, Note, OfficerEntry, OfficerRole};
+use warifu_protocol::{CredentialId, Name, Note, OfficerEntry, OfficerRole};
 use warifu_threshold::rsa::KeySize;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -227,11 +227,30 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
 
 /// Starts the dry run of a batch, which leads to its review.
 pub(super) fn prepare(app: &Arc<App>, tab: Tab, title: Text, request: BatchRequest) -> Reply {
+    prepare_for(app, tab, title, request, None)
+}
+
+/// As [`prepare`]. With `only`, the batch is refused if it concerns another credential.
+pub(super) fn prepare_for(
+    app: &Arc<App>,
+    tab: Tab,
+    title: Text,
+    request: BatchRequest,
+    only: Option<CredentialId>,
+) -> Reply {
     let own = Arc::clone(app);
     app.start(tab, title, move |job| async move {
         let inbox = own.inbox().await?;
         let desk = inbox.desk().clone();
         let mut batch = desk.plan_batch(request, &job).await?;
+        let is_another = |line: &&batch::Line| only.zip(line.credential).is_some_and(|(only, found)| only != found);
+        if let Some(batch::Line { id, name, .. }) = batch.lines.iter().find(is_another) {
+            return Err(Failure::input(text!(
+                "このファイルは、別の加入者 {id}（{name}）のものです。ファイルを選び直してください。",
+                "The file is for another holder, {id} ({name}). Choose this holder's file."
+            )));
+        }
+        batch_lines::simplify(tab, &mut batch.lines);
         if let Some(result) = batch_lines::obstacle(&batch.lines) {
             return Ok(result);
         }
@@ -273,8 +292,9 @@ async fn enrol(
     job: Job,
 ) -> Result<Done, Failure> {
     let inbox = app.inbox().await?;
-    let EnrolmentPlan { lines, enrolments, names, reading } =
+    let EnrolmentPlan { mut lines, enrolments, names, reading } =
         batch::plan_enrolment(&app.sites, &list, size.is_some()).await?;
+    batch_lines::simplify(job.tab, &mut lines);
     if let Some(result) = batch_lines::obstacle(&lines) {
         return Ok(result);
     }
@@ -287,7 +307,12 @@ async fn enrol(
     for request in keys.into_iter().chain(names.into_iter().map(Request::order)) {
         orders.extend_from_slice(inbox.desk().plan(request, &job).await?.orders());
     }
-    let offer = with_plan(preview(&job, lines, Some(reading)), inbox, Plan::new(orders, Attachment::None)).await?;
+    let offer = with_plan(
+        preview(&job, lines, (job.tab == Tab::Batches).then_some(reading)),
+        inbox,
+        Plan::new(orders, Attachment::None),
+    )
+    .await?;
     Ok(Done::forward(app.offers.add(offer).path()))
 }
 

@@ -11,7 +11,7 @@ use warifu_desk::directory::{CredentialRef, HolderRow};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
 
-use super::batches::{inputs, note, prepare};
+use super::batches::{inputs, note, prepare, prepare_for};
 use super::jobs::download;
 use super::{person, runbooks};
 use crate::app::App;
@@ -48,10 +48,8 @@ async fn act(
             return batch("credential-revoked", BatchRequest::Revoke { holders, reason: note(&form, "reason")? });
         }
         "certificate" => {
-            return batch(
-                "certificate-installed",
-                BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() },
-            );
+            let request = BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() };
+            return prepare_for(&app, Tab::Holders, words::kind("certificate-installed"), request, Some(credential));
         }
         "csr" => {
             let row = app.sites.credential(&CredentialRef::Credential(credential)).await?;

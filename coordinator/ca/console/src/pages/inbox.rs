@@ -15,7 +15,7 @@ use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
 use warifu_pages::{Explain as _, Language, Localize as _, Text, notes};
-use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, Reference, Sha256};
+use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, Reference, Sha256};
 
 use super::{application, review};
 use crate::app::App;
@@ -212,7 +212,7 @@ async fn offer(
     };
     let (to_approve, to_deal) = (those(Item::may_approve), those(Item::may_deal));
     let (batch, offer) = (items[0].batch, Offer::new(Tab::Inbox, title(&items)));
-    let may_decline = officer.role != OfficerRole::Auditor && items.iter().any(is_declinable);
+    let may_decline = items.iter().any(|item| is_declinable(item, &inbox, officer));
     let all = orders_of(&items);
     let offer =
         offer.details(move |page| batch_view(page, &items)).details(move |page| applications_view(page, &behind));
@@ -272,7 +272,7 @@ fn applications_view(page: &Page, behind: &Result<Vec<Dossier>, Text>) -> Markup
 async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: Submission) -> Reply {
     let reason: Note = form.text("reason").parse()?;
     let (inbox, mut items) = read(&app, &batch).await?;
-    items.retain(is_declinable);
+    items.retain(|item| is_declinable(item, &inbox, &app.officer));
     if items.is_empty() {
         return Err(Failure::gone());
     }
@@ -426,8 +426,8 @@ fn people(batch: &[Item]) -> usize {
     enrolled.sum::<usize>() + batch.iter().filter_map(|item| item.credential).collect::<BTreeSet<_>>().len()
 }
 
-fn is_declinable(item: &Item) -> bool {
-    item.state.is_open()
+fn is_declinable(item: &Item, inbox: &Inbox, officer: &OfficerEntry) -> bool {
+    item.state.is_open() && item.may_decline(&inbox.desk().cluster, officer)
 }
 
 fn orders_of(items: &[Item]) -> Vec<OrderFile> {

@@ -122,7 +122,10 @@ fn suite_tile(page: &Page, report: &SuiteReport) -> Markup {
     let keys = report.keys.map_or_else(|| "?".to_owned(), |keys| keys.to_string());
     let heading = page.t(format!("{name} 鍵（{keys} 本）"), format!("{name} keys ({keys})"));
     let (unable, reserve) = (report.keys_unable, report.reserve);
-    if unable > 0 || !report.reasons.is_empty() {
+    if unable == 0 && !report.reasons.is_empty() {
+        return tile(&heading, Tone::Bad, page.t("署名できません", "Cannot sign"), &html! {});
+    }
+    if unable > 0 {
         return tile(
             &heading,
             Tone::Bad,
@@ -130,10 +133,14 @@ fn suite_tile(page: &Page, report: &SuiteReport) -> Markup {
             &html! { (page.t("本の鍵が署名できません", "keys cannot sign")) },
         );
     }
+    if reserve == 0 {
+        let remark = page.t("あと 1 拠点が停止すると署名できません", "signing stops if another site is lost");
+        return tile(&heading, Tone::Warning, page.t("余裕なし", "No reserve"), &html! { (remark) });
+    }
     let figure = page.t(format!("あと {reserve} 拠点"), format!("{reserve} more"));
     let remark =
         page.t("まで停止しても署名できます", if reserve == 1 { "site may be lost" } else { "sites may be lost" });
-    tile(&heading, if reserve == 0 { Tone::Warning } else { Tone::Neutral }, &figure, &html! { (remark) })
+    tile(&heading, Tone::Neutral, &figure, &html! { (remark) })
 }
 
 fn problem(page: &Page, Problem { tone, text, details, runbook }: &Problem) -> Markup {

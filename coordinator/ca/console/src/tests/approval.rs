@@ -109,3 +109,15 @@ async fn a_stop_is_for_the_holder_whom_the_page_showed() {
     let review = fixture.follow(fixture.post(&path("suspend-card"), &[("card", &"02".repeat(32))]).await).await;
     assert!(review.body.contains("holder dr-seen"), "{}", review.body);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
+    let (fixture, credential) = (Fixture::entered().await, [1; 16].into());
+    for (command, may) in [(OrderCommand::Revoke { credential }, true), (OrderCommand::Destroy { credential }, false)] {
+        let entry = fixture.entry(1, command, None);
+        let path = format!("/inbox/{}", entry.batch);
+        fixture.script.lock().entries = vec![entry];
+        assert_eq!(fixture.get(&path).await.body.contains("Decline this order"), may);
+        assert_eq!(fixture.post(&format!("{path}/decline"), &[("reason", "no")]).await.status.is_redirection(), may);
+    }
+}

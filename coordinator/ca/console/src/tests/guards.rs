@@ -127,8 +127,8 @@ async fn bad_input_gets_a_page_that_says_what_is_wrong_in_the_chosen_language() 
     type Fields<'a> = &'a [(&'a str, &'a str)];
     let table: [(&str, Fields<'_>, &str); 8] = [
         ("/batches/revoke", &[], "Choose a file."),
-        ("/officers", &[("old", "operator-1"), ("id", "new")], "A required field is empty."),
-        ("/officers", &[("old", "operator-1"), ("id", "<b>"), ("key", "x")], "“&lt;b&gt;” is not valid here."),
+        ("/officers", &[("old", "operator-1"), ("id", "new")], "The public key is missing."),
+        ("/officers", &[("old", "operator-1"), ("id", "<b>"), ("key", "x")], "identifier “&lt;b&gt;” is not valid."),
         ("/officers", &[("remove", "nobody")], "there is no officer nobody"),
         (note, &[("note", "a\u{1b}[2K")], "\\u{1b}"),
         (note, &[("note", &long)], "The input is too long."),

@@ -118,3 +118,15 @@ async fn obstacles_and_a_wrong_passphrase_are_explained_in_japanese() {
     fixture.post(&review, &[("attempt", "0"), ("passphrase", "wrong")]).await;
     assert!(japanese_text(&fixture.get(&format!("{review}?lang=ja")).await.body).contains("パスフレーズが違います"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_form_is_refused_by_its_field_and_not_as_a_list() {
+    let fixture = Fixture::entered().await;
+    let fields = [("holder", "dr-1"), ("common_name", "山田"), ("serial_number", "1"), ("suite", "rsa-2048")];
+    fixture.follow(fixture.post("/enrol", &fields).await).await;
+    let text = japanese_text(&fixture.get(&format!("{}?lang=ja", fixture.app.jobs.all()[0].path())).await.body);
+    assert!(text.contains("入力内容に誤り") && text.contains("ローマ字氏名"), "{text}");
+    assert!(!text.contains("ファイル") && !text.contains("csv"), "{text}");
+    let text = japanese_text(&fixture.post("/officers?lang=ja", &[("old", "operator-1"), ("id", "山田")]).await.body);
+    assert!(text.contains("ID「山田」") && text.contains("半角の英小文字"), "{text}");
+}

@@ -188,8 +188,7 @@ impl<'a> Planner<'a> {
 
     /// Returns false if this officer may not decline the item.
     fn decline(&mut self, item: &Item, reason: &'static str) -> bool {
-        let may = item.posted_by.as_ref() == Some(&self.officer.id)
-            || item.command().is_some_and(|command| self.approves(command));
+        let may = item.may_decline(&self.desk.cluster, self.officer);
         if may {
             self.agenda.declined.entry(item.digest).or_insert_with(|| (item.clone(), reason));
         }

@@ -1,13 +1,13 @@
 //! Bindings of cards that were collected as order files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_client::clock::now;
 use warifu_pages::{Detail, Explain as _, Language, glossary, text};
-use warifu_pki::{Certificate, verify_card_signature};
+use warifu_pki::{Certificate, TrustAnchor, serial_digest, verify_card_signature, verify_path};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Binding, Blob, OrderCommand};
+use warifu_protocol::{Binding, Blob, CertificateHash, ClusterRecord, OrderCertificates, OrderCommand, Sha256};
 
 use super::draft::{Changes, Draft};
 use super::error::BatchError;
@@ -15,7 +15,7 @@ use super::input::Input;
 use super::line::Line;
 use super::reason::{Mention, Reason};
 use crate::directory::card_kind;
-use crate::facts::Sites;
+use crate::facts::{FactsError, Sites};
 use crate::orders::OrderFile;
 
 /// An order that ends sooner may expire while officers read the batch, so it is written again.
@@ -27,6 +27,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
     let keys: Vec<Lookup> =
         orders.iter().flatten().map(|(_, binding)| Lookup::Credential(binding.credential)).collect();
     let mut rows = sites.look_up(&keys).await?.into_iter();
+    let taken = taken_cards(&draft.desk.cluster, sites, &orders).await?;
     let (mut by_credential, mut by_card) = (BTreeMap::<_, Mention>::new(), BTreeMap::<_, Mention>::new());
     for (input, order) in inputs.iter().zip(orders) {
         let mut line = Line::of(&input.name);
@@ -48,6 +49,9 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
                 return Ok(Changes::default());
             }
             let order = current(draft, order, &row)?;
+            if taken.contains(&card) {
+                return Err(Reason::CardTaken);
+            }
             match (by_credential.get(&credential), by_card.get(&card)) {
                 (Some(earlier), Some(same)) if earlier == same => {
                     line.detail = Reason::Repeats { earlier: earlier.clone() }.text();
@@ -65,6 +69,34 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
         draft.add(line, changes);
     }
     Ok(())
+}
+
+/// Returns the orders' cards that are bound already. Nodes of earlier releases cannot say, and refuse such an order later.
+async fn taken_cards(
+    cluster: &ClusterRecord,
+    sites: &Sites,
+    orders: &[Result<(OrderFile, Binding), Reason>],
+) -> Result<BTreeSet<CertificateHash>, FactsError> {
+    let anchors = Vec::from_iter(cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()));
+    let (cards, digests): (Vec<_>, Vec<_>) =
+        orders.iter().flatten().filter_map(|(order, _)| card_of(order, &anchors)).unzip();
+    let owners = match sites.card_owners(&digests).await {
+        Err(_) if sites.is_unverified() => Vec::new(),
+        owners => owners?,
+    };
+    Ok(cards.into_iter().zip(owners).filter_map(|(card, owner)| owner.map(|_| card)).collect())
+}
+
+/// Returns the order's card, and the digest of its issuer and serial number.
+fn card_of(order: &OrderFile, anchors: &[TrustAnchor]) -> Option<(CertificateHash, Sha256)> {
+    let OrderCertificates::Card { kind, certificate, intermediates, .. } = order.0.body.command.spec().certificates
+    else {
+        return None;
+    };
+    let parse = |der: &Blob| Certificate::parse(der.as_slice()).ok();
+    let (card, intermediates) = (parse(certificate)?, Vec::from_iter(intermediates.iter().filter_map(parse)));
+    let issuer = verify_path(&card, &intermediates, anchors, kind.anchor_kind(), now()).ok()?.issuer().spki_hash();
+    Some((card.hash(), serial_digest(issuer, card.serial())))
 }
 
 /// Reads an order that binds a card, and verifies the card's signature.

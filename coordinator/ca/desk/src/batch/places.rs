@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::str::FromStr;
 
-use warifu_pages::{Detail, text};
+use warifu_pages::{Detail, Text, text};
 use warifu_protocol::directory::{FacilityRow, Naming, TerminalRow};
 use warifu_protocol::{Name, Note, ObjectVersion, OrderCommand, PublicKey, TerminalId};
 use warifu_sheet::SheetRow;
@@ -52,7 +52,7 @@ fn facility_changes(
     [id, name]: &[String; 2],
     known: &BTreeMap<Name, FacilityRow>,
 ) -> Result<Changes, Reason> {
-    let facility: Name = parse("facility", id)?;
+    let facility: Name = parse(text!("医療機関コード", "facility"), id)?;
     let known = known.get(&facility);
     if known.is_some_and(|known| known.ended_at.is_some()) {
         return Err(Reason::EndedBefore);
@@ -69,7 +69,8 @@ fn facility_changes(
 pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&TERMINAL, &TERMINAL_KEY, &TERMINAL_FACILITY, &TERMINAL_NAME])?;
     draft.reading = Some(sheet.reading);
-    let ids: Vec<TerminalId> = sheet.rows.iter().filter_map(|row| parse("", &row.values[0]).ok()).collect();
+    let ids: Vec<TerminalId> =
+        sheet.rows.iter().filter_map(|row| parse(Text::default(), &row.values[0]).ok()).collect();
     let known = sites.terminals(&ids).await?.into_iter().map(|row| (row.terminal, row.into_inner())).collect();
     let facilities = facilities(sites, &sheet.rows, 2).await?;
     let mut keys = BTreeMap::new();
@@ -78,7 +79,7 @@ pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &
             draft.add_settled(line);
             continue;
         };
-        let facility = parse("", &values[2]).ok().and_then(|id: Name| facilities.get(&id)?.name.clone());
+        let facility = parse(Text::default(), &values[2]).ok().and_then(|id: Name| facilities.get(&id)?.name.clone());
         let at = format!(" {} {}", values[2], facility.unwrap_or_default()).trim_end().to_owned();
         line.action = text!("端末を登録：施設{at}", "enrol the terminal at{at}");
         line.name.clone_from(&values[3]);
@@ -99,8 +100,9 @@ pub(super) fn terminal_changes(
     known: &BTreeMap<TerminalId, TerminalRow>,
     facilities: &BTreeMap<Name, FacilityRow>,
 ) -> Result<Changes, Reason> {
-    let (terminal, key): (TerminalId, PublicKey) = (parse("terminal", terminal)?, parse("public key", key)?);
-    let facility: Name = parse("facility", facility)?;
+    let (terminal, key): (TerminalId, PublicKey) =
+        (parse(text!("端末 ID", "terminal"), terminal)?, parse(text!("公開鍵", "public key"), key)?);
+    let facility: Name = parse(text!("医療機関コード", "facility"), facility)?;
     let known = known.get(&terminal);
     let fault = match (known, facilities.get(&facility)) {
         (Some(known), _) if known.retired => Some(Reason::TerminalRetired),
@@ -163,7 +165,7 @@ async fn facilities<const N: usize>(
     rows: &[SheetRow<N>],
     column: usize,
 ) -> Result<BTreeMap<Name, FacilityRow>, BatchError> {
-    let ids: BTreeSet<Name> = rows.iter().filter_map(|row| parse("", &row.values[column]).ok()).collect();
+    let ids: BTreeSet<Name> = rows.iter().filter_map(|row| parse(Text::default(), &row.values[column]).ok()).collect();
     let found = sites.facilities(&Vec::from_iter(ids)).await?;
     Ok(found.into_iter().map(|row| (row.facility.clone(), row.into_inner())).collect())
 }
@@ -172,7 +174,7 @@ fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, Reason> {
     Ok(optional_name(cell)?.filter(|name| known != Some(name.as_str())))
 }
 
-fn parse<T: FromStr<Err: Display>>(what: &'static str, cell: &str) -> Result<T, Reason> {
+fn parse<T: FromStr<Err: Display>>(what: Text, cell: &str) -> Result<T, Reason> {
     cell.to_ascii_lowercase().parse::<T>().map_err(|error| Reason::Value {
         what,
         value: cell.to_owned(),

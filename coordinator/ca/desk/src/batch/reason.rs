@@ -73,6 +73,9 @@ messages! {
         CardOfAnother { holder: Name } =>
             "加入者 {holder} のカードが、別の加入者へのひも付けに署名しています。カードを読み取り直してください。",
             "the card was collected from holder {holder}, but signed for another's credential: collect it again";
+        CardTaken =>
+            "このカードは、別の加入者にひも付いています。本人のカードを読み取り直してください。",
+            "the card is bound to another credential: collect the binding again, with the holder's own card";
         BoundCardNeeded =>
             "この加入者にはカードがあります。追加するには、そのカードの署名が必要です。",
             "the holder has a card already, which must agree to this one";
@@ -106,8 +109,8 @@ messages! {
         Text { what: Text, rule: Text } =>
             "「{what}」の内容は登録できません。{rule}",
             "the {what} is refused: {rule}";
-        Value { what: &'static str, value: String, rule: Detail } =>
-            "{what} の「{value}」は形式が正しくありません{rule}。元の値を半角のまま写してください。",
+        Value { what: Text, value: String, rule: Detail } =>
+            "{what}「{value}」は形式が正しくありません{rule}。元の値を半角のまま写してください。",
             "the {what} `{value}` is refused: {rule}";
         LooksLikeHeader =>
             "表題か見出しの行のようです。ID の列の名前を「facility」にしてください。",

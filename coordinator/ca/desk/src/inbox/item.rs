@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use warifu_core::registry::may_decline;
 use warifu_facts::applications::credentials_of;
 use warifu_pages::{Text, text};
 use warifu_protocol::{
@@ -115,6 +116,13 @@ impl Item {
         self.state == InboxState::Waiting
             && self.missing.iter().any(|rule| rule.role == officer.role)
             && !self.approved_by.contains(&officer.id)
+    }
+
+    /// Returns true if the nodes let this officer decline the order.
+    #[must_use]
+    pub fn may_decline(&self, cluster: &ClusterRecord, officer: &OfficerEntry) -> bool {
+        self.posted_by.as_ref() == Some(&officer.id)
+            || self.order.as_ref().is_some_and(|order| may_decline(cluster, officer, &order.0))
     }
 
     /// Returns true if keys of the order wait for this officer to deal them.

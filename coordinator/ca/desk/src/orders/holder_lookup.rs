@@ -16,7 +16,7 @@ use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::SessionView;
-use warifu_protocol::{ClusterRecord, CredentialId, OrderCommand, SessionId, Statement};
+use warifu_protocol::{ClusterRecord, CredentialId, SessionId, Statement};
 
 use super::departures::{NodesNow, concerns_nodes};
 use super::desk::Desk;

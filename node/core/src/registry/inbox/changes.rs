@@ -158,6 +158,12 @@ fn decline<S: StateStore>(
     Ok(())
 }
 
+/// Returns true if an officer may decline an order that somebody else has posted.
+#[must_use]
+pub fn may_decline(cluster: &ClusterRecord, officer: &OfficerEntry, order: &Order) -> bool {
+    check_may_decline(cluster, officer, order).is_ok()
+}
+
 fn check_may_decline(cluster: &ClusterRecord, officer: &OfficerEntry, order: &Order) -> Result<(), ApplyAbort> {
     let (id, command) = (&officer.id, &order.body.command);
     if !cluster.role_approves(officer.role, command.class()) && new_keys::dealer_of(order) != Some(id) {

@@ -5,6 +5,7 @@ mod entries;
 mod new_keys;
 mod reads;
 
+pub use changes::may_decline;
 pub(super) use changes::{apply, note_applied, note_consented};
 pub(super) use entries::clear_ended;
 pub use entries::{inbox_revision, inbox_used_percent};
