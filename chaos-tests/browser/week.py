@@ -211,7 +211,7 @@ class Week:
         self.sign()
         browser.expect("It is done")
         choose("Renew the certificate")
-        browser.fill("2. The certificate", str(self.certify(self.work / "requests" / f"dr-{DOCTORS - 2}.csr")))
+        browser.fill("2. The certificate", str(self.work / "requests" / f"dr-{DOCTORS - 2}.pem"))
         browser.go("Review")
         browser.expect(f"another holder, dr-{DOCTORS - 2}")
         write("Revoke", "Reason", "退職")

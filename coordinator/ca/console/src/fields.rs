@@ -89,6 +89,7 @@ fn describe(name: &str) -> (Text, String) {
         "facility" => (text!("施設", "facility"), "施設名ではなく、医療機関コードを入力してください。".into()),
         "key" => (text!("公開鍵", "public key"), "「ed25519:」などの先頭も含めて、全体を写してください。".into()),
         "document" => (text!("文書 ID", "document id"), "文書の ID を、そのまま写してください。".into()),
+        "credential" => (text!("クレデンシャル", "credential"), "32 桁の 16 進数を入力してください。".into()),
         _ => (text!("値", "value"), "ページを開き直してください。".into()),
     }
 }

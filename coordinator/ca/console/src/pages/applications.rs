@@ -191,7 +191,7 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
     }
     let may_deal = sitting.may_deal(&app.officer);
     Ok(app.offer(offer.run(move |key, job| async move {
-        let Outcome { items, left_out, unfinished, .. } = sitting.run(&key, &job).await?;
+        let Outcome { decided, items, left_out, unfinished, .. } = sitting.run(&key, &job).await?;
         let done = if !left_out.is_empty() {
             Done::new(Text::new(
                 "次の申請は処理していません。それ以外は処理しました。",
@@ -204,6 +204,8 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
                 "You have signed, but a refusal is unfinished.",
             ))
             .tone(Tone::Warning)
+        } else if orders.is_empty() && decided.is_empty() {
+            Done::new(Text::new("記録しました。", "The decision is recorded."))
         } else if orders.is_empty() {
             Done::new(Text::new(
                 "決定を登録局に記録しました。申請者は、申請のページで結果を確認できます。",

@@ -152,10 +152,12 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     let signed = block_in_place(|| cms::sign(&file, choice.open_for_signature(&password)?.as_mut(), &password));
     let signed = signed.map_err(|error| match error {
         // The card has signed with its other key a moment ago.
-        CardError::NoToken { .. }
-        | CardError::NoObject { .. }
-        | CardError::NoCertificate { .. }
-        | CardError::File { .. } => language.of_pair(NO_SIGNATURE_CERTIFICATE).to_owned(),
+        CardError::NoToken { .. } | CardError::NoObject { .. } | CardError::NoCertificate { .. } => {
+            language.of_pair(NO_SIGNATURE_CERTIFICATE).to_owned()
+        }
+        CardError::File { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
+            language.of_pair(NO_SIGNATURE_CERTIFICATE).to_owned()
+        }
         error => of_card(Label::Password, &error),
     })?;
     let submission = Submission { cms: Blob(signed), application: None, contact };
