@@ -462,6 +462,8 @@ fn recorded_notes_are_translated_and_an_officers_words_are_kept() {
         assert_eq!(notes::shown(Language::English, note.as_str()), note.as_str());
     }
     assert_eq!(notes::shown(Language::Japanese, "revocation ordered: 退職"), "失効の理由：退職");
+    let forged = "an application was refused, and its binding 0123456789ab by mistake is void";
+    assert_eq!(notes::shown(Language::Japanese, forged), forged);
 }
 
 #[test]
