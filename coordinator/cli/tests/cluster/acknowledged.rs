@@ -14,6 +14,7 @@ use warifu_protocol::{NodeId, OrderCommand, Policy, Refusal};
 use warifu_testkit::{node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
+use crate::cluster::commands::until_all_applied;
 use crate::cluster::hammer::{Hammer, SharedSession};
 use crate::cluster::partition::Partition;
 use crate::cluster::rogue_coordinator::{Begun, RogueCoordinator};
@@ -139,6 +140,8 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         until("documents are signed", async || Ok(victim.hammer.signed() > 10)).await?;
     }
 
+    // The node must know the sessions before it is cut off.
+    until_all_applied(&run.cluster).await?;
     // Nobody reaches the node any more but the hoarder, which knows the node's own address.
     partition.cut();
     let operations = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL)?;
@@ -195,7 +198,7 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     );
     for victim in &mut victims {
         let (old, new, said) = victim.finish(HOARD / 2).await?;
-        ensure!((old, new) == (0, 0), "a signature appeared after the stop was done");
+        ensure!((old, new) == (0, 0), "{old} hoarded and {new} new signatures appeared after the stop was done");
         let lost: Vec<&SignAnswer> =
             said.iter().filter(|(signer, _)| *signer == node(LOST)).map(|(_, answer)| answer).collect();
         // It never heard of the stop; it has forgotten the nonces, and a request for RSA is too old.

@@ -14,7 +14,7 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
 
 use crate::cluster::Running;
 use crate::cluster::audit_search::{NAME, rsa_doctor};
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 
 const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
@@ -22,6 +22,7 @@ const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     make_history(&run).await?;
+    until_all_applied(&run.cluster).await?;
 
     let written = audit(&run, 0, 2, "report --from yesterday --to today --json")?;
     let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("report.html"))?)?;
@@ -29,7 +30,8 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     check_facts(&signed.report.facts)?;
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
-    ensure!(with_status(&signed, Status::NotMet) == "K4 K5 A1 A3", "stores need no consent, but a backup is no defect");
+    let not_met = with_status(&signed, Status::NotMet);
+    ensure!(not_met == "K4 K5 A1 A3", "stores need no consent, but a backup is no defect: {not_met}");
     ensure!(signed.to_html().contains("Replacing a store needs no consent of sites"));
     ensure!(!signed.to_html().contains(NAME) && signed.to_html().contains("=SUM(1) &lt;b&gt;"));
     for (code, officer, words, expected) in [
@@ -95,7 +97,10 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
 
 fn check_facts(facts: &Facts) -> anyhow::Result<()> {
     let [group] = &facts.keys.as_ref().context("no keys")?.groups[..] else { anyhow::bail!("{:?}", facts.keys) };
-    ensure!((group.origin, group.suite.as_deref(), group.keys) == (KeyOrigin::Imported, Some("rsa-2048"), 1));
+    ensure!(
+        (group.origin, group.suite.as_deref(), group.keys) == (KeyOrigin::Imported, Some("rsa-2048"), 1),
+        "{group:?}"
+    );
     let [binding] = &facts.bindings[..] else { anyhow::bail!("{:?}", facts.bindings) };
     ensure!(binding.application == Some(APPLICATION) && binding.officers.len() == 2, "{binding:?}");
     let [revoked, destroyed] = &facts.endings[..] else { anyhow::bail!("{:?}", facts.endings) };
@@ -122,7 +127,7 @@ fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
         let file = format!("{party}.toml");
         desk.ends(0, &["audit", "attest", "report.html", "--as", party, "--write-answers", &file])?;
     }
-    ensure!(attest(1, 2, "custodian")?.err.contains("must answer"));
+    attest(1, 2, "custodian")?.err_has("must answer")?;
     for party in ["custodian", "ca"] {
         let path = desk.path(&format!("{party}.toml"));
         let filled = fs::read_to_string(&path)?
@@ -131,10 +136,10 @@ fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
             .replace("statement = \"\"", "statement = \"<i>記録</i>を確認した。\"");
         fs::write(path, format!("\u{feff}{}", filled.replace('\n', "\r\n")))?;
     }
-    ensure!(attest(1, 3, "ca")?.err.contains("custodian must sign before"));
+    attest(1, 3, "ca")?.err_has("custodian must sign before")?;
     attest(0, 2, "custodian")?;
     ensure!(verdict()? == Verdict::Incomplete);
-    ensure!(attest(1, 2, "ca")?.err.contains("another officer"));
+    attest(1, 2, "ca")?.err_has("another officer")?;
 
     let page = fs::read_to_string(desk.path("report.html"))?;
     fs::write(desk.path("report.html"), page.replacen("✗ Not met", "✓ Met", 1))?;
@@ -176,6 +181,7 @@ async fn an_unpinned_cas_crls_no_longer_count_and_a_retired_terminal_needs_a_new
                 .take(),
         )
     };
+    until_all_applied(&run.cluster).await?;
     ensure!(active("before")? == 2);
     let new = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
     fs::write(desk.path("new.der"), new.certificate_der())?;
@@ -184,6 +190,7 @@ async fn an_unpinned_cas_crls_no_longer_count_and_a_retired_terminal_needs_a_new
         "anchors",
         &words(&format!("anchors update --add hpki-signing:{}:new.der --remove {old}", new.anchor().policies[0])),
     )?;
+    until_all_applied(&run.cluster).await?;
     ensure!(active("after")? == 1);
 
     let key = warifu_client::keys::TerminalKey::load(&run.clinic)?;

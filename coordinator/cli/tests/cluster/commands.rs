@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_protocol::NodeId;
+use warifu_testkit::eventually;
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::Running;
@@ -22,6 +23,18 @@ impl Ended {
         let Output { status, stdout, stderr } = command.output()?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         Ok(Self { code: status.code(), out: text(&stdout), err: text(&stderr) })
+    }
+
+    /// Fails unless standard output contains `text`.
+    pub(crate) fn out_has(&self, text: &str) -> anyhow::Result<()> {
+        ensure!(self.out.contains(text), "no `{text}` in standard output: {}", self.out);
+        Ok(())
+    }
+
+    /// Fails unless standard error contains `text`.
+    pub(crate) fn err_has(&self, text: &str) -> anyhow::Result<()> {
+        ensure!(self.err.contains(text), "no `{text}` in standard error: {}", self.err);
+        Ok(())
     }
 
     /// Standard output as the one JSON value that it must be.
@@ -128,6 +141,26 @@ impl Desk<'_> {
         ensure!(again.out.contains("was applied before"), "an order is applied once: {}", again.out);
         self.json(&["roster", "export", "--out", "roster.json"])
     }
+}
+
+/// Waits until every running node has applied what any has applied now. An acknowledgement does not promise that.
+pub(crate) async fn until_all_applied(cluster: &LocalCluster) -> anyhow::Result<()> {
+    let applied = async |id: NodeId| {
+        anyhow::Ok(cluster.node_status(id).await.with_context(|| format!("node {id} does not respond"))?.applied)
+    };
+    let mut newest = 0_u64;
+    for id in cluster.running() {
+        newest = newest.max(eventually(async || applied(id).await).await?);
+    }
+    for id in cluster.running() {
+        eventually(async || {
+            let index = applied(id).await?;
+            ensure!(index >= newest, "node {id} has applied {index} of {newest} entries");
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 /// The arguments of a line in which none has a space.
@@ -265,7 +298,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     let cluster = desk.change("add", &["roster", "add-node", "n5.toml"])?;
     ensure!(cluster["nodes"].as_array().is_some_and(|nodes| nodes.len() == 5), "{cluster}");
     let shown = desk.json(&["roster", "show", "--roster", "roster.json"])?;
-    ensure!(shown == cluster, "what is exported is what is shown");
+    ensure!(shown == cluster, "what is exported is what is shown: {cluster} and {shown}");
     run.cluster.stop();
     Ok(())
 }

@@ -87,8 +87,14 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     ensure!(nobody.err.contains("--approve-with"), "{}", nobody.err);
     *published.lock() = None;
     let mut command = desk.command(&[&["crl", "watch", &source, "--every", "10"], approval.as_slice()].concat());
-    let mut watcher = Watcher(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    let errors = desk.path("watcher.err");
+    command.stderr(std::fs::File::create(&errors)?);
+    let mut watcher = Watcher(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?);
+    // By then it handles signals too.
+    warifu_testkit::until("the watcher meets the outage", async || {
+        Ok(std::fs::read_to_string(&errors)?.contains("503"))
+    })
+    .await?;
     // As a service it gets what logrotate sends.
     warifu_testkit::must_signal("HUP", watcher.0.id());
     for number in [4_u64, 5] {

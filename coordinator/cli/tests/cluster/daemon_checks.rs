@@ -45,7 +45,8 @@ fn both_daemons_check_their_files_without_starting() -> anyhow::Result<()> {
     let nameless = rcgen::generate_simple_self_signed([])?;
     fs::write(directory.path().join("coordinator-1/https.crt"), nameless.cert.pem())?;
     fs::write(directory.path().join("coordinator-1/https.key"), nameless.signing_key.serialize_pem())?;
-    ensure!(String::from_utf8(run(&coordinator)?.stderr)?.contains("no subjectAltName"));
+    let said = String::from_utf8(run(&coordinator)?.stderr)?;
+    ensure!(said.contains("no subjectAltName"), "{said}");
     ensure!(!directory.path().join("site-1/data").exists());
     Ok(())
 }

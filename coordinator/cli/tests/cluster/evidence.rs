@@ -14,7 +14,7 @@ use warifu_protocol::{AuditEvent, DocumentKind, LogEntry, NodeId, OrderCommand, 
 use warifu_testkit::{eventually, node};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder};
 
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running};
 
 /// Entries between two snapshots: so few that the Raft log soon loses the login.
@@ -88,6 +88,8 @@ async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotatio
     for number in 0..2 * SNAPSHOT_ENTRIES {
         run.cluster.order(OrderCommand::EnrolFacility { facility: format!("clinic-{number}").parse()? }, None).await?;
     }
+    // A node purges only what it has applied.
+    until_all_applied(&run.cluster).await?;
     for id in &all {
         let is_rotated = |event: &AuditEvent| matches!(event, AuditEvent::KekDestroyed { .. });
         eventually(async || has_logged(&run.cluster, *id, is_rotated).await?.then_some(()).context("no rotation"))
@@ -138,7 +140,7 @@ async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotatio
     let other = ends(1, "audit verify live.evidence --document other.xml")?;
     ensure!(other.out.contains("for another document"), "{}", other.out);
     ends(2, "audit verify live.evidence")?;
-    ensure!(ends(1, "audit prove other.xml --out live.evidence --archive archive")?.err.contains("exists"));
+    ends(1, "audit prove other.xml --out live.evidence --archive archive")?.err_has("exists")?;
     fs::write(desk.path("unsigned.xml"), sample::new_prescription())?;
     let unsigned = ends(1, "audit prove unsigned.xml --out none.evidence --archive archive")?;
     ensure!(unsigned.err.contains("not signed") && !desk.path("none.evidence").exists(), "{}", unsigned.err);
@@ -160,11 +162,7 @@ async fn each_signature_is_proved_on_its_own_and_what_it_does_not_cover_is_named
         fs::write(desk.path("record"), sample::dispensing(inner, name)?)?;
         let (certificate, key) = (platform.certificate.display(), platform.key.display());
         desk.ends(0, &words(&format!("terminal sign record {name} --session ph.session --kind dispensing --accept-unverified-prescription --cert {certificate} --key {key}")))?;
-        ensure!(
-            desk.by("security-1", 0, &format!("audit prove {name} --out {name}.outer --officer"))?
-                .out
-                .contains("Pharmacist")
-        );
+        desk.by("security-1", 0, &format!("audit prove {name} --out {name}.outer --officer"))?.out_has("Pharmacist")?;
         desk.by("security-1", code, &format!("audit prove {name} --prescription --out {name}.inner --officer"))?;
     }
     let inner = desk.ends(0, &words("audit verify good.inner --document good --page page.html --roster missing"))?.out;

@@ -51,7 +51,7 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     desk.approves("security-2", &desk.posts("security-1", ENROL)?)?;
     let says = |line: &str, text: &str| Ok(Ended::of(&mut desk.command(&words(line)))?.out.contains(text));
     until("the status names it", async || says("status", "waits for node(s) 3")).await?;
-    ensure!(by_both(&run, 1, "credential replace-key doctor")?.err.contains("waits for node(s) 3"));
+    by_both(&run, 1, "credential replace-key doctor")?.err_has("waits for node(s) 3")?;
     let change = desk.ends(0, &words("roster minority-threshold allow --order-out change.json"))?;
     ensure!(change.err.contains("abandons the 1 RSA key(s)"), "{}", change.err);
     let socket = run.cluster.admin_socket(node(1)).display().to_string();
@@ -65,7 +65,7 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     until("no node is missed", async || is_away(&[]).await).await?;
 
     let desk = Desk { run: &run };
-    ensure!(desk.by("security-1", 2, "credential replace-key doctor --yes --approve-with")?.err.contains("in one run"));
+    desk.by("security-1", 2, "credential replace-key doctor --yes --approve-with")?.err_has("in one run")?;
     desk.ends(2, &words("credential replace-key doctor"))?;
     for status in ["done", "already-done"] {
         let report = by_both(&run, 0, "credential replace-key doctor dr-1 --no-wait")?.json()?;
@@ -90,8 +90,8 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     let files = [1, 2, 3].map(|site| proof_file(&desk, site, &first));
     let proof = fs::read(&files[0])?;
     files.iter().try_for_each(|file| damage(file))?;
-    ensure!(desk.ends(3, &words("credential csr dr-1"))?.err.contains("proof of origin"));
-    ensure!(desk.ends(0, &words("credential show dr-1"))?.out.contains("NOT VERIFIED"));
+    desk.ends(3, &words("credential csr dr-1"))?.err_has("proof of origin")?;
+    desk.ends(0, &words("credential show dr-1"))?.out_has("NOT VERIFIED")?;
     desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
     ensure!(
         fs::read_to_string(desk.path("report.html"))?.contains("Of 2 RSA keys that are recorded as generated, 1 have")

@@ -153,7 +153,8 @@ async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed(
     let renamed = renamed.context("the old name is in the history")?;
     ensure!(
         renamed["change"]["renamed"]["from"]["common_name"] == "TRIAL doctor"
-            && renamed["officers"].as_array().map(Vec::len) == Some(2)
+            && renamed["officers"].as_array().map(Vec::len) == Some(2),
+        "{renamed}"
     );
     desk.approved(1, &["credential", "revoke", &id, "--no-wait"])?;
     let over = desk.ends(1, &["credential", "csr", &id])?;

@@ -8,7 +8,7 @@ use warifu_protocol::NodeId;
 use warifu_testkit::{eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running, running};
 
 /// The operator who replaces operator-2.
@@ -77,7 +77,7 @@ fn is_in(order: &Value, state: &str) -> bool {
 async fn an_officer_is_replaced_and_rsa_keys_are_made_without_a_file_being_carried() -> anyhow::Result<()> {
     let run = running().await?;
     let desk = Desk { run: &run };
-    replace_an_officer(&desk)?;
+    replace_an_officer(&desk).await?;
     let credential = make_rsa_keys(&desk)?;
     // The CSR is signed with the key's shares.
     run.cluster.certify(credential.parse()?, &["Medical Doctor"]).await?;
@@ -123,7 +123,7 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
     );
     std::fs::write(desk.path("new.toml"), desk.ends(0, &words(&init))?.out)?;
     let replace = "roster replace-store new.toml";
-    ensure!(desk.ends(0, &words(replace))?.out.contains("consent --order"));
+    desk.ends(0, &words(replace))?.out_has("consent --order")?;
     let direct = desk.by("security-1", 1, &format!("{replace} --yes --approve-with {}", desk.key_of("security-2")))?;
     ensure!(direct.err.contains("the approved order was saved"), "{}", direct.err);
     let reference = desk.posts("security-1", replace)?;
@@ -137,6 +137,7 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
         desk.at_site(site, &format!("inbox consent {reference} --yes"))?;
     }
     desk.reaches(&reference, "done")?;
+    until_all_applied(&run.cluster).await?;
     desk.json(&words("roster export --out cluster/roster.json"))?;
     set(3, "roster", "../roster.json".into())?;
     set(3, "roster_pin", desk.pin_at_site(1)?.into())?;
@@ -144,13 +145,13 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
     run.cluster.wait_ready(READY).await?;
 
     let (desk, verify) = (Desk { run: &run }, words("receipts verify r.json --roster cluster/roster.json"));
-    ensure!(desk.ends(1, &verify)?.err.contains("--revision"));
+    desk.ends(1, &verify)?.err_has("--revision")?;
     all_receipts(&desk).await?;
-    ensure!(desk.ends(0, &verify)?.out.contains("UNLESS RESUMED"));
+    desk.ends(0, &verify)?.out_has("UNLESS RESUMED")?;
     desk.json(&words("receipts verify r.before-revision-1.json")).map(drop)
 }
 
-fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
+async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
     let entry = desk.by(SUCCESSOR, 0, &format!("officer new-key --id {SUCCESSOR} --role operator --out"))?.json()?;
     let line = format!("roster replace-officer operator-2 --id {SUCCESSOR} --public-key {}", text(&entry["key"])?);
     let without = desk.by("security-1", 2, &format!("{line} --yes --approve-with"))?;
@@ -165,11 +166,14 @@ fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
         said.contains(&expected) && said.contains("approved by security-1") && said.contains("valid until"),
         "{said}"
     );
-    ensure!(!listed("security-1")?.contains("FOR YOU"));
+    let said = listed("security-1")?;
+    ensure!(!said.contains("FOR YOU"), "{said}");
     let unread = desk.by("security-2", 2, "officer inbox approve --yes --key")?;
     ensure!(unread.err.contains("REFERENCE"), "{}", unread.err);
     desk.approves("security-2", &reference)?;
 
+    // Each site lists its own state.
+    until_all_applied(&desk.run.cluster).await?;
     let waiting = desk.at_site(1, "inbox")?;
     ensure!(waiting[0]["reference"] == reference && waiting[0]["waits_for_this_site"] == true, "{waiting}");
     ensure!(waiting[0]["description"].to_string().contains(SUCCESSOR), "{waiting}");
@@ -245,6 +249,7 @@ fn approve_a_batch(desk: &Desk<'_>) -> anyhow::Result<()> {
     let posted = desk.by("security-1", 0, "officer inbox post --order 7.json 8.json --yes --key")?.json()?;
     let approved = desk.approves("operator-1", &text(&posted["reference"])?)?;
     ensure!([0, 1].iter().all(|place| is_in(&approved["orders"][place], "done")), "{approved}");
-    ensure!(desk.json(&words("officer inbox"))?["orders"] == json!([]));
+    let left = desk.json(&words("officer inbox"))?;
+    ensure!(left["orders"] == json!([]), "{left}");
     Ok(())
 }

@@ -9,7 +9,7 @@ use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
 use warifu_testkit::{http, until};
 
-use crate::cluster::commands::Desk;
+use crate::cluster::commands::{Desk, until_all_applied};
 use crate::cluster::{Running, running};
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -26,8 +26,9 @@ async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
     Ok(http::get(address.parse()?, path).await?.text())
 }
 
-/// Waits until command, page and metrics all say whether documents are signed; returns what the command says.
-async fn until_all_say(run: &Running, possible: bool) -> anyhow::Result<String> {
+/// Waits until command, page and metrics all say whether documents are signed, and the command gives all `reasons`.
+/// The verdict can come first: a signing call to a dead node fails before its next status probe does.
+async fn until_all_say(run: &Running, possible: bool, reasons: &[&str]) -> anyhow::Result<()> {
     let (desk, started) = (Desk { run }, Instant::now());
     let (exit, verdict, status) = if possible {
         (0, "signing is possible", "200 OK")
@@ -38,13 +39,15 @@ async fn until_all_say(run: &Running, possible: bool) -> anyhow::Result<String> 
     loop {
         let told = crate::cluster::commands::Ended::of(&mut desk.command(&["status"]))?;
         let (ready, metrics) = (page(run, "/readyz").await?, page(run, "/metrics").await?);
-        let is_told = told.code == Some(exit) && told.out.contains(verdict);
+        let is_told = told.code == Some(exit)
+            && told.out.contains(verdict)
+            && reasons.iter().all(|reason| told.out.contains(reason));
         if is_told && ready.contains(status) && metrics.contains(&metric) {
-            return Ok(told.out);
+            return Ok(());
         }
         ensure!(
             started.elapsed() < TOLD,
-            "possible: {possible}, but exit {:?}: {}{}\n{ready}",
+            "possible: {possible} with {reasons:?}, but exit {:?}: {}{}\n{ready}",
             told.code,
             told.out,
             told.err
@@ -74,7 +77,7 @@ async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow
     until("a refused file's size is shown", async || Ok(http::get(address, "/metrics").await?.body.contains(shown)))
         .await?;
     std::fs::write(path, config)?;
-    until_all_say(&run, true).await?;
+    until_all_say(&run, true, &[]).await?;
     run.cluster.stop();
     Ok(())
 }
@@ -94,7 +97,7 @@ async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> 
             Err(other) => Err(other.into()),
         }
     };
-    until_all_say(&run, true).await?;
+    until_all_say(&run, true, &[]).await?;
     ensure!(signs(1).await? == "signed");
 
     let bring = async |run: &Running, number: u64, millis: u64| -> anyhow::Result<()> {
@@ -105,18 +108,17 @@ async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> 
     };
     bring(&run, 2, SHORT_MILLIS).await?;
     tokio::time::sleep(Duration::from_millis(SHORT_MILLIS)).await;
-    let told = until_all_say(&run, false).await?;
-    ensure!(told.contains("has been stale since") && told.contains("LOGINS ARE NOT POSSIBLE"), "{told}");
+    until_all_say(&run, false, &["has been stale since", "LOGINS ARE NOT POSSIBLE"]).await?;
     ensure!(signs(2).await? == "crl-stale");
     bring(&run, 3, DAY_MILLIS).await?;
-    until_all_say(&run, true).await?;
+    until_all_applied(&run.cluster).await?;
+    until_all_say(&run, true, &[]).await?;
     ensure!(signs(3).await? == "signed");
 
     for number in [2, 3] {
         run.cluster.kill_node(NodeId::new(number).context("a node id")?);
     }
-    let told = until_all_say(&run, false).await?;
-    ensure!(told.contains("a signature needs 2") && told.contains("node 3 does not respond"), "{told}");
+    until_all_say(&run, false, &["a signature needs 2", "node 3 does not respond"]).await?;
     ensure!(signs(4).await? == "signers-unavailable");
     run.cluster.stop();
     Ok(())

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use tokio::time::Instant;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{Epoch, OrderCommand, Policy};
-use warifu_testkit::{for_both_algorithms, until};
+use warifu_testkit::{for_both_algorithms, until, until_some};
 use warifu_trial::cluster::Load;
 use warifu_trial::cluster::LocalCluster;
 
@@ -36,9 +36,13 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     // RSA keys take their epochs from one counter, which a void attempt also advances.
     let newest_epoch = client.credential(other).await?.epoch;
     run.cluster.order(OrderCommand::Refresh { credentials: credentials.clone() }, None).await?;
-    let status = client.status().await?;
-    let newest = status.nodes.iter().filter_map(|report| report.status.as_ref()).max_by_key(|node| node.term);
-    let leader = newest.and_then(|node| node.leader).context("a leader")?;
+    // During an election, the newest term has no leader.
+    let leader = until_some("a leader", async || {
+        let status = client.status().await?;
+        let newest = status.nodes.iter().filter_map(|report| report.status.as_ref()).max_by_key(|node| node.term);
+        Ok(newest.and_then(|node| node.leader))
+    })
+    .await?;
     let killed_at = Instant::now();
     run.cluster.kill_node(leader);
     tokio::time::sleep(DOWN).await;

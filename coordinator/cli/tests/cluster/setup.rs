@@ -38,7 +38,8 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     fs::write(here.join("setup.toml"), file(3))?;
     let error = setup(here, "--trial setup.toml --out trial", 1)?;
     ensure!(error.contains("`setup.toml`, field `threshold`") && !trial.exists(), "{error}");
-    ensure!(setup(here, "sign-sample .", 1)?.contains("holds no trial set-up"));
+    let error = setup(here, "sign-sample .", 1)?;
+    ensure!(error.contains("holds no trial set-up"), "{error}");
 
     fs::write(here.join("setup.toml"), file(2))?;
     let first: Value = setup(here, "--trial setup.toml --out trial --json", 0)?.parse()?;
@@ -51,7 +52,8 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     let before = keys()?;
     let again: Value = setup(here, "--trial --out trial --json", 0)?.parse()?;
     ensure!(again["cluster"] == first["cluster"] && again["written"] == serde_json::json!([]) && keys()? == before);
-    ensure!(setup(here, "sign-sample trial --wait 0", 3)?.contains("start its daemons"));
+    let error = setup(here, "sign-sample trial --wait 0", 3)?;
+    ensure!(error.contains("start its daemons"), "{error}");
 
     let start = |member: &str, command: &str, config: &str, more: &[&str]| {
         let (config, log) = (trial.join(member).join(config), trial.join(member).join("log"));

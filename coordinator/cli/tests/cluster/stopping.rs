@@ -59,7 +59,7 @@ fn batch(session: &SharedSession) -> anyhow::Result<SignBody> {
 async fn sign_together(batch: &SignBody, client: &ApiClient) -> anyhow::Result<(Instant, Instant, Vec<SignResult>)> {
     let asked = Instant::now();
     let mut results = client.sign(batch).await?.results;
-    ensure!(results.len() == BATCH, "one result for each document");
+    ensure!(results.len() == BATCH, "{} results for {BATCH} documents", results.len());
     results.retain(|result| !matches!(result, SignResult::Signed { .. }));
     Ok((asked, Instant::now(), results))
 }

@@ -85,7 +85,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     assert_eq!((later.confirmed, later.shares_given), (false, 0), "{later:?}");
     assert_eq!(later.applied, told.applied, "it follows the log no further");
     let others = run.cluster.node_status(node(1)).await.context("node 1 answers")?;
-    assert!(others.applied > later.applied, "the others go on");
+    assert!(others.applied > later.applied, "the others go on: {others:?}, {later:?}");
     let log = std::fs::read_to_string(run.cluster.node_directory(node(4)).join("log"))?;
     let warned = log.lines().filter(|line| line.contains("uses an unsupported protocol version")).count();
     assert!((1..=60).contains(&warned), "newer peers are named once for each connection, not {warned} times");
@@ -93,6 +93,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     install(&mut run.cluster, node(4), next())?;
     run.cluster.wait_ready(READY).await?;
     write(&run.cluster, &colleague, "all.json").await?;
+    until("more than 100 documents are signed", async || Ok(load.signed() > 100)).await?;
     let asked = load.end().await;
     let failed: Vec<&String> = asked.iter().filter_map(|asked| asked.outcome.as_ref().err()).collect();
     assert!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());

@@ -100,7 +100,8 @@ fn enrol_and_certify(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
 
 fn find_doctors(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
     for text in ["高橋花子", "たかはし", "takahashi ＨＡＮＡ", "600001"] {
-        ensure!(found(desk, text)? == ["dr-01"], "{text}");
+        let holders = found(desk, text)?;
+        ensure!(holders == ["dr-01"], "{text}: {holders:?}");
     }
     ensure!(found(desk, "--state certified --suite rsa --without-card --ends-before 3650d")?.len() == doctors);
     ensure!(found(desk, "--ends-before 30d")?.is_empty());
@@ -150,8 +151,9 @@ async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
     let sessions = desk.ends(0, &words("session list --csv"))?.out;
     ensure!(sessions.contains("dr-01,髙橋 花子,") && sessions.contains("第1診察室"), "{sessions}");
     must_report(&approved(desk, &[0], &format!("facility end {clinic}"))?, 0, &["done"])?;
-    ensure!(desk.json(&words("session list"))? == serde_json::json!([]));
-    ensure!(desk.ends(0, &words("terminal list --csv"))?.out.contains("第1診察室,facility ended"));
+    let open = desk.json(&words("session list"))?;
+    ensure!(open == serde_json::json!([]), "{open}");
+    desk.ends(0, &words("terminal list --csv"))?.out_has("第1診察室,facility ended")?;
     Ok(())
 }
 
@@ -170,10 +172,9 @@ fn revoke(desk: &Desk<'_>, revoked: usize, waits: bool) -> anyhow::Result<()> {
     must_report(&approved(desk, &[0], &command)?, 0, &vec!["done"; revoked])?;
     let waited = started.elapsed().as_millis() / u128::from(NONCE_LIFE_MILLIS);
     ensure!(!waits || waited == 1, "the revocations took {waited} times the life of a nonce");
-    ensure!(
-        found(desk, "--state revoked")?.len() == revoked && fs::read_dir(desk.path("receipts"))?.count() == revoked
-    );
-    ensure!(desk.ends(0, &words("credential show dr-02"))?.out.contains("revocation ordered: 退職"));
+    ensure!(found(desk, "--state revoked")?.len() == revoked);
+    ensure!(fs::read_dir(desk.path("receipts"))?.count() == revoked);
+    desk.ends(0, &words("credential show dr-02"))?.out_has("revocation ordered: 退職")?;
     must_report(&approved(desk, &[0], &command)?, 0, &vec!["already-done"; revoked])?;
     Ok(())
 }

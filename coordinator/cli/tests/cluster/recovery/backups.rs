@@ -48,7 +48,9 @@ async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -
     ensure!(old_kek.exists() && is_recoverable()? && attested().await?.is_empty(), "the new point is not complete");
     run.complete_point(&[3, 2, 1]).await?;
     until("all sites attest", async || Ok(attested().await? == [1, 2, 3])).await?;
-    ensure!(!old_kek.exists() && run.files("vault-1/backup", ".registry")?.len() == 1);
+    let registries = run.files("vault-1/backup", ".registry")?;
+    ensure!(!old_kek.exists(), "the old KEK is still saved");
+    ensure!(registries.len() == 1, "{registries:?}");
     says(&import()?, "safe to destroy")?;
 
     // The journal's volume goes away, and comes back.
@@ -60,7 +62,8 @@ async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -
     fs::rename(desk.path("vault-2/journal"), desk.path("away-2"))?;
     eventually(async || says(&suspend()?, "too few sites confirm")).await?;
     fs::rename(desk.path("away-2"), desk.path("vault-2/journal"))?;
-    ensure!(run.back_up(1)?.to_string().contains("DOES NOT COUNT"));
+    let backup = run.back_up(1)?;
+    ensure!(backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     fs::rename(&away, &journal)?;
     run.journalled(&[1], "credential-suspended: dr-1").await?;
     ensure!(is_recoverable()?);

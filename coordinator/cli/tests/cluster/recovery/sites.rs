@@ -11,7 +11,7 @@ use warifu_protocol::DocumentKind;
 use warifu_testkit::{eventually, http, metric_value, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
 
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running};
 
 /// Starts a cluster whose sites demand consent, and have their journals and backups in `vault-N`.
@@ -56,7 +56,9 @@ impl Running {
             ensure!(is_same && all.iter().any(|one| !one["recoverable_from"].is_null()), "{all:?}");
             Ok(())
         })
-        .await
+        .await?;
+        // So far, only one site need know that it is complete.
+        until_all_applied(&self.cluster).await
     }
 
     pub(super) async fn journalled(&self, sites: &[u8], text: &str) -> anyhow::Result<()> {
@@ -147,7 +149,10 @@ impl Running {
         fs::write(desk.path("entry.toml"), desk.ends(0, &words(&init))?.out)?;
         desk.json(&["roster", "replace-store", "entry.toml", "--order-out", &order])?;
         desk.approve(&order, &[2, 3])?;
-        eventually(async || desk.consent(&order, consenting)).await?;
+        // One by one, because a site refuses to consent twice.
+        for other in consenting {
+            eventually(async || desk.consent(&order, &[*other])).await?;
+        }
         desk.json(&["officer", "submit", "--order", &order])?;
         desk.json(&words("roster export --out roster.json"))?;
         let path = desk.path(&format!("{place}/config.toml"));
