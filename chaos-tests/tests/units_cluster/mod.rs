@@ -77,7 +77,8 @@ async fn scenario() -> anyhow::Result<()> {
         let out = directory.path().join(format!("backup-{node}"));
         let mut admin = Command::new(program);
         must_run(admin.args([NODE_COMMAND, "admin", "--socket"]).arg(&socket).args(["backup", "--out"]).arg(&out))?;
-        ensure!(BackupSummary::read(&File::open(&out)?)?.shares == 2, "node {node}");
+        let shares = BackupSummary::read(&File::open(&out)?)?.shares;
+        ensure!(shares == 2, "node {node} backed up {shares} shares");
     }
     sign("22222222-2222-4222-8222-222222222222").await?;
 
@@ -130,7 +131,8 @@ async fn scenario() -> anyhow::Result<()> {
             Ok(page(&cluster, node, "/readyz").await.is_ok_and(says_so))
         })
         .await?;
-        ensure!(page(&cluster, node, "/metrics").await?.contains("\nwarifu_node_kek_writable 0\n"), "node {node}");
+        let metrics = page(&cluster, node, "/metrics").await?;
+        ensure!(metrics.contains("\nwarifu_node_kek_writable 0\n"), "node {node}: {metrics}");
     }
     cluster.stop();
     Ok(())

@@ -43,7 +43,7 @@ async fn n_minus_t_lost_nodes_cost_no_document_and_one_more_is_said_plainly() {
         for seq in 1..=10 {
             let started = Instant::now();
             must_sign(&fixture, &fixture.document(seq)).await;
-            assert!(started.elapsed() < Duration::from_secs(4));
+            assert!(started.elapsed() < Duration::from_secs(4), "{fault:?}: {:?}", started.elapsed());
         }
         fixture.sites.fault(5, Some(fault));
         assert_eq!(failed(&sign_one(&fixture, fixture.document(11)).await), ("signers-unavailable", 503));

@@ -21,7 +21,7 @@ async fn a_dealt_key_is_in_use_once_it_has_signed_and_is_refreshed_after_a_site_
     let mut cluster = TestCluster::start(5, 3).await?;
     let key = trial_key(0);
     let order = cluster.order(1, to_deal(doctor()?, &key), 1);
-    let refused = cluster.propose(node_id(1), Command::Order(order)).await?.outcome;
+    let refused = cluster.until_proposed(node_id(1), Command::Order(order)).await?.outcome;
     assert!(matches!(refused, Err(Refusal::ApprovalsMissing { .. })), "one officer is not enough: {refused:?}");
     let verdict =
         cluster.until_proposed(node_id(1), Command::Order(cluster.order(1, to_deal(doctor()?, &key), 2))).await?;

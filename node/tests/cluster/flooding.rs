@@ -53,7 +53,7 @@ async fn a_member_that_fills_the_log_with_refused_commands_is_held_to_its_budget
     assert!(verdict.outcome.is_ok(), "others are not disturbed: {verdict:?}");
     let verdict = cluster.propose(liar, Command::Order(cluster.order(3, clinic("clinic-2"), 1))).await?;
     assert!(verdict.outcome.is_ok(), "what is sound is logged, whoever brings it: {verdict:?}");
-    assert!(verdict.index > before);
+    assert!(verdict.index > before, "{verdict:?} after {before}");
     assert!(matches!(cluster.call(honest, &warifu_protocol::wire::OrderCall::Status).await?, OrderReply::Status(_)));
     Ok(())
 }

@@ -24,7 +24,8 @@ async fn ordered(cluster: &TestCluster, id: u8) -> anyhow::Result<(KeyImport, Ve
     let enrolment = Enrolment { credential: CREDENTIAL, holder: name("doctor-1"), subject };
     let (import, packets) = prepare(&record, OrderId::new([id; 16]), enrolment, &seed()?, &mut OsRng, seal_packet)?;
     let command = OrderCommand::Import { import: import.clone() };
-    let refused = cluster.propose(node_id(1), Command::Order(cluster.order(id, command.clone(), 1))).await?.outcome;
+    let refused =
+        cluster.until_proposed(node_id(1), Command::Order(cluster.order(id, command.clone(), 1))).await?.outcome;
     anyhow::ensure!(matches!(refused, Err(Refusal::ApprovalsMissing { .. })), "one officer is not enough: {refused:?}");
     let verdict = cluster.until_proposed(node_id(1), Command::Order(cluster.order(id, command, 2))).await?;
     verdict.outcome.map_err(|refusal| anyhow::anyhow!("{refusal}"))?;

@@ -54,7 +54,8 @@ async fn a_node_whose_kek_is_away_follows_says_why_and_signs_once_it_is_back() -
     std::fs::rename(&away, &keys)?;
     cluster.until_confirmed(&[victim]).await?;
     let item = csr_item(&cluster, &both).await?;
-    assert!(matches!(answer(&cluster, victim, &item).await?, SignAnswer::Part(_)));
+    let given = answer(&cluster, victim, &item).await?;
+    assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
     Ok(())
 }
 

@@ -74,14 +74,12 @@ pub(crate) async fn deal(
             let answer = bring(cluster, next.node, foreign).await?;
             anyhow::ensure!(
                 matches!(answer, PacketAnswer::Refused(_)),
-                "a packet of node {node} is taken at {}",
+                "a packet of node {node} is taken at {}: {answer:?}",
                 next.node
             );
         }
-        anyhow::ensure!(
-            matches!(bring(cluster, node, packet).await?, PacketAnswer::Taken),
-            "node {node} does not take its packet"
-        );
+        let answer = bring(cluster, node, packet).await?;
+        anyhow::ensure!(answer == PacketAnswer::Taken, "node {node} does not take its packet: {answer:?}");
     }
     let ready =
         until_dealing(cluster, order, "ready", |view| view.keys.iter().all(|key| key.ready.len() == nodes.len()))
@@ -102,7 +100,7 @@ async fn until_dealing(
 ) -> anyhow::Result<DealingView> {
     let look = async || match cluster.call(node_id(1), &OrderCall::Read(Read::Dealing(order))).await? {
         OrderReply::View(Some(View::Dealing(view))) if reached(&view) => Ok(*view),
-        _ => anyhow::bail!("the dealing is not {what} in time"),
+        other => anyhow::bail!("the dealing is not {what} in time: {other:?}"),
     };
     eventually(look).await
 }

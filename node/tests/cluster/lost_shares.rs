@@ -81,12 +81,14 @@ async fn a_share_that_is_damaged_or_gone_is_found_said_to_be_lost_and_repaired(
         cluster.until_confirmed(&[victim]).await?;
         // Nobody asks it to sign.
         until("said to be lost", async || Ok(losses(&cluster, node_id(1)).await? > round)).await?;
-        ensure!(losses(&cluster, node_id(1)).await? == round + 1, "said once, in the log of all");
+        let said = losses(&cluster, node_id(1)).await?;
+        ensure!(said == round + 1, "said once, in the log of all: {said} losses in round {round}");
         for node in [node_id(1), victim] {
             until_credential(&cluster, node, "whole again", |view| view.holders == all).await?;
         }
         csr(&cluster, &credential, &[node_id(1), victim]).await?;
-        ensure!(damaged(&cluster, victim).await? == 0, "a whole one is in its place");
+        let left = damaged(&cluster, victim).await?;
+        ensure!(left == 0, "a whole one is in its place: node {victim} counts {left} damaged");
     }
     let named = |event: &AuditEvent| matches!(event, AuditEvent::ShareDamaged { credential: named, .. } if *named == credential.credential);
     ensure!(events(&cluster, node_id(2)).await?.iter().any(named), "the site's own record names what was damaged");

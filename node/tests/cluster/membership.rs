@@ -40,7 +40,8 @@ async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() 
 async fn what_a_leader_without_a_majority_had_to_keep_waiting_longer_than_clocks_may_differ_does_not_stop_the_cluster()
 -> anyhow::Result<()> {
     let mut cluster = TestCluster::start_with(3, 2, |policy| policy.clock_skew_millis_max = 1_500).await?;
-    let leader = cluster.status(node_id(1)).await?.leader.context("a leader")?;
+    let leader =
+        cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
     let others: Vec<_> = (1..=3).map(node_id).filter(|node| *node != leader).collect();
     for node in &others {
         cluster.stop_node(*node).await?;

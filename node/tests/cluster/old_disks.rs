@@ -37,7 +37,7 @@ async fn a_node_does_not_start_on_a_damaged_store_and_the_check_names_the_file()
     let config = cluster.config(victim).clone();
     let report = offline_store::check(&config)?;
     assert_eq!((report.damage.len(), report.files.len(), report.shares, report.locked), (0, 3, 1, None));
-    assert!(report.audit_entries > 3);
+    assert!(report.audit_entries > 3, "{report:?}");
 
     let (data, sound) = (config.node.data.clone(), cluster.directory.path().join("sound"));
     copy_directory(&data, &sound)?;
@@ -131,7 +131,9 @@ async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyh
     let nodes = [1, 2, 3, 5].map(node_id);
     let back = until_credential(&cluster, node_id(1), "held again", |view| view.holders.contains(&victim)).await?;
     assert_eq!(back.public_key_package, credential.public_key_package, "the key is the same");
-    until_generated_at(&cluster, &nodes).await?;
+    for node in nodes {
+        until_credential(&cluster, node, "held again", |view| view.holders.contains(&victim)).await?;
+    }
     csr(&cluster, &back, &nodes).await
 }
 
@@ -161,7 +163,8 @@ async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> 
     let error = format!("{:#}", outcome.expect_err("refuses to join"));
     assert!(error.contains("older than the cluster remembers"), "{error}");
     let item = csr_item(&cluster, &both).await?;
-    assert!(matches!(answer(&cluster, original, &item).await?, SignAnswer::Part(_)));
+    let given = answer(&cluster, original, &item).await?;
+    assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
     Ok(())
 }
 

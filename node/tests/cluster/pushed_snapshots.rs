@@ -56,6 +56,9 @@ pub(crate) async fn log_until_snapshot(
 ) -> anyhow::Result<u64> {
     for number in first..first + 60 {
         let last = cluster.write(at[0], number).await?;
+        for node in &at[1..] {
+            cluster.until(*node, "up to date", |status| status.applied >= last).await?;
+        }
         if at.iter().all(|node| newest_snapshot(cluster, *node).is_some_and(|(index, _)| index > beyond)) {
             return Ok(last);
         }

@@ -18,6 +18,7 @@ use warifu_protocol::{
     ImportPacket, NodeId, Order, OrderCommand, OrderId, Policy, Refusal, RepairPart, RepairPartKind, Sha256,
     SignedRequest, StopCommand,
 };
+use warifu_testkit::eventually;
 
 use crate::cluster::clinic::{Clinic, LISTS_AGE_MILLIS};
 use crate::cluster::corrupt_members::client;
@@ -82,17 +83,19 @@ async fn refused(cluster: &TestCluster, node: NodeId, sent: Sent) -> anyhow::Res
             });
             let first = refusals.next().context("an answer")??;
             for refusal in refusals {
-                ensure!(refusal? == first, "all items are refused alike");
+                let refusal = refusal?;
+                ensure!(refusal == first, "all items are refused alike: {first:?}, then {refusal:?}");
             }
             Ok(first)
         }
         Sent::Command(command) => loop {
             // A node that has not applied all of its log has the log refuse it, which is another entry.
-            let verdict = cluster.propose(node, command.clone()).await?;
+            let verdict = eventually(async || cluster.propose(node, command.clone()).await).await?;
             let refusal = verdict.outcome.err().context("it is not refused")?;
             if verdict.index == 0 {
                 return Ok(refusal);
             }
+            cluster.until(node, "past the refused entry", |status| status.applied >= verdict.index).await?;
         },
         Sent::Stop(stop) => match cluster.call(node, &OrderCall::Stop(Box::new(stop))).await? {
             OrderReply::Stop(StopAnswer::Refused(refusal)) => Ok(refusal),
@@ -219,10 +222,11 @@ async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who
     ];
     must_be_recorded(cluster, node, table).await?;
 
-    let before = events(cluster, node).await?.len();
+    let before = refusals(cluster, node).await?.len();
     let reply = sign(cluster, node, &SignCall::SignBatch { items: Vec::new(), refill: 0 }).await?;
     assert!(reply.answers.is_empty() && reply.commitments.is_empty(), "nothing is asked, nothing answered: {reply:?}");
-    assert_eq!(events(cluster, node).await?.len(), before, "and nothing refused");
+    let added = refusals(cluster, node).await?.split_off(before);
+    assert!(added.is_empty(), "and nothing refused: {added:?}");
     clinic.must_sign(&nodes, &session.prescription(4, 6)?).await
 }
 
@@ -371,7 +375,7 @@ async fn until_recorded(
         let mut found: Vec<_> = found.collect();
         match found.pop() {
             Some(entry) if found.is_empty() => return Ok(entry),
-            Some(_) => bail!("{called} of {peer} is recorded more than once"),
+            Some(last) => bail!("{called} of {peer} is recorded more than once: {found:?}, {last:?}"),
             None => ensure!(started.elapsed() < PATIENCE, "{called} of {peer} is not recorded"),
         }
         tokio::time::sleep(Duration::from_millis(50)).await;

@@ -56,7 +56,8 @@ async fn shares_older_than_the_policy_allows_are_refreshed_without_an_order_whoe
     cluster.algorithm = KeyAlgorithm::Ed25519;
     enrol(&cluster).await?;
     until_epoch(&cluster, node_id(1), Epoch(2), 2).await?;
-    let leader = cluster.status(node_id(1)).await?.leader.context("a leader")?;
+    let leader =
+        cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
     cluster.stop_node(leader).await?;
     let other = (1..=5).map(node_id).find(|node| *node != leader).context("another node")?;
     let before = until_credential(&cluster, other, "there", |_| true).await?;

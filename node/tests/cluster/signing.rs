@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{CredentialView, NotYet, SignAnswer, SignItem, SignWork};
+use warifu_protocol::wire::{CredentialState, CredentialView, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, Policy, SubjectFields};
 use warifu_testkit::{eventually, metric_value};
 use warifu_threshold::GroupKey;
@@ -56,6 +56,8 @@ pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) 
     let applied = cluster.status(node_id(1)).await?.applied;
     for node in nodes {
         cluster.until(*node, "up to date", |status| status.applied >= applied).await?;
+        // Node 1's state shows an entry before its status counts it.
+        until_credential(cluster, *node, "generated", |view| view.state != CredentialState::Generating).await?;
     }
     Ok(())
 }
@@ -176,6 +178,7 @@ async fn nonces_do_not_survive_a_restart_and_the_share_does() -> anyhow::Result<
     let old = answer(&cluster, node_id(2), &item).await?;
     assert!(matches!(old, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. }), "{old:?}");
     let fresh = csr_item(&cluster, &nodes).await?;
-    assert!(matches!(answer(&cluster, node_id(2), &fresh).await?, SignAnswer::CommittedShare { .. }));
+    let given = answer(&cluster, node_id(2), &fresh).await?;
+    assert!(matches!(given, SignAnswer::CommittedShare { .. }), "{given:?}");
     Ok(())
 }

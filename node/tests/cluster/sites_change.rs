@@ -51,7 +51,7 @@ async fn start_shut_out(cluster: &mut TestCluster, node: NodeId) -> anyhow::Resu
         tokio::time::sleep(Duration::from_millis(50)).await;
         // One that has heard of its own end does not start at all.
         let status = admin_status(&cluster.config(node).admin_socket()).await;
-        ensure!(!status.is_ok_and(|status| status.confirmed || status.shares_given > 0));
+        ensure!(!status.as_ref().is_ok_and(|status| status.confirmed || status.shares_given > 0), "{status:?}");
     }
     Ok(())
 }
@@ -156,8 +156,12 @@ async fn a_site_is_replaced_by_removing_and_adding_it_and_what_the_old_one_had_i
     until_generated_at(&cluster, &all).await?;
     let founders = cluster.genesis.body().nodes.clone();
     let order = cluster.change(2, 1, roster(&cluster, founders[..4].to_vec()), &[1, 2, 3]).await?;
-    must(&cluster, 1, order).await?;
+    let index = must(&cluster, 1, order).await?;
     cluster.stop_node(node_id(5)).await?;
+    // A site consents only to an order for the version of the roster that it has.
+    for node in &all[1..3] {
+        cluster.until(*node, "past the removal", |status| status.applied >= index).await?;
+    }
 
     // Another machine under the same identifier: not before the old one's shares are worth nothing.
     let directory = cluster.config(node_id(5)).node.data.parent().context("a site's directory")?.to_owned();

@@ -63,7 +63,8 @@ async fn a_node_obeys_a_stop_without_a_leader_remembers_it_and_logs_it_when_ther
     until_generated_at(&cluster, &[alone, node_id(2)]).await?;
     let (before, after) =
         (csr_item(&cluster, &[alone, node_id(2)]).await?, csr_item(&cluster, &[alone, node_id(2)]).await?);
-    assert!(matches!(answer(&cluster, alone, &before).await?, SignAnswer::Part(_)));
+    let given = answer(&cluster, alone, &before).await?;
+    assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
     cluster.stop_node(node_id(2)).await?;
     cluster.stop_node(node_id(3)).await?;
 
@@ -94,11 +95,10 @@ async fn a_node_obeys_a_stop_without_a_leader_remembers_it_and_logs_it_when_ther
     cluster.start_node(node_id(3), false);
     cluster.until_confirmed(&[alone, node_id(2), node_id(3)]).await?;
     until_logged(&cluster, alone, command.id()).await?;
-    let applied = cluster.status(alone).await?.applied;
-    cluster.until(node_id(3), "up to date", |status| status.applied >= applied).await?;
-    assert_eq!(state(&cluster, node_id(3)).await?, CredentialState::Revoked);
+    cluster.until_credential(node_id(3), CREDENTIAL, "revoked", |view| view.state == CredentialState::Revoked).await?;
     let item = csr_item(&cluster, &[alone, node_id(2)]).await?;
-    assert!(matches!(answer(&cluster, alone, &item).await?, SignAnswer::Refused(Refusal::CredentialState { .. })));
+    let given = answer(&cluster, alone, &item).await?;
+    assert!(matches!(given, SignAnswer::Refused(Refusal::CredentialState { .. })), "{given:?}");
     let late = must_obey(&cluster, node_id(3), &command).await?;
     check_receipt(cluster.genesis.cluster(), &cluster.genesis.body().nodes, &command, &late)?;
     Ok(())
@@ -175,7 +175,8 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node relays no stop");
     assert!(matches!(error, CallError::Refused { .. }), "{error}");
     let item = csr_item(&cluster, &nodes).await?;
-    assert!(matches!(answer(&cluster, node_id(1), &item).await?, SignAnswer::Part(_)), "none of this stopped anything");
+    let given = answer(&cluster, node_id(1), &item).await?;
+    assert!(matches!(given, SignAnswer::Part(_)), "none of this stopped anything: {given:?}");
     Ok(())
 }
 

@@ -1,7 +1,5 @@
 //! Nodes cosign each other's audit logs, and name one that is rewritten.
 
-use std::net::TcpListener;
-
 use anyhow::{Context as _, bail};
 use warifu_core::audit::{MemoryTree, Round, consistency_proof, open_cosigned, verify_consistency};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
@@ -12,7 +10,7 @@ use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, LogFault, NodeId, P
 use warifu_testkit::eventually;
 
 use crate::cluster::corrupt_members::client;
-use crate::cluster::support::{CALL, TestCluster, node_id, page};
+use crate::cluster::support::{CALL, TestCluster, free_port, node_id, page};
 
 async fn ask(cluster: &TestCluster, node: NodeId, request: &AdminRequest) -> anyhow::Result<AdminReply> {
     Ok(admin::ask(&cluster.config(node).admin_socket(), request).await?)
@@ -36,7 +34,7 @@ async fn entries(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<Audi
 async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let (witness, culprit) = (node_id(1), node_id(3));
-    let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+    let port = free_port()?;
     cluster.config_mut(witness).listen.http.set_port(port);
     cluster.start_all().await?;
     let record = ClusterRecord::founded(&cluster.genesis);
@@ -45,7 +43,7 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
     cluster.write(culprit, 1).await?;
     let (note, proof) = eventually(async || cosign(&cluster, culprit, Some(old.size)).await).await?;
     let new = open_cosigned(&note, &record)?.checkpoint;
-    assert!(new.size > old.size);
+    assert!(new.size > old.size, "{} entries after {}", new.size, old.size);
     verify_consistency(&proof, new.size, new.root, old.size, old.root)?;
     assert!(cosign(&cluster, culprit, Some(u64::MAX)).await.is_err());
 
