@@ -142,6 +142,16 @@ impl Agent {
         self.raw("POST", "/login", &[&host, &origin, "content-type: application/x-www-form-urlencoded"], form)
     }
 
+    /// Waits for a status page without complaints. It repeats the coordinator's status, which may date from an election.
+    async fn page_when_well(&self) -> anyhow::Result<String> {
+        warifu_testkit::eventually(async || {
+            let (status, page) = self.raw("GET", "/?lang=en", &[&format!("host: {}", self.address)], "")?;
+            ensure!(status == 200 && page.contains("All is well"), "{page}");
+            Ok(page)
+        })
+        .await
+    }
+
     /// The holder's session as it was written, and its last request since.
     fn session(&self, holder: &str) -> anyhow::Result<(Value, Option<Value>)> {
         let directory = self.config.with_file_name("state").join(format!("sessions/of-{holder}"));
@@ -158,6 +168,12 @@ impl Agent {
         let (written, last) = self.session(holder)?;
         let written = written["next_seq"].as_u64().context("a number")?;
         Ok(last.and_then(|request| request["request"]["seq"].as_u64()).map_or(written, |seq| seq + 1))
+    }
+
+    fn must_be_at(&self, holder: &str, number: u64, why: &str) -> anyhow::Result<()> {
+        let next = self.next_number(holder)?;
+        ensure!(next == number, "{why}: the next number is {next} instead of {number}");
+        Ok(())
     }
 }
 
@@ -271,7 +287,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     let mut other = document("dr-1", "visit-1");
     other["csv"] = json!(BASE64.encode("SJ1\n1,2\n"));
     must_fail_with(&agent.call("POST", "/v1/sign", &other)?, "id-in-use", "no")?;
-    ensure!(agent.next_number("dr-1")? == 2, "one number was used");
+    agent.must_be_at("dr-1", 2, "one number was used")?;
 
     // The process dies, in the middle of a call too; a double click comes at the same moment.
     let body = document("dr-1", "visit-2");
@@ -280,7 +296,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     agent.kill_and_start()?;
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one, "kept over a restart");
     let after = signed(&agent.sign("dr-1", "visit-2")?)?;
-    ensure!(agent.next_number("dr-1")? == 3, "the same request again");
+    agent.must_be_at("dr-1", 3, "the same request again")?;
     agent.kill_and_start()?;
     ensure!(signed(&agent.sign("dr-1", "visit-2")?)? == after);
     die_at_every_moment(&mut agent)?;
@@ -289,11 +305,17 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     run.cluster.kill_coordinator(0);
     signed(&agent.sign("dr-1", "visit-3")?)?;
     run.cluster.kill_coordinator(1);
+    let sent = Instant::now();
     let away = agent.sign("dr-1", "visit-4")?;
     must_fail_with(&away, "cluster-unreachable", "paper")?;
     run.cluster.start_coordinator(0)?;
     wait_for("the document is signed when the network is back", || signed(&agent.sign("dr-1", "visit-4").ok()?).ok())?;
-    ensure!(agent.next_number("dr-1")? == 5 + DEATHS, "one number for each document");
+    let next = agent.next_number("dr-1")?;
+    ensure!(
+        next == 5 + DEATHS || (next == 6 + DEATHS && may_have_expired(sent)),
+        "one number for each document: {next} is next after {:?}",
+        sent.elapsed()
+    );
 
     // An answer is lost, and the doctor logs in again: the document is the one that was sent before.
     let pin = std::fs::read_to_string(&first.pin_file)?;
@@ -302,18 +324,19 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     // The coordinator may have lost its connections while it was stopped.
     run.cluster.wait_ready(READY).await?;
     let (_, page) = agent.send_form(&form)?;
-    // A signing time is rounded down to a second. `disks` shows the same without an RSA key's time limit.
-    let is_too_late =
-        sent.elapsed() > Duration::from_millis(warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX - 1000);
+    // `disks` shows the same without an RSA key's time limit.
+    let is_too_late = may_have_expired(sent);
     ensure!(page.contains("ログインしました"), "a new login: {page}");
     signed(&agent.sign("dr-1", "visit-lost")?)?;
-    ensure!(agent.next_number("dr-1")? == 1 || is_too_late, "it was signed in the session before");
+    let next = agent.next_number("dr-1")?;
+    ensure!(next == 1 || is_too_late, "it was signed in the session before: {next} is next");
 
     // A day ends.
     ensure!(agent.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
     must_fail_with(&agent.sign("dr-1", "visit-1")?, "login-needed", "login")?;
     let left = config.with_file_name("state").join("documents");
-    ensure!(std::fs::read_dir(&left)?.count() == 1, "only the second doctor's documents are left");
+    let left = Vec::from_iter(std::fs::read_dir(left)?);
+    ensure!(left.len() == 1, "only the second doctor's documents are left: {left:?}");
 
     // The card is pulled.
     std::fs::rename(&first.card_file, first.card_file.with_extension("away"))?;
@@ -366,6 +389,12 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     Ok(())
 }
 
+/// Returns true if a request for an RSA key may be too old by now, so that a new one takes its place.
+fn may_have_expired(sent: Instant) -> bool {
+    // A signing time is rounded down to a second.
+    sent.elapsed() > Duration::from_millis(warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX - 1000)
+}
+
 /// Submits a document while the first coordinator accepts connections but does not respond.
 fn without_answer(run: &Running, agent: &Agent, id: &str) -> anyhow::Result<(u16, Value)> {
     let coordinator = run.cluster.coordinator_process(0).context("a coordinator")?.to_string();
@@ -393,7 +422,8 @@ fn die_at_every_moment(agent: &mut Agent) -> anyhow::Result<()> {
         // It may end in the middle, or with an error.
         let _ = stream.read_to_string(&mut given);
         let again = agent.sign("dr-1", &id)?;
-        ensure!(signed(&again)? == signed(&agent.sign("dr-1", &id)?)? && agent.next_number("dr-1")? == number + 1);
+        ensure!(signed(&again)? == signed(&agent.sign("dr-1", &id)?)?, "{id} has two answers");
+        agent.must_be_at("dr-1", number + 1, &id)?;
         if let Some((xml, _)) = given.split_once("\"xml\":\"").and_then(|(_, rest)| rest.split_once('"')) {
             ensure!(again.1["xml"] == xml, "what was given after {:?} is given again", LATER * u32::try_from(death)?);
         }
@@ -417,8 +447,11 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     let (status, answer) = agent.call("POST", "/v1/sign-batch", &batch)?;
     let results = answer["results"].as_array().context("results")?;
     ensure!(status == 200 && results.len() == 4, "{answer}");
-    ensure!(results[1]["code"] == "csv-not-lf" && results[0]["xml"] == results[3]["xml"] && results[2]["id"] == "b-3");
-    ensure!(agent.next_number("dr-1")? == 3, "two documents were signed");
+    ensure!(
+        results[1]["code"] == "csv-not-lf" && results[0]["xml"] == results[3]["xml"] && results[2]["id"] == "b-3",
+        "{answer}"
+    );
+    agent.must_be_at("dr-1", 3, "two documents were signed")?;
     let signature =
         BASE64.decode(agent.session("dr-1")?.1.context("a request")?["signature"].as_str().unwrap_or_default())?;
     ensure!(signature.len() > ed25519_dalek::SIGNATURE_LENGTH, "the requests of one call are signed together");
@@ -457,7 +490,8 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     let number = agent.next_number("dr-1")?;
     std::fs::write(file("new.csv"), sample::prescription_data().replace("試験", "新規"))?;
     let nowhere = sign("new.csv", "missing/out.xml", &[])?;
-    ensure!(nowhere.status.code() == Some(1) && agent.next_number("dr-1")? == number, "nothing is signed in vain");
+    ensure!(nowhere.status.code() == Some(1), "{nowhere:?}");
+    agent.must_be_at("dr-1", number, "nothing is signed in vain")?;
     std::fs::write(file("long.csv"), vec![b'1'; 10 * 1024 * 1024])?;
     let long = sign("long.csv", "long.xml", &[])?;
     ensure!(
@@ -519,7 +553,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
         let body = json!({ "holder": "dr-1", "csv": BASE64.encode(data) });
         must_fail_with(&agent.call("POST", "/v1/sign", &body)?, code, "no")?;
     }
-    ensure!(agent.next_number("dr-1")? == number, "nothing of it used a number");
+    agent.must_be_at("dr-1", number, "nothing of it used a number")?;
 
     let (_, output) = agent.call("GET", "/v1/diagnostics", &Value::Null)?;
     let output = output.to_string();
@@ -548,8 +582,8 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
         "{output}"
     );
 
-    let (status, page) = agent.raw("GET", "/?lang=en", &[&host], "")?;
-    ensure!(status == 200 && page.contains("All is well") && page.contains("b-3"), "{page}");
+    let page = agent.page_when_well().await?;
+    ensure!(page.contains("b-3"), "{page}");
 
     // A request that is too old for the sites, though not by this machine's clock, gives way to a new one.
     if faketime().is_some() {
@@ -575,7 +609,7 @@ fn give_up(agent: &Agent) -> anyhow::Result<()> {
     drop(stream);
     wait_for("the document is signed", || signed_today().ok().filter(|signed| *signed > before))?;
     signed(&agent.sign("dr-1", "given-up")?)?;
-    ensure!(agent.next_number("dr-1")? == number + 1, "it is signed once");
+    agent.must_be_at("dr-1", number + 1, "it is signed once")?;
     Ok(())
 }
 

@@ -303,7 +303,8 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     let refused = refuse(SECURITY_OFFICERS[1])?;
     ensure!(refused["orders"][0]["state"].to_string().contains("declined"), "{refused}");
     ensure!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")? == "not-hers");
-    ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 0, "a repetition writes no second order");
+    let orders = office.signs(SECURITY_OFFICERS[0], "continue")?;
+    ensure!(orders == 0, "a repetition has written {orders} orders");
     let shown = Ended::of(&mut office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run")))?;
     ensure!(shown.out.contains(NAME) && shown.out.contains("accepted by"), "{}{}", shown.out, shown.err);
     let mut bare = office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run"));
@@ -319,7 +320,8 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
         [(SECURITY_OFFICERS[1], all, 1), (OPERATORS[0], one, 4), (OPERATORS[0], one, 4), (OPERATORS[1], all, 2)]
     {
         office.crash().await?;
-        ensure!(office.signs(officer, line)? == orders, "officer {officer}");
+        let signed = office.signs(officer, line)?;
+        ensure!(signed == orders, "officer {officer} signed {signed} orders instead of {orders}");
     }
     office.all_are_done().await?;
 

@@ -150,7 +150,10 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     ensure!(report.valid, "{report}");
 
     let session = terminal.session()?;
-    ensure!(session["next_seq"] == 2 && session["pending"] == json!([]), "one number is used, and nothing is pending");
+    ensure!(
+        session["next_seq"] == 2 && session["pending"] == json!([]),
+        "one number is used, and nothing is pending: {session}"
+    );
     run.cluster.write_trust_anchor(&run.directory.path().join("ca.pem"))?;
     let over = |ca| [sign_to("again.xml").as_slice(), &["--intermediate", ca]].concat();
     let unread = Ended::of(&mut terminal.command(&over("prescription.xml")))?;

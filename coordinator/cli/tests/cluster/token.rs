@@ -85,7 +85,7 @@ async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
     ]))?;
     std::fs::remove_file(path("signed.xml"))?;
     let after = sign().output()?;
-    anyhow::ensure!(!after.status.success(), "nothing is signed after the logout");
+    anyhow::ensure!(!after.status.success(), "nothing is signed after the logout: {after:?}");
     Ok(())
 }
 

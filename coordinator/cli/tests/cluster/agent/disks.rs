@@ -83,7 +83,8 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
             std::thread::sleep(Duration::from_secs(1));
         })
     })?;
-    ensure!(sign()?.1["remaining"] == 2000, "the new session signed it again");
+    let (_, answer) = sign()?;
+    ensure!(answer["remaining"] == 2000, "the new session signed it again: {answer}");
 
     // After a start on a full disk, each request rewrites the file with the session's key.
     fs::write(agent.file("changes"), "")?;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use warifu_client::card::{Card as _, PinState};
 use warifu_client::terminal::close_by_card;
+use warifu_testkit::eventually;
 
 use super::hospital::{CLINIC, FROM_EHR, Hospital, PHARMACY, Served, stalling_link, wrong_pin};
 use super::web::Browser;
@@ -69,7 +70,8 @@ async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow
     ensure!(signed(&hospital.sign("ehr", "sato", "visit-1")?)? == first, "the same answer");
     // The document that the wrong clock spoiled took a number.
     let remaining = 1998 - u32::from(faketime().is_some());
-    ensure!(hospital.sign("ehr", "sato", "visit-2")?.1["remaining"] == remaining, "no number was lost or used twice");
+    let (_, answer) = hospital.sign("ehr", "sato", "visit-2")?;
+    ensure!(answer["remaining"] == remaining, "no number was lost or used twice: {answer}");
 
     hospital.log_in("dr-2", &colleague)?;
     one_holder_holds_up_no_other(&hospital, &has_stalled)?;
@@ -85,8 +87,13 @@ async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow
     wait_for("the cluster confirms the logout", || fs::read_dir(&logouts).ok()?.next().is_none().then_some(()))?;
     let client = run.cluster.client(LocalCluster::CLIENT_CLINIC, READY)?;
     let at_gateway = warifu_client::keys::TerminalKey::load(&run.clinic)?.terminal;
-    let open = client.open_sessions(sato.credential).await?;
-    ensure!(open.iter().all(|session| session.statement.terminal != at_gateway), "{open:?}");
+    // The sites' receipts confirm a logout, and the log may get it later.
+    eventually(async || {
+        let open = client.open_sessions(sato.credential).await?;
+        ensure!(open.iter().all(|session| session.statement.terminal != at_gateway), "{open:?}");
+        Ok(())
+    })
+    .await?;
 
     signals_reload_and_stop(&hospital, gateway, &finish)?;
     run.cluster.stop();

@@ -65,7 +65,8 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     let (hers, both) = (insert(&desk, "hers", "--reader 1")?, "passed passed passed passed not_checked not_checked");
     check(&desk, "--card mnc", both)?;
     ensure!(!desk.path("hers/auth.tries").exists(), "a check tries no PIN");
-    ensure!(desk.ends(1, &words("card show --card mnc"))?.err.contains("--reader"));
+    let said = desk.ends(1, &words("card show --card mnc"))?.err;
+    ensure!(said.contains("--reader"), "{said}");
     ensure!(desk.json(&words("card show --card mnc --reader 01"))?["trial"] == false);
     let mut card = CardChoice { name: "mnc".into(), reader: Some("00 01".to_owned()) }.open(None)?;
     run.cluster

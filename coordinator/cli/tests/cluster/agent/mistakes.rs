@@ -9,6 +9,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::TerminalKey;
 use warifu_protocol::Policy;
 use warifu_protocol::health::KeyAlgorithm;
+use warifu_testkit::eventually;
 
 use super::*;
 use crate::cluster::token::{must_run, warifu};
@@ -264,15 +265,21 @@ async fn a_logout_needs_no_network(agent: &mut Agent, link: &Link, run: &Running
     ensure!(fs::read_dir(sessions)?.count() == 0, "the key is gone");
     agent.kill_and_start()?;
     let desk = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
-    ensure!(desk.open_sessions(statement.credential).await?.len() == 1, "the cluster has not heard of it");
+    let open = desk.open_sessions(statement.credential).await?;
+    ensure!(open.len() == 1, "the cluster has not heard of it: {open:?}");
     link.is_down.store(false, Ordering::SeqCst);
     for id in ["after-logout", "one-more"] {
         must_fail_with(&agent.sign("dr-1", id)?, "login-needed", "login")?;
     }
     let is_told = |answer: &(u16, Value)| answer.1["unconfirmed_logouts"] == 0;
     wait_for("the cluster is told", || agent.call("GET", "/v1/diagnostics", &Value::Null).ok().filter(is_told))?;
-    ensure!(desk.open_sessions(statement.credential).await?.is_empty());
-    Ok(())
+    // The sites' receipts confirm a logout, and the log may get it later.
+    eventually(async || {
+        let open = desk.open_sessions(statement.credential).await?;
+        ensure!(open.is_empty(), "{open:?}");
+        Ok(())
+    })
+    .await
 }
 
 fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleague: &Holder) -> anyhow::Result<()> {
@@ -319,7 +326,7 @@ async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() ->
     let config = configure(&run, "machine", &run.clinic, &[(&doctor, true), (&colleague, true)])?;
     let ahead = Agent::start(&config, Some(15))?;
     ensure!(ahead.log_in("dr-2")?.0 == 200, "an Ed25519 key goes by the policy");
-    ensure!(ahead.page("/?lang=en")?.contains("All is well"));
+    ahead.page_when_well().await?;
     must_fail_with(&ahead.log_in("dr-1")?, "clock-wrong", "same")?;
     let mut without_agent = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
     without_agent.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", "+15s");

@@ -58,12 +58,13 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
     let line =
         format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
-    ensure!(desk.ends(1, &words(&line))?.err.contains("is revoked"));
+    let said = desk.ends(1, &words(&line))?.err;
+    ensure!(said.contains("is revoked"), "{said}");
     fs::write(desk.path("record"), sample::new_dispensing(&dated_before_its_ca(&run)?)?)?;
-    ensure!(desk.ends(1, &words(&line))?.err.contains("the dispensing is not signed"));
-    ensure!(
-        desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out.contains("Accepted because")
-    );
+    let said = desk.ends(1, &words(&line))?.err;
+    ensure!(said.contains("the dispensing is not signed"), "{said}");
+    let said = desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out;
+    ensure!(said.contains("Accepted because"), "{said}");
 
     run.cluster.kill_coordinator(0);
     hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;

@@ -41,7 +41,11 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     must_fail_with(&hospital.sign("ehr", "dr-1", "away")?, "cluster-unreachable", "paper")?;
     let before = session(&hospital)?.1["remaining"].take();
     must_fail_with(&hospital.sign("ehr", "dr-1", "at-once")?, "cluster-unreachable", "paper")?;
-    ensure!(before.is_u64() && session(&hospital)?.1["remaining"] == before, "the second document is not even tried");
+    let (_, after) = session(&hospital)?;
+    ensure!(
+        before.is_u64() && after["remaining"] == before,
+        "the second document is not even tried: {before}, {after}"
+    );
     let page = hospital.fresh.clone().open(&renewal(&hospital)?, &[FROM_EHR])?;
     page.must_refuse("cluster-unreachable")?;
     run.cluster.start_node(node(2))?;
@@ -179,7 +183,8 @@ fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gatew
     must_fail_with(&hospital.sign("ehr", "dr-1", "unlisted")?, "refused", "paper")?;
     fs::write(&file, &original)?;
     hospital.reload(gateway, |_| {})?;
-    ensure!(!desk.ends(0, &check)?.err.contains("warning"));
+    let said = desk.ends(0, &check)?.err;
+    ensure!(!said.contains("warning"), "{said}");
     signed(&hospital.sign("ehr", "dr-1", "listed-again")?).map(drop)
 }
 

@@ -70,7 +70,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     // The order for four keys is written again for three.
     office.withdraw(4)?;
     ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 2);
-    ensure!(office.signs(SECURITY_OFFICERS[1], "continue --limit 1")? == 1, "the order stays whole");
+    let orders = office.signs(SECURITY_OFFICERS[1], "continue --limit 1")?;
+    ensure!(orders == 1, "the order stays whole: {orders}");
     office.signs(OPERATORS[0], &format!("refuse {} --reason withdrawn", held.id))?;
     ensure!(office.signs(OPERATORS[0], "continue")? == 12);
 
@@ -120,7 +121,8 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     for told in
         [r#""application-waiting","to":"officers""#, r#""ready","to":"applicant","contact":"own@"#, r#""refused""#]
     {
-        ensure!(notices()?.contains(told), "{told}");
+        let all = notices()?;
+        ensure!(all.contains(told), "{told}: {all}");
     }
     ensure!(office.desk.original(first.id.parse()?).await?.contact.is_none());
     office.signs(OPERATORS[0], &format!("refuse {} --reason not-hers", impostor.id))?;
@@ -177,7 +179,8 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
     let (from, until) = list_times(now());
     office.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("a/card.json")?], from, until)?).await?;
     ensure!(office.json(&format!("registrar status {}", first.id))?["hindrance"] == "card-ended");
-    ensure!(Ended::of(&mut office.command("credential show dentist-1"))?.out.contains("(revoked, until"));
+    let said = Ended::of(&mut office.command("credential show dentist-1"))?.out;
+    ensure!(said.contains("(revoked, until"), "{said}");
     ensure!(office.json("credential cards")? == serde_json::json!([]));
     ensure!(office.json("credential cards --ends-before 3000d")?[0]["person"]["holder"] == "dentist-1");
     Ok(married)
@@ -201,11 +204,16 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
         0,
         "credential suspend --list withdrawn.csv --no-wait --yes --approve-with",
     )?;
-    ensure!(
-        office.prescribe(married).await.is_err() && list("")?.code == Some(3),
-        "the other holder has no name in kanji"
-    );
-    ensure!(office.json(&format!("registrar status {}", married.id))?["hindrance"] == "credential-suspended");
+    ensure!(office.prescribe(married).await.is_err());
+    // A stop holds at once, but the registrar sees it only when the log has it.
+    eventually(async || {
+        let Ended { code, out, err } = list("")?;
+        ensure!(code == Some(3), "the other holder has no name in kanji: {code:?} {out}{err}");
+        let status = office.json(&format!("registrar status {}", married.id))?;
+        ensure!(status["hindrance"] == "credential-suspended", "{status}");
+        Ok(())
+    })
+    .await?;
     ensure!(
         office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?["applications"] == 10
     );

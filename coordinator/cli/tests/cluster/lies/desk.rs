@@ -76,7 +76,8 @@ async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_err
         for (_, route) in SAMPLE.iter().filter(|(command, _)| workflow.command.starts_with(command)) {
             let is_it = |trick: &Trick| trick.lie == Lie::Replay && trick.route == *route;
             let trick = tricks(&recorded, 0).into_iter().find(is_it).context(*route)?;
-            ensure!(tell(&run, workflow, &other, &trick).await? == "an error", "`{}` with {trick}", workflow.command);
+            let outcome = tell(&run, workflow, &other, &trick).await?;
+            ensure!(outcome == "an error", "`{}` with {trick}: {outcome}", workflow.command);
         }
         Ok(Vec::from_iter(recorded.iter().map(|one| template(&one.request.route()))))
     };
@@ -230,13 +231,15 @@ async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::
     let status = |urls: &str| Ended::of(Desk { run: &run }.command(&["status"]).env("WARIFU_API", urls));
     ensure!(status(&relay.url())?.code == Some(3));
     let Ended { out, err, .. } = status(&format!("{},{}", relay.url(), run.cluster.url()))?;
-    ensure!(out.contains("as reported by coordinator") && relay.take_exchanges().len() == 2, "{out}{err}");
+    let asked = relay.take_exchanges();
+    ensure!(out.contains("as reported by coordinator") && asked.len() == 2, "{out}{err}{asked:?}");
     ensure!(err.contains(&relay.url()), "{err}");
 
     run.holder("doctor", "Medical Doctor").await?;
     let (desk, urls) = (Desk { run: &run }, format!("{},{}", relay.url(), run.cluster.url()));
     desk.by("operator-1", 0, &format!("credential suspend doctor --api {urls} --no-wait --yes --approve-with"))?;
-    ensure!(relay.take_exchanges().len() == 1, "a stop returned to the coordinator that had failed");
+    let asked = relay.take_exchanges();
+    ensure!(asked.len() == 1, "a stop returned to the coordinator that had failed: {asked:?}");
     Ok(())
 }
 
@@ -275,7 +278,7 @@ async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -
     }
     let after = other.row(run).await?;
     let has_got_key = before.contains("state: Generating") && after.contains("state: Generated");
-    ensure!(after == before || has_got_key, "another holder has changed: {context}");
+    ensure!(after == before || has_got_key, "another holder has changed from {before} to {after}: {context}");
     Ok(match ended.code {
         _ if !told.is_told() => "no lie",
         Some(0) if is_idle => "nothing to sign",
@@ -302,11 +305,16 @@ impl Case {
         for command in workflow.before {
             case.keep_reference(&case.must(run, command).await?);
         }
-        ensure!(
-            workflow.command.starts_with("receipts") || case.judge(run, &workflow.truth).await.is_err(),
-            "the result of `{}` holds beforehand",
-            workflow.command
-        );
+        // A stop among those commands may be answered before the log has it.
+        eventually(async || {
+            ensure!(
+                workflow.command.starts_with("receipts") || case.judge(run, &workflow.truth).await.is_err(),
+                "the result of `{}` holds beforehand",
+                workflow.command
+            );
+            Ok(())
+        })
+        .await?;
         Ok(case)
     }
 
