@@ -163,6 +163,11 @@ impl TrustAnchor {
         Self::from_entry_in(Profile::Current, entry)
     }
 
+    /// Returns the anchors of these entries, without those to which nothing could chain.
+    pub fn usable<'a>(entries: impl IntoIterator<Item = &'a AnchorEntry>) -> Vec<Self> {
+        entries.into_iter().filter_map(|entry| Self::from_entry(entry).ok()).collect()
+    }
+
     /// As [`Self::from_entry`], by the rules of a profile.
     ///
     /// # Errors

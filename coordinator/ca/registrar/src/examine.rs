@@ -73,14 +73,10 @@ pub(crate) fn check_terms(
     if !intermediates.iter().all(Certificate::is_ca) {
         return Err(Reason::CardRefused.because("its intermediates must be CA certificates"));
     }
-    let anchors = anchors(cluster);
+    let anchors = TrustAnchor::usable(&cluster.anchors);
     let path = verify_path(&card, &intermediates, &anchors, binding.kind.anchor_kind(), now);
     let issuer = path.map_err(|error| refused(&error))?.issuer().spki_hash();
     Ok((issuer, serial_digest(issuer, card.serial())))
-}
-
-fn anchors(cluster: &ClusterRecord) -> Vec<TrustAnchor> {
-    cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect()
 }
 
 /// Records the register's answer, and the refusal or the doubts that follow from it and from the certificate.

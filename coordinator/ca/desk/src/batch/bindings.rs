@@ -77,7 +77,7 @@ async fn taken_cards(
     sites: &Sites,
     orders: &[Result<(OrderFile, Binding), Reason>],
 ) -> Result<BTreeSet<CertificateHash>, FactsError> {
-    let anchors = Vec::from_iter(cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()));
+    let anchors = TrustAnchor::usable(&cluster.anchors);
     let (cards, digests): (Vec<_>, Vec<_>) =
         orders.iter().flatten().filter_map(|(order, _)| card_of(order, &anchors)).unzip();
     let owners = match sites.card_owners(&digests).await {

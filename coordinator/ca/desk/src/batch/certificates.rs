@@ -49,7 +49,7 @@ pub(super) async fn plan(
         return Err(BatchError::Empty { name, what: "certificate of a holder".to_owned() });
     }
     let pinned = draft.desk.cluster.anchors.iter().filter(|entry| entry.kind == AnchorKind::HpkiSigning);
-    let anchors: Vec<TrustAnchor> = pinned.filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect();
+    let anchors = TrustAnchor::usable(pinned);
     // Every file may carry the whole chain.
     authorities.retain(|authority| anchors.iter().all(|anchor| anchor.certificate != *authority));
     authorities.sort_by_key(Certificate::hash);

@@ -189,7 +189,7 @@ async fn certificate_faults(
 ) -> Vec<KeyFault> {
     let pinned = desk.cluster.anchors.iter();
     let signing = pinned.filter(|entry| entry.kind == AnchorKind::HpkiSigning);
-    let anchors: Vec<_> = signing.filter_map(|entry| warifu_pki::TrustAnchor::from_entry(entry).ok()).collect();
+    let anchors = warifu_pki::TrustAnchor::usable(signing);
     let (mut faults, mut lookups) = (Vec::new(), Vec::new());
     for &key in keys {
         let check = check_certificate(key, &anchors, now());

@@ -74,10 +74,7 @@ pub struct Rules {
 impl Rules {
     #[must_use]
     pub fn new(cluster: &ClusterRecord, suite: Suite) -> Self {
-        Self {
-            anchors: cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect(),
-            suite,
-        }
+        Self { anchors: TrustAnchor::usable(&cluster.anchors), suite }
     }
 }
 

@@ -55,7 +55,7 @@ impl Revisions {
             intermediates.collect::<Result<_, _>>().map_err(refuted("an intermediate certificate is malformed"))?;
         self.under_any(|cluster| {
             let pinned = cluster.anchors.iter().filter(|entry| entry.kind == kind);
-            let anchors: Vec<TrustAnchor> = pinned.filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect();
+            let anchors = TrustAnchor::usable(pinned);
             let path = verify_path(certificate, &intermediates, &anchors, kind, at)
                 .map_err(refuted("the certificate is not valid under the cluster's trust anchors"))?;
             Ok(Chain { intermediate: path.intermediate().cloned(), anchor: path.anchor().certificate.clone() })
