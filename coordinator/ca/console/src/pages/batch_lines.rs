@@ -18,6 +18,7 @@ pub(super) fn simplify(tab: Tab, all: &mut [Line]) {
     }
 }
 
+/// Recognizes what [`simplify`] has left of a form.
 fn is_form(all: &[Line]) -> bool {
     matches!(all, [line] if line.place().is_empty())
 }
@@ -107,16 +108,20 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
     };
     let first_column = usize::from(is_form(all));
     let rows = paging.rows(&sorted).map(|line| {
-        vec![
+        let details = [&line.action, &line.detail].map(|text| text.get(page.language));
+        let folds_english = page.language == Language::Japanese && line.status >= Status::Unknown;
+        let mut cells = vec![
             html! { @if let Some(number) = line.line { (number) } @else { (plain(&line.source)) } },
             whole(&line.id),
             html! { div.name { (plain(&line.name)) } },
             state(line.status),
             html! {
-                (lines([&line.action, &line.detail].map(|text| text.get(page.language)).into_iter().filter(|text| !text.is_empty())))
-                @if page.language == Language::Japanese && line.status >= Status::Unknown { (english(page.language, [&line.detail.en])) }
+                (lines(details.into_iter().filter(|text| !text.is_empty())))
+                @if folds_english { (english(page.language, [&line.detail.en])) }
             },
-].split_off(first_column) });
+        ];
+        cells.split_off(first_column)
+    });
     html! {
         @if !is_form(all) {
             p #totals .actions.spaced {
