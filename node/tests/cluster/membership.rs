@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 
 use crate::cluster::support::{TestCluster, name, node_id};
-use warifu_protocol::{Command, OrderCommand};
+use warifu_protocol::{Command, OrderCommand, Policy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() -> anyhow::Result<()> {
@@ -39,7 +39,9 @@ async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_leader_without_a_majority_had_to_keep_waiting_longer_than_clocks_may_differ_does_not_stop_the_cluster()
 -> anyhow::Result<()> {
-    let mut cluster = TestCluster::start_with(3, 2, |policy| policy.clock_skew_millis_max = 1_500).await?;
+    let mut cluster = TestCluster::found(3, 2, Policy { clock_skew_millis_max: 1_500, ..Policy::default() })?;
+    cluster.keep_leader();
+    cluster.start_all().await?;
     let leader =
         cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
     let others: Vec<_> = (1..=3).map(node_id).filter(|node| *node != leader).collect();

@@ -67,6 +67,7 @@ pub(crate) async fn log_until_snapshot(
 }
 
 /// A snapshot file in its parts: where its leader stood, the rest of its meta data, its content.
+#[derive(Clone)]
 pub(crate) struct Parts {
     start: Vec<u8>,
     pub(crate) position: (u64, u64, u64),
@@ -75,6 +76,11 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
+    /// Reads a node's newest snapshot. Looks again if the node has replaced the file meanwhile.
+    pub(crate) async fn newest(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Self> {
+        eventually(async || Self::read(&newest_snapshot(cluster, node).context("a snapshot")?.1)).await
+    }
+
     pub(crate) fn read(path: &std::path::Path) -> anyhow::Result<Self> {
         let file = std::fs::read(path)?;
         let (magic, rest) = file.split_at(8);
@@ -183,16 +189,14 @@ async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothin
     let leader = status.leader.context("a leader")?;
     let others: Vec<NodeId> = all.iter().copied().filter(|node| *node != leader).collect();
     let (victim, second, third) = (others[0], others[1], others[2]);
-    let (_, path) = newest_snapshot(&cluster, leader).context("a snapshot")?;
-    let honest = Parts::read(&path)?;
-    let mut forged = Parts::read(&path)?;
+    let honest = Parts::newest(&cluster, leader).await?;
+    let mut forged = honest.clone();
     forged.content = with_one_binding_more(&honest.content);
     // Of a position that nobody has come to, so that the victim would take it for news.
-    let mut ahead =
-        Parts { position: (status.term, u64::from(leader.get()), status.applied + 1000), ..Parts::read(&path)? };
+    let mut ahead = Parts { position: (status.term, u64::from(leader.get()), status.applied + 1000), ..honest.clone() };
     ahead.content.clone_from(&forged.content);
     // Its sender has given itself another site's identity, and would be asked for that site's word.
-    let mut usurped = Parts { position: ahead.position, ..Parts::read(&path)? };
+    let mut usurped = Parts { position: ahead.position, ..honest.clone() };
     let own = cluster.genesis.node(leader).context("the leader's entry")?.identity;
     usurped.content = changed(&honest.content, |pairs| {
         let place = key(table::CLUSTER, &[]);
@@ -201,9 +205,8 @@ async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothin
         pairs.insert(place, encode(&record));
     });
     // The true content under another leader's position would fork the victim's log.
-    let moved =
-        Parts { position: (honest.position.0, honest.position.1 - 1, honest.position.2), ..Parts::read(&path)? };
-    let mut cut = Parts::read(&path)?;
+    let moved = Parts { position: (honest.position.0, honest.position.1 - 1, honest.position.2), ..honest.clone() };
+    let mut cut = honest.clone();
     cut.content.truncate(cut.content.len() - 1);
 
     let before = cluster.status(victim).await?;
@@ -281,7 +284,7 @@ async fn a_node_that_was_away_while_the_members_changed_and_the_log_was_purged_c
     cluster.write(away, 100).await?;
 
     // No snapshot takes it back to the roster that it has left.
-    let mut older = Parts::read(&newest_snapshot(&cluster, node_id(3)).context("a snapshot")?.1)?;
+    let mut older = Parts::newest(&cluster, node_id(3)).await?;
     let founded = encode(&ClusterRecord::founded(&cluster.genesis));
     older.content = changed(&older.content, |pairs| drop(pairs.insert(key(table::CLUSTER, &[]), founded)));
     older.position = (older.position.0 + 100, 3, older.position.2 + 1_000);
@@ -307,8 +310,7 @@ async fn the_limit_on_snapshots_is_reported_and_enforced() -> anyhow::Result<()>
         }
         ensure!(number < u8::MAX, "the snapshot never reaches 1 % of the limit");
     }
-    let read = async || Parts::read(&newest_snapshot(&cluster, receiver).context("a snapshot")?.1);
-    let mut large = eventually(read).await?;
+    let mut large = Parts::newest(&cluster, receiver).await?;
     ensure!((LIMIT / 200..LIMIT / 50).contains(&(large.content.len() as u64)), "{} bytes", large.content.len());
     large.content.resize(LIMIT as usize, 0);
     large.position = (large.position.0 + 100, sender.get().into(), large.position.2 + 1_000);

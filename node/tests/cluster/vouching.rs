@@ -61,9 +61,9 @@ async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::R
     let (running, restarted, sender) = (node_id(1), node_id(2), node_id(nodes));
     let started = cluster.write(sender, 9).await?;
     log_until_snapshot(&cluster, &[sender], started, 10).await?;
-    let (_, path) = newest_snapshot(&cluster, sender).context("a snapshot")?;
+    let genuine = Parts::newest(&cluster, sender).await?;
     let forge = |place: Vec<u8>, value: Vec<u8>| -> anyhow::Result<Parts> {
-        let mut forged = Parts::read(&path)?;
+        let mut forged = genuine.clone();
         forged.content = changed(&forged.content, |pairs| drop(pairs.insert(place, value)));
         // No honest node has come so far, so none contradicts it.
         forged.position = (forged.position.0 + 100, u64::from(sender.get()), forged.position.2 + 1_000);

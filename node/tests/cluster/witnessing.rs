@@ -4,6 +4,8 @@ use anyhow::{Context as _, bail};
 use warifu_core::audit::{MemoryTree, Round, consistency_proof, open_cosigned, verify_consistency};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::keys::NodeKeys;
+use warifu_node::local::LocalStore;
+use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
@@ -50,11 +52,20 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
     // With its own keys, the site has one more entry cosigned. Its node will write another entry at that position.
     let keys = NodeKeys::load(&cluster.config(culprit).node.keys)?;
     let (peers, identity) = (client(&cluster, &keys.tls)?, keys.identity(culprit, record.cluster));
-    let mut tree = MemoryTree::default();
-    entries(&cluster, culprit).await?.iter().for_each(|entry| tree.push(&entry.encode()));
-    tree.push(b"an entry that the site will deny");
     // A round of its own before its log has grown would show a cut log instead.
     cluster.stop_node(culprit).await?;
+    // The log grows until the node has stopped. It is read from a copy, since opening a store counts as a start.
+    let (copy, id) = (cluster.directory.path().join("copy.redb"), record.cluster);
+    std::fs::copy(cluster.config(culprit).node.data.join("local.redb"), &copy)?;
+    let read = move || {
+        let store = LocalStore::open_locked(Database::open(&copy, DatabaseOptions::default())?, culprit, id)?;
+        anyhow::Ok(store.entries(0, 1000)?)
+    };
+    let mut logged = warifu_node::blocking::run(read).await??;
+    logged.pop().context("the entry of its stop")?;
+    let mut tree = MemoryTree::default();
+    logged.iter().for_each(|(_, entry)| tree.push(&entry.encode()));
+    tree.push(b"an entry that the site will deny");
     eventually(async || {
         let mut round = Round::begin(&identity, &record, tree.checkpoint()).context("a member")?;
         let mut next = Some(round.offer());

@@ -431,7 +431,7 @@ fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
     let coordinator = settings.parse::<toml::Table>()?["metrics"].as_str().context("an address")?.parse()?;
     for address in cluster.running().filter_map(|node| cluster.node_http(node)).chain([coordinator]) {
         let metrics = http(address, "GET /metrics", "")?;
-        ensure!(metrics.contains("warifu_"));
+        ensure!(metrics.contains("warifu_"), "{metrics}");
         fs::write(cluster.directory().join(format!("metrics-{}", address.port())), metrics)?;
     }
     let mut needles = Vec::new();

@@ -27,7 +27,7 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     let written = audit(&run, 0, 2, "report --from yesterday --to today --json")?;
     let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("report.html"))?)?;
     ensure!(SignedReport::read(written.out.as_bytes())?.0 == signed, "the JSON is the same report");
-    check_facts(&signed.report.facts)?;
+    check_facts(&signed.report.facts, super::audit_search::signatures_at_most(&run).await?)?;
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
     let not_met = with_status(&signed, Status::NotMet);
@@ -95,7 +95,7 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
     until("every node has destroyed its shares", async || Ok(client.stop(stop).await?.gone.len() == 3)).await
 }
 
-fn check_facts(facts: &Facts) -> anyhow::Result<()> {
+fn check_facts(facts: &Facts, signatures_max: u64) -> anyhow::Result<()> {
     let [group] = &facts.keys.as_ref().context("no keys")?.groups[..] else { anyhow::bail!("{:?}", facts.keys) };
     ensure!(
         (group.origin, group.suite.as_deref(), group.keys) == (KeyOrigin::Imported, Some("rsa-2048"), 1),
@@ -111,9 +111,12 @@ fn check_facts(facts: &Facts) -> anyhow::Result<()> {
     ensure!(change.at.is_some() && change.differences[0].en.ends_with("2000 → 500"), "{change:?}");
     ensure!(matches!(&facts.incidents[..], [only] if only.kind == IncidentKind::BackedUp), "{:?}", facts.incidents);
     ensure!((facts.sample.documents, facts.sample.roles_checked) == (2, 2), "{:?}", facts.sample);
-    // A slow signer set makes the coordinator ask a second one.
     let [signatures, logins] = [&facts.activity.signatures, &facts.activity.logins].map(|all| all.iter().sum::<u64>());
-    ensure!((2..=4).contains(&signatures) && logins == 1, "{:?}", facts.activity);
+    ensure!(
+        (2..=signatures_max).contains(&signatures) && logins == 1,
+        "{:?}, at most {signatures_max}",
+        facts.activity
+    );
     Ok(())
 }
 

@@ -13,6 +13,7 @@ use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
 use warifu_document::sample;
+use warifu_node::admin::{AdminReply, AdminRequest};
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, AuditReply, CallBody, Filter, Grant, Record, Records, SignedCall, SignedGrant,
 };
@@ -141,6 +142,20 @@ fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ende
     Ended::of(command.arg("--card").arg(&holder.card_file).arg("--pin-file").arg(&holder.pin_file).args(more))
 }
 
+/// Returns the partial signatures logged so far, divided by t. This exceeds the number of documents if a slow or
+/// deferring node made the coordinator ask further signer sets.
+pub(super) async fn signatures_at_most(run: &Running) -> anyhow::Result<u64> {
+    let mut shares = 0_u64;
+    for id in run.cluster.running() {
+        let request = AdminRequest::Audit { from: 0, limit: 1000 };
+        let reply = warifu_node::admin::ask(&run.cluster.admin_socket(id), &request).await?;
+        let AdminReply::Audit(entries) = reply else { anyhow::bail!("no entries: {reply:?}") };
+        shares +=
+            entries.iter().filter(|(_, entry)| matches!(entry.event, AuditEvent::DocumentShare { .. })).count() as u64;
+    }
+    Ok(shares.div_ceil(crate::cluster::THRESHOLD.0.into()))
+}
+
 async fn evidence_and_counts_are_served(run: &Running) -> anyhow::Result<()> {
     let (genesis, client) = (run.cluster.genesis(), run.cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL)?);
     let auditor = Auditor::of_officer(&Trust::founded(genesis.clone()), client, &run.cluster.officers.keys[2]).await?;
@@ -158,8 +173,8 @@ async fn evidence_and_counts_are_served(run: &Running) -> anyhow::Result<()> {
     let hash = crl.context("no login names a CRL")?;
     ensure!(auditor.crl(hash).await?.is_some_and(|der| sha256(&der) == *hash.as_bytes()));
     let counted = auditor.counts(now().minus(3_600_000), now(), 7_200_000).await?.signatures();
-    // A slow signer set makes the coordinator ask a second one.
-    ensure!(matches!(counted[..], [(_, 3..=5)]), "{counted:?}");
+    let most = signatures_at_most(run).await?;
+    ensure!(matches!(counted[..], [(_, count)] if (3..=most).contains(&count)), "{counted:?}, at most {most}");
     ensure!(auditor.facts().await?.heard.len() == 3);
     Ok(())
 }

@@ -50,9 +50,11 @@ async fn has_logged(cluster: &LocalCluster, id: NodeId, wanted: fn(&AuditEvent) 
     Ok(matches!(reply, AdminReply::Audit(entries) if entries.iter().any(|(_, entry)| wanted(&entry.event))))
 }
 
-/// Returns the kinds of the commands that a stopped node's Raft log still has.
+/// Returns the kinds of the commands that a node's Raft log still has. Reads a copy, since the node may run.
 fn kinds_in_raft_log(directory: &Path) -> anyhow::Result<Vec<&'static str>> {
-    let entries = tokio::task::block_in_place(|| entries_on_disk(&directory.join("data/raft/raft.redb")))?;
+    let copy = directory.join("raft-copy.redb");
+    fs::copy(directory.join("data/raft/raft.redb"), &copy)?;
+    let entries = tokio::task::block_in_place(|| entries_on_disk(&copy))?;
     let kind = |payload| match payload {
         AppliedPayload::Command(bytes) => Some(LogEntry::decode(&bytes).ok()?.command.kind()),
         AppliedPayload::Blank | AppliedPayload::Membership(_) => None,
@@ -94,6 +96,8 @@ async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotatio
         let is_rotated = |event: &AuditEvent| matches!(event, AuditEvent::KekDestroyed { .. });
         eventually(async || has_logged(&run.cluster, *id, is_rotated).await?.then_some(()).context("no rotation"))
             .await?;
+        let is_purged = async || Ok(!kinds_in_raft_log(&run.cluster.node_directory(*id))?.contains(&"session-opened"));
+        warifu_testkit::until("the login is purged", is_purged).await?;
     }
 
     // Two signers lose their disks. Of the first, a copy of the archive and its keys is left.

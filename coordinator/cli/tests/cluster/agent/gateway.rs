@@ -45,13 +45,13 @@ async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow
         "{report:?}"
     );
     tenants_are_apart(&hospital, &run, &first)?;
+    gateway.shows("/metrics", 200, "warifu_gateway_ready 1\n")?;
     let metrics = hospital.fresh.clone().get(&format!("{}/metrics", gateway.http()?))?;
     for line in [
         format!("warifu_gateway_sessions{{facility=\"{CLINIC}\"}} 1\n"),
         format!("warifu_gateway_logins_total{{facility=\"{CLINIC}\",outcome=\"opened\"}} 1\n"),
         format!("warifu_gateway_documents_total{{facility=\"{PHARMACY}\",outcome=\"signed\"}} 0\n"),
         "warifu_gateway_refused_requests_total{code=\"facility-refused\"} 4\n".to_owned(),
-        "warifu_gateway_ready 1\n".to_owned(),
         "\nwarifu_gateway_https_certificate_expiry_timestamp_seconds ".to_owned(),
     ] {
         metrics.must_say(&line)?;

@@ -225,7 +225,10 @@ fn odd_calls_get_one_readable_answer(agent: &Agent) -> anyhow::Result<()> {
     let preflight = answer("OPTIONS /v1/sign", &from("https://ehr.example.jp"), "")?;
     ensure!(preflight.contains("access-control-allow-private-network: true"), "{preflight}");
     let no_token = answer("GET /v1/status", &from("https://ehr.example.jp"), "")?;
-    ensure!(no_token.contains("application-unknown") && no_token.contains("allow-origin: https://ehr.example.jp"));
+    ensure!(
+        no_token.contains("application-unknown") && no_token.contains("allow-origin: https://ehr.example.jp"),
+        "{no_token}"
+    );
     let stranger = answer("OPTIONS /v1/sign", &from("https://other.example"), "")?;
     ensure!(!stranger.contains("allow-origin") && !stranger.contains("allow-private-network"), "{stranger}");
     Ok(())

@@ -13,7 +13,7 @@ use warifu_trial::pki::Validity;
 use super::hospital::{CLINIC, FROM_EHR, Hospital, Served};
 use super::middleware::check_once;
 use super::*;
-use crate::cluster::commands::{Desk, words};
+use crate::cluster::commands::{Desk, until_all_applied, words};
 use crate::cluster::lies::relay::{Answer, Relay};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,6 +36,7 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     gateway.shows("/readyz", 503, "stale")?;
     must_fail_with(&hospital.sign("ehr", "dr-1", "stale")?, "refused", "paper")?;
     run.cluster.publish_crls(3).await?;
+    until_all_applied(&run.cluster).await?;
 
     [2, 3].into_iter().for_each(|site| run.cluster.stop_node(node(site)));
     must_fail_with(&hospital.sign("ehr", "dr-1", "away")?, "cluster-unreachable", "paper")?;
