@@ -19,7 +19,7 @@ const SHORT_MILLIS: u64 = 8_000;
 const TOLD: Duration = Duration::from_secs(60);
 
 /// A page of the coordinator's operator.
-async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
+pub(super) async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
     let directory = run.cluster.coordinator_directory(0).context("a coordinator")?;
     let config: toml::Table = toml::from_str(&std::fs::read_to_string(directory.join("config.toml"))?)?;
     let address = config["metrics"].as_str().context("an address")?;

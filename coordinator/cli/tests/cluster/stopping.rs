@@ -12,6 +12,7 @@ use warifu_protocol::{AuditEntry, AuditEvent, NodeId};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::hammer::{Hammer, SharedSession};
+use crate::cluster::readiness::page;
 use crate::cluster::{ALONE, NODES, Running, THRESHOLD};
 
 const COORDINATORS: u8 = 2;
@@ -55,13 +56,12 @@ fn batch(session: &SharedSession) -> anyhow::Result<SignBody> {
     Ok(SignBody { documents: prepared.map(|prepared| prepared.map(document)).collect::<Result<_, _>>()? })
 }
 
-/// Has a batch signed. Returns when it was asked for and answered, and what was not signed.
-async fn sign_together(batch: &SignBody, client: &ApiClient) -> anyhow::Result<(Instant, Instant, Vec<SignResult>)> {
-    let asked = Instant::now();
+/// Has a batch signed. Returns when it was answered, and what was not signed.
+async fn sign_together(batch: &SignBody, client: &ApiClient) -> anyhow::Result<(Instant, Vec<SignResult>)> {
     let mut results = client.sign(batch).await?.results;
     ensure!(results.len() == BATCH, "{} results for {BATCH} documents", results.len());
     results.retain(|result| !matches!(result, SignResult::Signed { .. }));
-    Ok((asked, Instant::now(), results))
+    Ok((Instant::now(), results))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,22 +89,26 @@ async fn a_node_and_a_coordinator_that_are_terminated_under_load_end_in_order_an
     ensure!(last.event == AuditEvent::Stopped, "the node's last word: {last:?}");
     load.sign_on(MORE).await?;
 
-    // The fastest of several calls tells how long one takes at least on this machine, and another is under way when the
-    // coordinator is told to stop.
-    let mut takes = Duration::MAX;
-    for _ in 0..3 {
-        let (asked, answered, failed) = sign_together(&batch(&session)?, &stopping).await?;
-        ensure!(failed.is_empty(), "{failed:?}");
-        takes = takes.min(answered - asked);
-    }
+    let (_, failed) = sign_together(&batch(&session)?, &stopping).await?;
+    ensure!(failed.is_empty(), "{failed:?}");
+    // This coordinator has no other load, so the next share from a node shows that the call is under way.
+    let shares = async || {
+        let (metrics, series) =
+            (page(&run, "/metrics").await?, r#"warifu_coordinator_node_answers_total{node="1",result="share"}"#);
+        warifu_testkit::metric_value(&metrics, series).context(metrics)
+    };
+    let before = shares().await?;
     let (process, last) = (run.cluster.coordinator_process(0), batch(&session)?);
     let told = async {
-        tokio::time::sleep(takes / 10).await;
+        let end = Instant::now() + CALL;
+        // A pause could outlast the call.
+        while shares().await? <= before {
+            ensure!(Instant::now() < end, "the call has not reached node 1");
+        }
         terminate(process).map(|()| Instant::now())
     };
-    // In this order, so that the call is written before the time begins.
     let (call, told) = tokio::join!(sign_together(&last, &stopping), told);
-    let (_, answered, failed) = call.context("a call that was under way")?;
+    let (answered, failed) = call.context("a call that was under way")?;
     ensure!(answered > told?, "the call was over before the coordinator was told to stop");
     ensure!(failed.is_empty(), "{failed:?}");
     let ended = tokio::task::block_in_place(|| run.cluster.coordinator_ended(0, ENDS))
