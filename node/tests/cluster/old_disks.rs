@@ -36,8 +36,8 @@ async fn a_node_does_not_start_on_a_damaged_store_and_the_check_names_the_file()
     cluster.stop_node(victim).await?;
     let config = cluster.config(victim).clone();
     let report = offline_store::check(&config)?;
-    assert_eq!((report.damage.len(), report.files.len(), report.shares, report.locked), (0, 3, 1, None));
     assert!(report.audit_entries > 3, "{report:?}");
+    assert_eq!((report.damage.len(), report.files.len(), report.shares, report.locked), (0, 3, 1, None));
 
     let (data, sound) = (config.node.data.clone(), cluster.directory.path().join("sound"));
     copy_directory(&data, &sound)?;
