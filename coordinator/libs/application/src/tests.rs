@@ -108,3 +108,12 @@ fn no_edit_of_a_signed_application_changes_what_is_verified() {
         }
     });
 }
+
+#[test]
+fn a_problem_with_a_refusals_code_has_that_refusals_japanese_text() {
+    for reason in Reason::ALL {
+        let problem = warifu_api::Problem::new(422, reason.code(), warifu_protocol::Fault::Request, "");
+        let text = warifu_pages::Explain::japanese(&crate::RegistrarError::Problem(problem.into()));
+        assert!(text.contains(reason.texts().0), "{reason:?}: {text}");
+    }
+}
