@@ -9,7 +9,8 @@ use serde_json::Value;
 fn lost_sites_lines_disks_and_power_cost_no_document_and_nothing_that_was_acknowledged() {
     let kinds = ["site-loss", "too-many-lost", "leader-nearly-alone", "disk-wiped", "power-cut"];
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
-    command.args(["torment", "--write-pause", "250"]);
+    let directory = warifu_testkit::cluster_directory().expect("a directory");
+    command.args(["torment", "--write-pause", "250", "--keep", "--dir"]).arg(directory.path());
     command.args(["--json", "--seed", "1", "--seconds", "1", "--hold", "2", "--quiet", "3", "--rate", "8"]);
     command.args(kinds.iter().flat_map(|kind| ["--only", kind]));
     let output = command.output().expect("the program starts");

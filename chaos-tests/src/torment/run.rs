@@ -135,7 +135,8 @@ impl Course<'_> {
         let Self { progress, seed, sites: [nodes, threshold], rate, has_goals, .. } = self;
         let (before, start) = (load_average(), Instant::now());
         let program = self.cluster.program()?;
-        let directory = self.cluster.common.working_directory(progress)?;
+        let mut directory = self.cluster.common.working_directory(progress)?;
+        directory.disable_cleanup(self.keep);
         let sites: Vec<NodeId> = (1..=nodes).filter_map(NodeId::new).collect();
         // Before everything that is in them, so that it is taken down after it.
         let namespaces = self.netns.then(|| Namespaces::make(&sites)).transpose()?;
@@ -240,7 +241,7 @@ impl Course<'_> {
             failures.map(|(at, reason)| Failure { at: seconds(at, started), reason: reason.to_owned() }).collect();
         let rounds = struck.iter().map(|one| one.round(&attempts, &writes, started)).collect();
         let checked = check(cluster).await?;
-        let kept = if self.keep { Some(directory.keep().display().to_string()) } else { None };
+        let kept = self.keep.then(|| directory.path().display().to_string());
         let report = Report {
             program: progress.0,
             has_goals,

@@ -52,7 +52,7 @@ fn daemons_do_all_their_work_under_what_their_units_let_them() {
 /// Three sites of which two sign: the first is no more than company, the second has its KEK in files, the third in a
 /// token.
 async fn scenario() -> anyhow::Result<()> {
-    let directory = tempfile::tempdir()?;
+    let directory = warifu_testkit::cluster_directory()?;
     let program = Path::new(env!("CARGO_BIN_EXE_chaos"));
     let [company, in_files, in_token] = [1, 2, 3].map(|id| NodeId::new(id).expect("a node"));
     let confined = [in_files, in_token];

@@ -114,7 +114,7 @@ fn must_start(directory: &Path) -> Guarded {
 #[test]
 fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_default_sites() {
     let _alone = alone();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = warifu_testkit::cluster_directory().unwrap();
     let signed = directory.path().join("signed.xml");
     let place = directory.path().join("cluster");
     let own = directory.path().join("own.xml");
@@ -235,7 +235,7 @@ fn the_jdk_agrees(place: &Path) {
 #[ignore = "needs curl, Python and the JDK"]
 fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_works_as_it_is_printed() {
     let _alone = alone();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = warifu_testkit::cluster_directory().unwrap();
     // With what a shell would take for something else.
     let place = directory.path().join("the cluster's $HOME");
     let mut parent =
@@ -321,7 +321,7 @@ fn try_the_guides_lines(folder: &Path, said: &[String]) {
 
 #[test]
 fn no_process_outlives_a_parent_that_is_killed() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = warifu_testkit::cluster_directory().unwrap();
     // By SIGKILL.
     drop(must_start(directory.path()));
     wait_for("every process has ended", || daemons(directory.path()) == 0);
@@ -329,7 +329,7 @@ fn no_process_outlives_a_parent_that_is_killed() {
 
 #[test]
 fn an_interrupt_ends_every_process_and_fails() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = warifu_testkit::cluster_directory().unwrap();
     let mut parent = must_start(directory.path());
     interrupt(parent.child());
     let output = parent.output();

@@ -14,6 +14,7 @@
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
 //! | to wait for real processes | [`until`], [`eventually`] |
+//! | a directory whose logs outlive a failure | [`cluster_directory`] |
 //! | files that are not in the repository | [`public_sample`], [`released_command`] |
 //! | documents | `warifu_document::sample` |
 //! | a cluster of processes | `warifu_trial::cluster::LocalCluster` |
@@ -28,6 +29,7 @@ mod card;
 pub mod deploy;
 mod generation;
 pub mod http;
+mod kept;
 mod metrics;
 mod mock_server;
 mod officers;
@@ -48,6 +50,7 @@ pub use ca::{
     set_validity, signing_params,
 };
 pub use card::{Card, statement};
+pub use kept::{TEST_DIRECTORY, cluster_directory, test_directory};
 pub use metrics::{metric_value, must_list_metrics};
 pub use mock_server::MockTls;
 pub use officers::{Officers, order_body, unapproved};

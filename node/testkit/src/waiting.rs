@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use anyhow::Context as _;
+
 /// Several elections and a ceremony on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -33,5 +35,6 @@ pub async fn until_some<T>(what: &str, mut look: impl AsyncFnMut() -> anyhow::Re
 /// # Errors
 /// After two minutes.
 pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
-    eventually(async || if is_so().await? { Ok(()) } else { anyhow::bail!("not in time: {what}") }).await
+    let look = async || if is_so().await? { Ok(()) } else { anyhow::bail!("the condition is still false") };
+    eventually(look).await.with_context(|| format!("not in time: {what}"))
 }

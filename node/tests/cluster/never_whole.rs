@@ -40,7 +40,8 @@ const PIECE_BYTES: usize = 22;
 #[ignore = "needs some minutes"]
 async fn no_file_of_any_node_contains_the_primes_or_the_exponent_of_a_generated_key() -> anyhow::Result<()> {
     if std::env::var_os(ALONE).is_none() {
-        must_pass_with([(ALONE, "1".into())]);
+        // Without a test directory, the cluster leaves the log to this test.
+        must_pass_with([(ALONE, "1".into()), (warifu_testkit::TEST_DIRECTORY, "".into())]);
         return Ok(());
     }
     let (mut cluster, nodes) = (TestCluster::start(3, 2).await?, [1, 2, 3].map(node_id));

@@ -23,7 +23,7 @@ use warifu_protocol::{
     AnchorKind, Command, CredentialId, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand, Policy, Refusal,
     Threshold,
 };
-use warifu_testkit::{Ca, Officers, eventually, http, order_body, until};
+use warifu_testkit::{Ca, Officers, cluster_directory, eventually, http, order_body, test_directory, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
 
 /// Time for one call of a test.
@@ -75,7 +75,8 @@ impl TestCluster {
     }
 
     pub(crate) fn found(nodes: u8, threshold: u8, policy: Policy) -> anyhow::Result<Self> {
-        let directory = tempfile::tempdir()?;
+        keep_log()?;
+        let directory = cluster_directory()?;
         let mut entries = Vec::new();
         let mut configs = BTreeMap::new();
         for id in 1..=nodes {
@@ -135,7 +136,7 @@ impl TestCluster {
     }
 
     /// Has nodes that are started later wait so long for a leader that a busy machine costs none its place: for tests
-    /// that need one throughout.
+    /// that need one throughout. `.ci/trials/unsettled` leaves such a leader alone.
     pub(crate) fn keep_leader(&mut self) {
         self.configure(|config| {
             (config.raft.election_min, config.raft.election_max) = (Duration::from_secs(2), Duration::from_secs(3))
@@ -313,6 +314,16 @@ impl TestCluster {
         let judge = |seen| if reached(&seen) { Ok(seen) } else { bail!("node {node} is not {what}: {seen:?}") };
         eventually(async || judge(self.status(node).await?)).await
     }
+}
+
+/// Writes the log of all nodes to one file, if the test has a directory of its own.
+fn keep_log() -> anyhow::Result<()> {
+    let Some(directory) = test_directory() else { return Ok(()) };
+    let file = File::options().create(true).append(true).open(directory.join("nodes.log"))?;
+    // It fails for a test's second cluster, which shares the log of the first.
+    let _ =
+        tracing_subscriber::fmt().with_env_filter("info,openraft=error").with_ansi(false).with_writer(file).try_init();
+    Ok(())
 }
 
 /// Whether a command is refused because it was applied already.

@@ -41,7 +41,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{CredentialId, Policy, SubjectFields, Threshold};
-use warifu_testkit::trial_key;
+use warifu_testkit::{cluster_directory, trial_key};
 use warifu_threshold::rsa::SecretKey;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
 
@@ -85,7 +85,7 @@ async fn running_under(policy: Policy) -> anyhow::Result<Running> {
 impl Running {
     /// Returns a new directory and the options to found a cluster in it.
     fn options(nodes: u8, threshold: u8) -> anyhow::Result<(tempfile::TempDir, LocalClusterOptions)> {
-        let directory = tempfile::tempdir()?;
+        let directory = cluster_directory()?;
         let options = LocalClusterOptions {
             directory: directory.path().join("cluster"),
             nodes,

@@ -11,7 +11,8 @@ set -uo pipefail
 bin="${BIN:?directory of the programs}"
 warifu="${WARIFU:-$bin/warifu}"
 here="$(cd "$(dirname "$0")" && pwd)"
-scratch="$(mktemp -d)"
+kept="${WARIFU_TEST_DIRECTORY:-}"
+scratch="$(mktemp -d -p "$kept")"
 cd "$scratch" || exit 2
 # The programs must neither use nor change the settings and the state of whoever runs this.
 unset "${!WARIFU_@}"
@@ -25,7 +26,7 @@ end() {
     # Those that have ended by themselves cannot be killed.
     kill "${daemons[@]}" 2>/dev/null
     wait
-    rm -rf "$scratch"
+    [ -n "$kept" ] || rm -rf "$scratch"
 }
 trap end EXIT
 
