@@ -34,6 +34,9 @@ pub struct Options {
     /// List the weakenings and what should detect each, without running anything.
     #[arg(long)]
     pub list: bool,
+    /// As --list, but also write the copy of the sources.
+    #[arg(long)]
+    pub copy: bool,
     /// Number of seeds within which an invariant must be violated.
     #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,

@@ -17,7 +17,10 @@ use super::weakening::{BySeeds, SeedFocus, Test, Weakening, read_all};
 pub fn run(options: &Options) -> anyhow::Result<Report> {
     let all = read_all()?;
     let rows = choose(&all, options)?;
-    if options.list {
+    if options.copy {
+        Tree::weakened(&all)?;
+    }
+    if options.list || options.copy {
         return Ok(Report::list(&rows));
     }
     let started = Instant::now();

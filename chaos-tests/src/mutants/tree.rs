@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, bail, ensure};
 
-use super::weakening::{Weakening, workspace};
+use super::weakening::{Weakening, read_unsettled, workspace};
 
 /// Where the copy and what is built of it are, in the workspace.
 const PLACE: &str = "target/mutants";
@@ -24,7 +24,7 @@ impl Tree {
     pub(super) fn weakened(weakenings: &[Weakening]) -> anyhow::Result<Self> {
         let place = workspace().join(PLACE);
         let (root, target) = (place.join("tree"), place.join("build"));
-        let weakened = weaken(weakenings, |file| Ok(fs::read_to_string(workspace().join(file))?))?;
+        let weakened = changed_sources(weakenings)?;
         let files = sources()?;
         for file in &files {
             let bytes = match weakened.get(file) {
@@ -41,6 +41,10 @@ impl Tree {
         remove_others(&root, &root, &files)?;
         Ok(Self { root, target })
     }
+}
+
+fn changed_sources(weakenings: &[Weakening]) -> anyhow::Result<BTreeMap<PathBuf, String>> {
+    weaken(&[weakenings, &[read_unsettled()?]].concat(), |file| Ok(fs::read_to_string(workspace().join(file))?))
 }
 
 /// The files that git knows, and new ones that it does not ignore.
@@ -130,8 +134,7 @@ mod tests {
     #[test]
     fn every_piece_that_a_weakening_changes_stands_in_the_source_once() {
         let all = read_all().expect("weakenings");
-        let weakened =
-            weaken(&all, |file| Ok(fs::read_to_string(workspace().join(file))?)).expect("each piece is there once");
+        let weakened = changed_sources(&all).expect("each piece is there once");
         assert!(weakened.len() > 20, "{} files", weakened.len());
     }
 

@@ -116,21 +116,30 @@ pub(super) fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this package is in the workspace's directory")
 }
 
+fn read(path: &Path) -> anyhow::Result<Weakening> {
+    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let mut weakening: Weakening =
+        toml::from_str(&text).with_context(|| format!("{} is not a valid weakening", path.display()))?;
+    weakening.name = path.file_stem().and_then(|name| name.to_str()).context("a name in UTF-8")?.to_owned();
+    let has_switch = weakening.changes.iter().all(|change| change.replace.contains(SWITCH));
+    ensure!(
+        has_switch && !weakening.changes.is_empty(),
+        "{}: a replacement without {SWITCH} is always on",
+        weakening.name
+    );
+    Ok(weakening)
+}
+
+/// Reads the change of `.ci/trials/unsettled`, under which tests must pass.
+pub(super) fn read_unsettled() -> anyhow::Result<Weakening> {
+    read(&workspace().join("chaos-tests/unsettled.toml"))
+}
+
 pub(super) fn read_all() -> anyhow::Result<Vec<Weakening>> {
     let directory = workspace().join("chaos-tests/weakenings");
     let mut all = Vec::new();
     for entry in std::fs::read_dir(&directory).with_context(|| format!("cannot read {}", directory.display()))? {
-        let path = entry?.path();
-        let text = std::fs::read_to_string(&path)?;
-        let mut weakening: Weakening =
-            toml::from_str(&text).with_context(|| format!("{} is not a valid weakening", path.display()))?;
-        weakening.name = path.file_stem().and_then(|name| name.to_str()).context("a name in UTF-8")?.to_owned();
-        let has_switch = weakening.changes.iter().all(|change| change.replace.contains(SWITCH));
-        ensure!(
-            has_switch && !weakening.changes.is_empty(),
-            "{}: a replacement without {SWITCH} is always on",
-            weakening.name
-        );
+        let weakening = read(&entry?.path())?;
         ensure!(
             weakening.seeds.is_some() || !weakening.tests.is_empty(),
             "no seeds or tests are named to detect {}",
