@@ -14,7 +14,7 @@ use warifu_core::registry::{MembershipPlan, PlanMember};
 use warifu_protocol::NodeId;
 
 use crate::cluster::current::CurrentCluster;
-use crate::raft::{MembershipView, RosterNode};
+use crate::raft::{MembershipView, RaftStatus, RosterNode};
 use crate::replicated::NodeRaft;
 
 /// The interval at which the leader compares the Raft membership with the plan, and retries a failed step.
@@ -29,8 +29,7 @@ pub async fn run(raft: NodeRaft, current: Arc<CurrentCluster>, mut stop: watch::
             _ = stop.wait_for(|stop| *stop) => return,
             () = tokio::time::sleep(LOOK) => {}
         }
-        let status = raft.status();
-        let Some(members) = status.members.filter(|_| status.is_leader) else { continue };
+        let Some(members) = members_to_change(raft.status()) else { continue };
         let plan = current.plans().current.clone();
         let nodes = roster_nodes(&plan.nodes);
         if is(&members, &plan, &nodes) {
@@ -41,6 +40,15 @@ pub async fn run(raft: NodeRaft, current: Arc<CurrentCluster>, mut stop: watch::
             tracing::info!(%error, "the Raft membership has not changed yet");
         }
     }
+}
+
+/// Returns the members, if this node may change them now.
+fn members_to_change(status: RaftStatus) -> Option<MembershipView> {
+    let me = status.leader.filter(|_| status.is_leader)?;
+    // A new leader that has applied no entry of its own may have an outdated plan, and would undo a change.
+    status.applied.filter(|applied| applied.term == status.term)?;
+    // A leader that has removed itself leads for another moment, and must leave the next step to its successor.
+    status.members.filter(|members| members.nodes.contains_key(&me))
 }
 
 fn is(members: &MembershipView, plan: &MembershipPlan, nodes: &BTreeMap<NodeId, RosterNode>) -> bool {
@@ -60,4 +68,40 @@ pub fn roster_nodes(nodes: &BTreeMap<NodeId, PlanMember>) -> BTreeMap<NodeId, Ro
 pub fn plan_members(nodes: &BTreeMap<NodeId, RosterNode>) -> BTreeMap<NodeId, PlanMember> {
     let member = |node: &RosterNode| PlanMember { address: node.address.clone(), spki: node.spki, roster: node.roster };
     nodes.iter().map(|(id, node)| (*id, member(node))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{Sha256, SpkiHash};
+    use warifu_testkit::node;
+
+    use super::*;
+    use crate::raft::LogPosition;
+    use crate::store::StoreHealth;
+
+    #[test]
+    fn only_a_leader_that_is_up_to_date_and_still_a_member_changes_the_members() {
+        let member = RosterNode { address: String::new(), spki: SpkiHash::new([1; 32]), roster: Sha256::new([1; 32]) };
+        let members = MembershipView { voters: vec![[node(1)].into()], nodes: [(node(1), member)].into() };
+        let position = Some(LogPosition { term: 2, leader: 1, index: 9 });
+        let leader = RaftStatus {
+            leader: Some(node(1)),
+            is_leader: true,
+            has_lost_majority: false,
+            term: 2,
+            last_log_index: Some(9),
+            committed: position,
+            is_behind: false,
+            applied: position,
+            snapshot: None,
+            purged: None,
+            members: Some(members.clone()),
+            failed: None,
+            store: StoreHealth::Sound,
+        };
+        assert_eq!(members_to_change(leader.clone()), Some(members));
+        assert_eq!(members_to_change(RaftStatus { is_leader: false, ..leader.clone() }), None, "a follower");
+        assert_eq!(members_to_change(RaftStatus { term: 3, ..leader.clone() }), None, "a new leader");
+        assert_eq!(members_to_change(RaftStatus { leader: Some(node(2)), ..leader }), None, "a removed leader");
+    }
 }

@@ -220,8 +220,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     }
 
     /// Moves the members towards these, at the leader: voters first, then members, one committed entry after the other.
-    /// A node that is given other data than before must not be a voter meanwhile. Safe to repeat: it goes on from
-    /// wherever the members are.
+    /// A node that is given other data than before must not be a voter meanwhile. Call it until they are reached:
+    /// it goes on from wherever the members are.
     ///
     /// # Errors
     /// [`ProposeError::Refused`] with raft's reason, also if this node does not lead; [`ProposeError::Deadline`].
@@ -239,9 +239,9 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             let found = members().ok_or_else(|| refused(&"the membership is invalid"))?;
             if found.voters.as_slice() != std::slice::from_ref(voters) {
                 let ids: BTreeSet<u64> = voters.iter().map(number).collect();
-                raft.change_membership(ids, false).await.map_err(|error| refused(&error))?;
+                // This may remove the leader itself, so the caller decides anew whether to go on.
+                return raft.change_membership(ids, false).await.map(drop).map_err(|error| refused(&error));
             }
-            let found = members().ok_or_else(|| refused(&"the membership is invalid"))?;
             // A learner with a new key leaves first, because raft keeps the connection and the progress of a member.
             let is_gone = |id: &&NodeId| nodes.get(id).is_none_or(|new| new.spki != found.nodes[id].spki);
             let extra: BTreeSet<u64> = found.nodes.keys().filter(is_gone).map(number).collect();
