@@ -17,7 +17,7 @@ use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_desk::credential::card_of;
 use warifu_protocol::{InboxState, SubjectFields, UnixMillis};
-use warifu_testkit::eventually;
+use warifu_testkit::{eventually, until};
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
 use warifu_trial::pki::list_times;
@@ -372,6 +372,12 @@ impl Case {
     }
 
     async fn run(&self, run: &Running, line: &str, relay: Option<&Relay>, deadline: Duration) -> anyhow::Result<Ended> {
+        if line.contains("replace-key") {
+            // Nodes ask each other every two seconds, so in a new cluster they may still miss one.
+            let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+            let has_all = async || Ok(client.generation().await?.is_some_and(|status| status.away.is_empty()));
+            until("no node is missed", has_all).await?;
+        }
         let (officers, mut command) = (&run.cluster.officers, Desk { run }.command(&[]));
         for word in self.fill(line).split(' ') {
             match word.split_at(1) {
