@@ -329,7 +329,7 @@ fn keep_log() -> anyhow::Result<()> {
 /// Whether a command is refused because it was applied already.
 fn says_applied_before(refusal: &Refusal) -> bool {
     match refusal {
-        Refusal::OrderReplayed | Refusal::StatementUsed => true,
+        Refusal::OrderReplayed | Refusal::StatementUsed | Refusal::CeremonyStep => true,
         // Nothing more is expected after the last piece.
         Refusal::CrlChunkUnexpected { index, next } => next.is_none_or(|next| next > *index),
         _ => false,
