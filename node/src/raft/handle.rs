@@ -234,9 +234,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let raft = &self.inner.raft;
         let refused = |error: &dyn std::fmt::Display| ProposeError::Refused { reason: error.to_string() };
         let number = |id: &NodeId| u64::from(id.get());
-        let members = || MembershipView::of(raft.metrics().borrow_watched().membership_config.membership());
         let change = async {
-            let found = members().ok_or_else(|| refused(&"the membership is invalid"))?;
+            let found = self.status().members.ok_or_else(|| refused(&"the membership is invalid"))?;
             if found.voters.as_slice() != std::slice::from_ref(voters) {
                 let ids: BTreeSet<u64> = voters.iter().map(number).collect();
                 // This may remove the leader itself, so the caller decides anew whether to go on.

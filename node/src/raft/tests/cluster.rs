@@ -1,9 +1,11 @@
 //! Three nodes together.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::sleep;
+use warifu_protocol::SpkiHash;
 
 use super::harness::{Cluster, PATIENCE, Stuck, keep_leader, node};
 use crate::raft::propose::ATTEMPT_DEADLINE;
@@ -172,6 +174,28 @@ async fn a_leader_that_does_not_log_a_command_is_replaced_though_it_lives_and_it
     }
     cluster.must_propose(follower, &command).await;
     cluster.must_agree_on(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_removes_itself_leaves_the_next_step_to_its_successor() {
+    let mut cluster = Cluster::start(keep_leader).await;
+    let replaced = cluster.leader().await;
+    // Raft changes no members before the first ones are committed.
+    cluster.must_propose(replaced, b"before").await;
+    let voters = BTreeSet::from(cluster.followers_of::<2>(replaced));
+    let mut planned = cluster.status(replaced).members.unwrap().nodes;
+    planned.get_mut(&replaced).unwrap().spki = SpkiHash::new([7; 32]);
+
+    cluster.nodes[&replaced].raft.approach(&voters, &planned, PATIENCE).await.unwrap();
+    cluster.stop_node(replaced).await;
+    let successor = cluster.leader().await;
+    cluster.must_propose(successor, b"after").await;
+    let members = || cluster.status(successor).members.unwrap();
+    assert_eq!(BTreeSet::from_iter(members().nodes.into_keys()), voters, "the old leader took a second step");
+
+    cluster.nodes[&successor].raft.approach(&voters, &planned, PATIENCE).await.unwrap();
+    cluster.eventually("the replacement is a member", || members().nodes == planned).await;
+    assert_eq!(members().voters, [voters]);
 }
 
 /// Elections may take the whole deadline on a busy machine.
