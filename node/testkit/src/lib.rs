@@ -14,6 +14,7 @@
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
 //! | to wait for real processes | [`until`], [`eventually`] |
+//! | an assertion that shows what it got | [`ensure_eq!`], [`ensure_matches!`], [`ensure_contains!`], [`ensure_lacks!`] |
 //! | a directory whose logs outlive a failure | [`cluster_directory`] |
 //! | files that are not in the repository | [`public_sample`], [`released_command`] |
 //! | documents | `warifu_document::sample` |
@@ -24,6 +25,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod assertions;
 mod ca;
 mod card;
 pub mod deploy;

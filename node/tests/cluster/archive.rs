@@ -4,7 +4,7 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use warifu_archive::{Archive, AuditLog as _, Kept};
 use warifu_node::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use warifu_node::{clock, site_backup};
@@ -12,7 +12,7 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{
     ArchiveStatus, AuditEvent, Command, LogEntry, Login, NodeId, OrderCommand, Period, RetentionOrder, RetentionRule,
 };
-use warifu_testkit::eventually;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 
 use crate::cluster::clinic::Clinic;
 use crate::cluster::support::{TestCluster, node_id};
@@ -106,10 +106,10 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     let refusal = async |to: &Path, keys_to: &Path| {
         site_backup::run(&config, to, keys_to).await.err().map(|error| error.to_string()).unwrap_or_default()
     };
-    assert!(refusal(&to, &keys_to).await.contains("create or mount"));
+    ensure_contains!(refusal(&to, &keys_to).await, "create or mount");
     [&to, &keys_to].into_iter().try_for_each(fs::create_dir)?;
-    assert!(refusal(&to, &to).await.contains("must be apart"));
-    assert!(refusal(&config.node.data, &keys_to).await.contains("overlaps"));
+    ensure_contains!(refusal(&to, &to).await, "must be apart");
+    ensure_contains!(refusal(&config.node.data, &keys_to).await, "overlaps");
     let request = config.node.data.join(site_backup::REQUEST_FILE);
     eventually(async || Ok(fs::remove_file(&request)?)).await?;
     let made = site_backup::run(&config, &to, &keys_to).await?;
@@ -157,7 +157,7 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     for node in [first, second, third] {
         let keys = cluster.config(node).archive_keys();
         eventually(async || {
-            ensure!(fs::read_dir(&keys)?.count() == 0, "keys remain");
+            ensure_eq!(fs::read_dir(&keys)?.count(), 0, "keys remain");
             Ok(())
         })
         .await?;

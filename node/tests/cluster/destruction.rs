@@ -78,7 +78,7 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
         }
     }
     let (id, nodes) = (cluster.genesis.cluster(), &cluster.genesis.body().nodes);
-    assert!(receipts.iter().all(|receipt| receipt.body.kind == StopKind::Revoke));
+    assert!(receipts.iter().all(|receipt| receipt.body.kind == StopKind::Revoke), "{receipts:?}");
     assert_eq!(check_receipts(id, nodes, &stop, &receipts)?, BTreeSet::from(all));
 
     // Whatever is logged next settles it, once its time has come.

@@ -18,6 +18,7 @@ use warifu_node::state::StateDatabase;
 use warifu_node::store::{Database, DatabaseOptions, StoreHealth};
 use warifu_protocol::wire::{SignAnswer, SignCall, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Epoch, Policy, Refusal};
+use warifu_testkit::ensure_matches;
 
 use crate::cluster::support::{TestCluster, name, node_id};
 
@@ -97,6 +98,6 @@ async fn a_node_that_cannot_write_its_audit_log_refuses_to_sign() -> anyhow::Res
     disk.full.store(false, Ordering::SeqCst);
     let after = signing.handle(name("coordinator-1"), call).await;
     assert_eq!(after.answers, vec![SignAnswer::Refused(Refusal::AuditUnavailable); 3]);
-    assert!(matches!(local.health(), StoreHealth::Failed { .. }));
+    ensure_matches!(local.health(), StoreHealth::Failed { .. });
     Ok(())
 }

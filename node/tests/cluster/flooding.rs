@@ -8,6 +8,7 @@ use warifu_node::keys::NodeKeys;
 use warifu_protocol::transport::{CallError, Role, RpcRefusal};
 use warifu_protocol::wire::OrderReply;
 use warifu_protocol::{Blob, Command, OrderCommand, Policy};
+use warifu_testkit::ensure_matches;
 
 use crate::cluster::corrupt_members::client;
 use crate::cluster::support::{CALL, TestCluster, name, node_id};
@@ -54,6 +55,6 @@ async fn a_member_that_fills_the_log_with_refused_commands_is_held_to_its_budget
     let verdict = cluster.propose(liar, Command::Order(cluster.order(3, clinic("clinic-2"), 1))).await?;
     assert!(verdict.outcome.is_ok(), "what is sound is logged, whoever brings it: {verdict:?}");
     assert!(verdict.index > before, "{verdict:?} after {before}");
-    assert!(matches!(cluster.call(honest, &warifu_protocol::wire::OrderCall::Status).await?, OrderReply::Status(_)));
+    ensure_matches!(cluster.call(honest, &warifu_protocol::wire::OrderCall::Status).await?, OrderReply::Status(_));
     Ok(())
 }

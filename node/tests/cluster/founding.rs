@@ -5,6 +5,7 @@ use std::fs;
 use warifu_node::config::NodeConfig;
 use warifu_node::{founding, start_files};
 use warifu_protocol::Policy;
+use warifu_testkit::ensure_contains;
 
 use crate::cluster::support::{TestCluster, node_id};
 
@@ -26,13 +27,17 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
 
     let mut mistaken = config.clone();
     mistaken.node.id = node_id(2);
-    assert!(refusal(&mistaken).contains("identity.key is not the key"));
+    ensure_contains!(refusal(&mistaken), "identity.key is not the key");
     assert_eq!(start_files::check(&config)?.notes.len(), 2, "there is no store and no KEK");
-    assert!(!kek.exists() && !config.node.data.exists());
+    assert!(!kek.exists());
+    assert!(!config.node.data.exists());
 
     founding::found(&config)?;
     assert_eq!(start_files::check(&config)?.notes, [""; 0]);
-    assert!(founding::found(&config).is_err_and(|error| error.to_string().contains("already has a store")));
+    ensure_contains!(
+        founding::found(&config).map(drop).expect_err("a second founding").to_string(),
+        "already has a store"
+    );
     runtime.block_on(async {
         // The flag founds node 2, as in earlier releases.
         cluster.start_node(node, false);
@@ -43,13 +48,14 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
     })?;
 
     fs::remove_file(config.local_store())?;
-    assert!(refusal(&config).contains("local.redb.acknowledged shows that the node has run before"));
+    ensure_contains!(refusal(&config), "local.redb.acknowledged shows that the node has run before");
     fs::remove_dir_all(&config.node.data)?;
-    assert!(refusal(&config).contains("kek-volume/has-run-"));
+    ensure_contains!(refusal(&config), "kek-volume/has-run-");
     fs::remove_dir_all(&kek)?;
-    assert!(refusal(&config).contains("keys/has-run-") && !kek.exists());
+    ensure_contains!(refusal(&config), "keys/has-run-");
+    assert!(!kek.exists());
     let other = cluster.config(node_id(2));
     fs::remove_dir_all(&other.node.data)?;
-    assert!(refusal(other).contains("lost-disk"));
+    ensure_contains!(refusal(other), "lost-disk");
     Ok(())
 }

@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail};
 use warifu_node::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::kek::KekGeneration;
 use warifu_protocol::wire::{SignAnswer, SignCall};
-use warifu_testkit::until;
+use warifu_testkit::{ensure_matches, until};
 
 use crate::cluster::keys::{answer, sign};
 use crate::cluster::signing::{csr_item, enrolled, until_generated_at};
@@ -46,10 +46,10 @@ async fn a_node_whose_kek_is_away_follows_says_why_and_signs_once_it_is_back() -
     let status = cluster.status(victim).await?;
     assert!(!status.confirmed && says_why(&status), "{status:?}");
     let reply = sign(&cluster, victim, &SignCall::Commitments { count: 1 }).await?;
-    assert!(reply.commitments.is_empty(), "it gives no commitments");
+    ensure_matches!(reply.commitments[..], [], "it gives no commitments");
     let socket = cluster.config(victim).admin_socket();
     assert!(!custody(&socket, AdminRequest::Kek).await?.kek.unlocked);
-    assert!(matches!(admin::ask(&socket, &AdminRequest::RotateKek).await?, AdminReply::Error(_)));
+    ensure_matches!(admin::ask(&socket, &AdminRequest::RotateKek).await?, AdminReply::Error(_));
 
     std::fs::rename(&away, &keys)?;
     cluster.until_confirmed(&[victim]).await?;

@@ -10,6 +10,7 @@ use warifu_node::{daemon, offline_store};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
 use warifu_protocol::{BootId, NodeId, Policy};
+use warifu_testkit::ensure_matches;
 
 use crate::cluster::corrupt_members::client;
 use crate::cluster::keys::answer;
@@ -56,7 +57,7 @@ async fn a_node_does_not_start_on_a_damaged_store_and_the_check_names_the_file()
     cluster.start_node(victim, false);
     cluster.until_confirmed(&[victim]).await?;
     cluster.stop_node(victim).await?;
-    anyhow::ensure!(offline_store::check(&config)?.damage.is_empty());
+    ensure_matches!(offline_store::check(&config)?.damage[..], []);
     for file in ["raft/raft.redb", "state.redb", "local.redb"] {
         let kept = std::fs::read(data.join(file))?;
         std::fs::copy(sound.join(file), data.join(file))?;
@@ -82,20 +83,20 @@ async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_
     assert_eq!(made.shares, 1);
     let (running, from) = (config.clone(), backup.clone());
     let refused = tokio::task::spawn_blocking(move || offline_store::restore(&running, &from)).await?;
-    assert!(refused.is_err_and(|error| format!("{error:#}").contains("is the node stopped?")));
+    ensure_matches!(refused.map(drop), Err(error) if format!("{error:#}").contains("is the node stopped?"));
 
     cluster.stop_node(victim).await?;
     std::fs::remove_dir_all(&config.node.data)?;
-    assert!(
-        offline_store::restore(&config, &backup).is_err_and(|error| format!("{error:#}").contains("has run before"))
-    );
+    let refused = offline_store::restore(&config, &backup).map(drop);
+    ensure_matches!(refused, Err(error) if format!("{error:#}").contains("has run before"));
     // Somebody deletes the markers.
     for entry in std::fs::read_dir(&config.node.keys)?.chain(std::fs::read_dir(config.kek_directory())?).flatten() {
         if entry.file_name().to_string_lossy().starts_with("has-run") {
             std::fs::remove_file(entry.path())?;
         }
     }
-    assert!(offline_store::restore(&config, &backup.with_extension("typo")).is_err() && !config.node.data.exists());
+    assert!(offline_store::restore(&config, &backup.with_extension("typo")).is_err());
+    assert!(!config.node.data.exists());
     let restoring = config.clone();
     let restored = tokio::task::spawn_blocking(move || offline_store::restore(&restoring, &backup)).await??;
     assert_eq!(restored.backup, made);
@@ -217,7 +218,7 @@ async fn a_node_does_not_join_while_the_start_of_its_clone_is_on_its_way_into_th
     let clone = client(&cluster, &NodeKeys::load(&cluster.config(original).node.keys)?.tls)?;
     let call = CeremonyCall::Starting { boot: BootId::new([9; 16]), earlier: vec![logged] };
     let reply = clone.call(other, Role::Ceremony, &postcard::to_stdvec(&call)?, CALL).await?;
-    assert!(matches!(postcard::from_bytes(&reply)?, CeremonyReply::Remembered(Some(_))));
+    ensure_matches!(postcard::from_bytes::<CeremonyReply>(&reply)?, CeremonyReply::Remembered(Some(_)));
     cluster.start_node(original, false);
     let error = format!("{:#}", cluster.ended_node(original).await.expect_err("refuses to join"));
     assert!(error.contains("a copy of it is starting elsewhere") && error.contains("30 s"), "{error}");

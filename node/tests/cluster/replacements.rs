@@ -12,7 +12,7 @@ use warifu_protocol::{
     Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Policy, Posting,
     RosterFile, Sha256, StoreId, chain_hash, verify_roster_chain,
 };
-use warifu_testkit::{eventually, node_entry, until, until_some};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, node_entry, until, until_some};
 
 use crate::cluster::corrupt_members::changed;
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot};
@@ -121,7 +121,7 @@ async fn officers_alone_replace_nothing(nodes: u8, threshold: u8) -> anyhow::Res
     until_listed(&cluster, 1, &order, warns).await?;
     let consent = AdminRequest::Consent { order: Box::new(order.clone()) };
     for site in 1..threshold {
-        ensure!(ask(&cluster, node_id(site), consent.clone()).await? == AdminReply::ConsentLogged);
+        ensure_eq!(ask(&cluster, node_id(site), consent.clone()).await?, AdminReply::ConsentLogged);
     }
     until_listed(&cluster, 1, &order, |item| item.state == InboxState::Waiting && item.consents_missing == 1).await?;
     fails(ask(&cluster, node_id(1), consent).await, "already consented")?;
@@ -212,7 +212,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         let file = roster_file(&cluster, &format!("roster-{site}.json"), &chain)?;
         cluster.config_mut(node).node.roster = Some(file.clone());
         cluster.config_mut(node).node.roster_pin = None;
-        ensure!(check_notes(&cluster, node)?.contains("consents.json is missing"));
+        ensure_contains!(check_notes(&cluster, node)?, "consents.json is missing");
         for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
             cluster.config_mut(node).node.roster_pin = Some(pin);
             start_fails(&mut cluster, node, words).await?;
@@ -224,7 +224,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
             export(&cluster, 1, &file).await?;
             ensure!(ConsentsFile::beside(&file).exists());
         }
-        ensure!(!check_notes(&cluster, node)?.contains("consents.json"));
+        ensure_lacks!(check_notes(&cluster, node)?, "consents.json");
         cluster.start_node(node, false);
         cluster.until_confirmed(&[node]).await?;
         let (installed, _) = newest_snapshot(&cluster, node).context("the new store got a snapshot")?;

@@ -210,10 +210,8 @@ async fn an_old_entry_is_followed_only_if_an_earlier_term_left_it_or_it_is_commi
     };
     let (old, new, future) = (now.minus(skew + 5_000), now, now.plus(skew + 60_000));
     let ahead = now.plus(skew - 10_000);
-    assert!(
-        !judge(old, false, false) && inspector.may_vote(node_id(2)).is_ok(),
-        "old ones are taken in the next term, whoever leads in it"
-    );
+    assert!(!judge(old, false, false), "old ones are taken in the next term, whoever leads in it");
+    assert!(inspector.may_vote(node_id(2)).is_ok(), "old ones are taken in the next term, whoever leads in it");
     for (case, at, claimed_committed, inherited, is_followed) in [
         ("a new one", new, false, false, true),
         ("an old one of this term", old, false, false, false),
@@ -229,7 +227,8 @@ async fn an_old_entry_is_followed_only_if_an_earlier_term_left_it_or_it_is_commi
         assert_eq!(judge(at, claimed_committed, inherited), is_followed, "{case}");
     }
     // Its log is the longest of all, and would win every election.
-    assert!(inspector.may_vote(node_id(2)).is_err() && inspector.may_vote(node_id(3)).is_ok());
+    assert!(inspector.may_vote(node_id(2)).is_err());
+    assert!(inspector.may_vote(node_id(3)).is_ok());
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{CredentialState, CredentialView, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, Policy, SubjectFields};
-use warifu_testkit::{eventually, metric_value};
+use warifu_testkit::{ensure_matches, eventually, metric_value};
 use warifu_threshold::GroupKey;
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
@@ -130,7 +130,7 @@ async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<(
 
     let config = cluster.config(node_id(1));
     let (socket, out) = (config.admin_socket(), config.node.data.join("backup"));
-    assert!(matches!(admin::ask(&socket, &AdminRequest::Backup { out }).await?, AdminReply::BackedUp(_)));
+    ensure_matches!(admin::ask(&socket, &AdminRequest::Backup { out }).await?, AdminReply::BackedUp(_));
     cluster.stop_node(node_id(2)).await?;
     let page = until_page(port, "/metrics", |_, page| {
         value(page, "link_up{peer=\"2\"}") == Some(0.0) && value(page, "checkpoint_age_seconds") > Some(0.0)

@@ -130,7 +130,7 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere(algorith
             let given = eventually(async || {
                 item.epoch = until_credential(&cluster, *node, "known", |_| true).await?.epoch;
                 let given = answer(&cluster, *node, &item).await?;
-                ensure!(!matches!(given, SignAnswer::Refused(Refusal::ShareMissing)));
+                ensure!(given != SignAnswer::Refused(Refusal::ShareMissing), "node {node} has no share");
                 Ok(given)
             })
             .await?;

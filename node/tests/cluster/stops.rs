@@ -200,7 +200,10 @@ async fn a_destroyed_key_is_deleted_and_shredded_at_every_node_also_at_one_that_
     for node in all {
         let gone = gone(&cluster, node, command.id()).await?;
         check_gone(cluster.genesis.cluster(), &cluster.genesis.body().nodes, &command, &gone)?;
-        assert!(!gone.body.destroyed.is_empty() && !gone.body.proves_destruction, "a KEK in a file proves nothing");
+        assert!(
+            !gone.body.destroyed.is_empty() && !gone.body.proves_destruction,
+            "a KEK in a file proves nothing: {gone:?}"
+        );
         assert_eq!(state(&cluster, node).await?, CredentialState::Destroyed);
     }
     for node in all {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use futures::TryFutureExt as _;
+use tokio::runtime::{self, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use warifu_node::admin::{self, AdminReply, AdminRequest};
@@ -48,6 +49,27 @@ pub(crate) struct TestCluster {
     peers: Arc<PeerRoster>,
     configs: BTreeMap<NodeId, NodeConfig>,
     running: BTreeMap<NodeId, (watch::Sender<bool>, JoinHandle<anyhow::Result<()>>)>,
+    runtimes: NodeRuntimes,
+}
+
+/// A runtime for each node, whose threads name the node in the shared log.
+#[derive(Default)]
+struct NodeRuntimes(BTreeMap<NodeId, Runtime>);
+
+impl NodeRuntimes {
+    fn of(&mut self, id: NodeId) -> &Runtime {
+        self.0.entry(id).or_insert_with(|| {
+            let mut builder = runtime::Builder::new_multi_thread();
+            builder.thread_name(format!("node-{id}")).enable_all().build().expect("threads for a node")
+        })
+    }
+}
+
+impl Drop for NodeRuntimes {
+    fn drop(&mut self) {
+        // Tokio refuses to drop a runtime in async code.
+        std::thread::scope(|scope| drop(scope.spawn(|| self.0.clear())));
+    }
 }
 
 impl TestCluster {
@@ -110,6 +132,7 @@ impl TestCluster {
             peers,
             configs,
             running: BTreeMap::new(),
+            runtimes: NodeRuntimes::default(),
         })
     }
 
@@ -149,7 +172,7 @@ impl TestCluster {
         let config = self.configs[&id].clone();
         // Otherwise a test whose node cannot start shows only what the other nodes wait for.
         let run = daemon::run(config, found, stopped).inspect_err(move |error| eprintln!("node {id} ended: {error:#}"));
-        self.running.insert(id, (stop, tokio::spawn(run)));
+        self.running.insert(id, (stop, self.runtimes.of(id).spawn(run)));
     }
 
     pub(crate) async fn stop_node(&mut self, id: NodeId) -> anyhow::Result<()> {
@@ -320,9 +343,9 @@ impl TestCluster {
 fn keep_log() -> anyhow::Result<()> {
     let Some(directory) = test_directory() else { return Ok(()) };
     let file = File::options().create(true).append(true).open(directory.join("nodes.log"))?;
+    let log = tracing_subscriber::fmt().with_env_filter("info,openraft=error").with_thread_names(true).with_ansi(false);
     // It fails for a test's second cluster, which shares the log of the first.
-    let _ =
-        tracing_subscriber::fmt().with_env_filter("info,openraft=error").with_ansi(false).with_writer(file).try_init();
+    let _ = log.with_writer(file).try_init();
     Ok(())
 }
 

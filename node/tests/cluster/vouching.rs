@@ -14,7 +14,7 @@ use warifu_node::store::DatabaseOptions;
 use warifu_protocol::transport::{CallError, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, NodeId, Sha256, StateMark};
-use warifu_testkit::{until, until_some};
+use warifu_testkit::{ensure_contains, ensure_matches, until, until_some};
 
 use crate::cluster::corrupt_members::changed;
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
@@ -138,7 +138,7 @@ async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_las
     let last = cluster.write(second, 100).await?;
     for node in [second, first] {
         cluster.stop_node(node).await?;
-        ensure!(newest_snapshot(&cluster, node).is_some_and(|(index, _)| index < last));
+        ensure_matches!(newest_snapshot(&cluster, node), Some((index, _)) if *index < last);
     }
     // As if an earlier leader had sent it a later snapshot: it knows no position before that.
     let (path, genesis) = (cluster.config(second).node.data.join("state.redb"), Arc::clone(&cluster.genesis));
@@ -195,8 +195,8 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
             };
             if !accepted.contains(&(index, hash)) {
                 ensure!(offer.needed == usize::from(threshold) && offer.vouched_by.contains(&offer.from), "{offer:?}");
-                ensure!(refusal(index + 1_000, hash).await.contains("is waiting"));
-                ensure!(refusal(index, Sha256::new([1; 32])).await.contains("different hash"));
+                ensure_contains!(refusal(index + 1_000, hash).await, "is waiting");
+                ensure_contains!(refusal(index, Sha256::new([1; 32])).await, "different hash");
                 accept(index, hash).await?;
                 accepted.push((index, hash));
             }

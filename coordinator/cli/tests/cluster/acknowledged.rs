@@ -9,13 +9,14 @@ use warifu_api::StopReportState;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal;
 use warifu_protocol::health::KeyAlgorithm;
+use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{NodeId, OrderCommand, Policy, Refusal};
-use warifu_testkit::{node, until};
+use warifu_testkit::{ensure_eq, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
 use crate::cluster::commands::until_all_applied;
-use crate::cluster::hammer::{Hammer, SharedSession};
+use crate::cluster::hammer::{Hammer, RSA_AHEAD_MILLIS, SharedSession};
 use crate::cluster::partition::Partition;
 use crate::cluster::rogue_coordinator::{Begun, RogueCoordinator};
 use crate::cluster::{ALONE, Running};
@@ -64,6 +65,14 @@ impl Victim {
             self.hoard.push(begun);
         }
         Ok(())
+    }
+
+    /// Returns how long nodes complete a hoarded signature.
+    const fn hoard_life(&self) -> Duration {
+        Duration::from_millis(match self.algorithm {
+            KeyAlgorithm::Rsa => RSA_AHEAD_MILLIS + RSA_REQUEST_AGE_MILLIS_MAX,
+            KeyAlgorithm::Ed25519 => NONCE_LIFE_MILLIS,
+        })
     }
 
     /// Asks everybody for what the first `count` hoarded signatures lack, and for signatures that are begun anew by
@@ -156,6 +165,7 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         let before = victim.hammer.signed();
         until("signing goes on without it", async || Ok(victim.hammer.signed() > before + 10)).await?;
     }
+    let hoarded = Instant::now();
     // RSA requests expire soonest, so they are hoarded last.
     for victim in victims.iter_mut().rev() {
         victim.hoard(HOARD).await?;
@@ -182,7 +192,8 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     // hoarder knows its trade.
     for victim in &mut victims {
         let (old, new, said) = victim.finish(HOARD / 2).await?;
-        ensure!(old > 0, "the node that is cut off completes what was begun: {said:?}");
+        let has_expired = hoarded.elapsed() > victim.hoard_life();
+        ensure!(old > 0 || has_expired, "the node that is cut off completes what was begun: {said:?}");
         ensure!(new == 0, "{new} signatures began after the acknowledgement");
     }
 
@@ -192,8 +203,9 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         ensure!(missing.iter().map(|missing| missing.node).eq([node(LOST)]), "{missing:?}");
     }
     let done = Instant::now();
-    ensure!(
-        victims[0].hoarder.status(node(LOST)).await?.applied == lost_at,
+    ensure_eq!(
+        victims[0].hoarder.status(node(LOST)).await?.applied,
+        lost_at,
         "the log does not reach the node that is cut off"
     );
     for victim in &mut victims {
@@ -220,8 +232,16 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     for victim in victims {
         for asked in victim.hammer.end().await {
             if asked.outcome.is_ok() {
-                ensure!(asked.sent < acknowledged, "a signature began after the acknowledgement");
-                ensure!(asked.answered < done, "a signature appeared after the stop was done");
+                ensure!(
+                    asked.sent < acknowledged,
+                    "a signature began {:?} after the acknowledgement",
+                    asked.sent - acknowledged
+                );
+                ensure!(
+                    asked.answered < done,
+                    "a signature appeared {:?} after the stop was done",
+                    asked.answered - done
+                );
             }
         }
     }

@@ -29,7 +29,7 @@ use warifu_agent::{FolderConfig, HolderConfig};
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
-use warifu_testkit::http;
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, http};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::{READY, Running, patient};
@@ -93,7 +93,7 @@ impl Agent {
         let state = self.config.with_file_name("state");
         std::fs::set_permissions(&state, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
         *self = Self::start(&self.config.clone(), None)?;
-        ensure!(std::os::unix::fs::MetadataExt::mode(&state.metadata()?) & 0o077 == 0, "others can reach the state");
+        ensure_eq!(std::os::unix::fs::MetadataExt::mode(&state.metadata()?) & 0o077, 0, "others can reach the state");
         Ok(())
     }
 
@@ -265,15 +265,17 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     // The second doctor types the PIN: wrong twice, with one try for each, and a page that is sent again tries nothing.
     let pin = std::fs::read_to_string(&second.pin_file)?;
     let wrong = if pin == "0000" { "1111" } else { "0000" };
-    ensure!(agent.type_pin("dr-2", wrong)?.1.contains("残り2回です。"), "the first wrong PIN");
-    ensure!(agent.type_pin("dr-2", wrong)?.1.contains("残り1回です。"), "the second");
-    ensure!(
-        agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1.contains("暗証番号は送信されていません"),
+    ensure_contains!(agent.type_pin("dr-2", wrong)?.1, "残り2回です。", "the first wrong PIN");
+    ensure_contains!(agent.type_pin("dr-2", wrong)?.1, "残り1回です。", "the second");
+    ensure_contains!(
+        agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1,
+        "暗証番号は送信されていません",
         "a form that is not good"
     );
-    ensure!(agent.type_pin("dr-2", &pin)?.1.contains("ログインしました"), "the right one");
-    ensure!(
-        agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1.contains("ログインしました"),
+    ensure_contains!(agent.type_pin("dr-2", &pin)?.1, "ログインしました", "the right one");
+    ensure_contains!(
+        agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1,
+        "ログインしました",
         "a double click"
     );
 
@@ -282,7 +284,8 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     let document_of_one = signed(&one)?;
     ensure!(document_of_one != signed(&two)?);
     let anchors = vec![Certificate::parse(run.cluster.hpki.certificate_der())?];
-    ensure!(verify(&document_of_one, &VerifyOptions { anchors, at: None }).valid);
+    let report = verify(&document_of_one, &VerifyOptions { anchors, at: None });
+    ensure!(report.valid, "{report}");
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one);
     let mut other = document("dr-1", "visit-1");
     other["csv"] = json!(BASE64.encode("SJ1\n1,2\n"));
@@ -355,7 +358,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     let (locked, open) = (login("dr-2", &back)?, login("dr-1", &back)?);
     ensure!(locked.contains("カードがロックされています。") && !locked.contains("name=\"pin\""), "{locked}");
     ensure!(open.matches(&format!("name=\"return\" value=\"{back}\"")).count() == 2, "{open}");
-    ensure!(!login("dr-1", "https://evil.example/")?.contains("evil"), "another page is no way back");
+    ensure_lacks!(login("dr-1", "https://evil.example/")?, "evil", "another page is no way back");
 
     // The same doctor at a second machine.
     let terminal = warifu_client::keys::TerminalKey::generate(warifu_client::keys::KeyKind::Ed25519)?;
@@ -382,9 +385,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
         wait_for("the refusal", || folder.join("res/visit-7.refused.csv").exists().then_some(()))?;
         ensure!(slow.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
         must_fail_with(&slow.log_in("dr-1")?, "clock-wrong", "same")?;
-        ensure!(
-            slow.log_in("dr-1")?.1["detail"].as_str().is_some_and(|detail| detail.contains("behind the nodes' clocks"))
-        );
+        ensure_contains!(slow.log_in("dr-1")?.1["detail"].to_string(), "behind the nodes' clocks");
     }
     Ok(())
 }
@@ -471,10 +472,8 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     let refused = sign("bad.csv", "bad.xml", &[])?;
     let output = String::from_utf8_lossy(&refused.stderr);
     ensure!(refused.status.code() == Some(1) && output.contains("UTF-8") && output.contains("文字コード"), "{output}");
-    ensure!(
-        !file("bad.xml").exists() && sign("in.csv", "out.xml", &[])?.status.code() == Some(1),
-        "nothing is replaced"
-    );
+    ensure!(!file("bad.xml").exists(), "nothing is replaced");
+    ensure_eq!(sign("in.csv", "out.xml", &[])?.status.code(), Some(1), "nothing is replaced");
     ensure!(sign("in.csv", "x.xml", &["--session", "session.json"])?.status.code() == Some(2));
     let mut full = Command::new("sh");
     full.args([
@@ -511,7 +510,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     wait_for("nothing is left to sign", || is_empty().then_some(()))?;
     let refusal: Value = serde_json::from_slice(&std::fs::read(folder.join("res/broken.err.json"))?)?;
     ensure!(refusal["code"] == "csv-empty", "{refusal}");
-    ensure!(std::fs::read_to_string(folder.join("res/long.err.json"))?.contains("csv-too-large"), "a long file");
+    ensure_contains!(std::fs::read_to_string(folder.join("res/long.err.json"))?, "csv-too-large", "a long file");
 
     // Unauthorized and malformed requests.
     let number = agent.next_number("dr-1")?;
@@ -573,8 +572,9 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     std::fs::create_dir_all(&unreadable)?;
     std::fs::write(unreadable.join("broken.json"), "{}")?;
     let lonely = Agent::start_with(&lonely, "lonely-state", None)?;
-    ensure!(
-        std::fs::read_to_string(config.with_file_name("lonely.log"))?.contains("skipping an unreadable session file")
+    ensure_contains!(
+        std::fs::read_to_string(config.with_file_name("lonely.log"))?,
+        "skipping an unreadable session file"
     );
     let (_, output) = lonely.call("GET", "/v1/status", &Value::Null)?;
     ensure!(
@@ -676,10 +676,8 @@ async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) ->
         ensure!(status.success(), "{language}: {output}");
         documents.insert(std::fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }
-    ensure!(
-        documents.len() == 1 && documents.iter().all(|document| document.starts_with(b"<?xml")),
-        "one document for all"
-    );
+    ensure_eq!(documents.len(), 1, "one document for all");
+    ensure!(documents.iter().all(|document| document.starts_with(b"<?xml")), "one document for all");
     Ok(())
 }
 

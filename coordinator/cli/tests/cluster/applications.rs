@@ -23,7 +23,7 @@ use warifu_desk::applications::Anchors;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
 use warifu_registrar::Config;
-use warifu_testkit::{eventually, http, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
 
@@ -247,7 +247,10 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
     reload(&format!("log.filter = '=loud='\n{demoted}"), "the configuration is invalid").await?;
     office.desk.key_terms().await?;
     reload(&demoted.replace("keep_years = 10", "keep_years = 11"), "restart the registrar").await?;
-    ensure!(office.desk.key_terms().await.is_err_and(|error| error.to_string().contains("wrong-role")));
+    ensure_contains!(
+        office.desk.key_terms().await.err().context("the desk is still served")?.to_string(),
+        "wrong-role"
+    );
 
     fs::remove_file(office.files.directory.join("signature.crl"))?;
     // SQLite cannot create its journal where a directory is.
@@ -256,7 +259,7 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
     for reason in ["cannot be reached", "signature.crl", "store failed"] {
         shows("/readyz", 503, reason).await?;
     }
-    ensure!(fs::read_to_string(&log)?.contains("the registrar is not ready"));
+    ensure_contains!(fs::read_to_string(&log)?, "the registrar is not ready");
     shows("/healthz", 200, "ok").await?;
     warifu_testkit::must_signal("TERM", process);
     ensure!(office.process.as_mut().context("it runs")?.wait()?.success());
@@ -286,7 +289,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
         "cms -sign -binary -in application.json -signer signature.pem -passin file:password -outform DER -out b.p7s";
     ensure!(Command::new("openssl").args(sign.split(' ')).current_dir(office.path("b")).status()?.success());
     let submit = "registrar submit b/b.p7s --application b/application.json";
-    ensure!(office.json(submit)? == office.json(submit)?, "the same application twice is one");
+    ensure_eq!(office.json(submit)?, office.json(submit)?, "the same application twice is one");
 
     let doubtful = apply_at_the_agent(&office).await?;
     refusals(&office).await?;
@@ -299,10 +302,10 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     )?;
     ensure!(office.signs(SECURITY_OFFICERS[0], &format!("accept {doubtful} --checked seen"))? == 1);
     let refuse = |officer| office.json(&office.by(officer, &format!("refuse {doubtful} --reason not-hers")));
-    ensure!(refuse(OPERATORS[0]).is_err_and(|error| error.to_string().contains("an order for it is in the inbox")));
+    ensure_matches!(refuse(OPERATORS[0]), Err(error) if error.to_string().contains("an order for it is in the inbox"));
     let refused = refuse(SECURITY_OFFICERS[1])?;
     ensure!(refused["orders"][0]["state"].to_string().contains("declined"), "{refused}");
-    ensure!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")? == "not-hers");
+    ensure_eq!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")?, "not-hers");
     let orders = office.signs(SECURITY_OFFICERS[0], "continue")?;
     ensure!(orders == 0, "a repetition has written {orders} orders");
     let shown = Ended::of(&mut office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run")))?;
@@ -328,11 +331,12 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     let cluster = &office.run.cluster;
     let mut session = first.log_in(cluster, &office.path("a/session.json"), KeyKind::Ed25519, 10).await?;
     let signed = session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?;
-    ensure!(signed.certificate.hc_roles()? == ["Dentist"] && signed.certificate.key().kind() == "RSA");
+    ensure_eq!(signed.certificate.hc_roles()?, ["Dentist"]);
+    ensure_eq!(signed.certificate.key().kind(), "RSA");
     let client = cluster.client(LocalCluster::CLIENT_CA, Duration::from_secs(15))?;
     let history = serde_json::to_string(&client.history(first.credential).await?)?;
     ensure!(history.contains(&format!("application {id} (jpki signature; licence: register)")), "{history}");
-    ensure!(client.credentials(None, 100).await?.credentials.len() == 2, "no refused application has a key");
+    ensure_eq!(client.credentials(None, 100).await?.credentials.len(), 2, "no refused application has a key");
 
     // One holder adds a card, and the other renews.
     office.card("d", NAME, 1)?;
@@ -382,7 +386,7 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     fs::rename(signature.with_extension("away"), &signature)?;
     let response = post("SIGN1234")?;
     let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
-    ensure!(http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?.contains("waiting for review"));
+    ensure_contains!(http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?, "waiting for review");
     Ok(id.to_owned())
 }
 
@@ -394,12 +398,12 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     let portal = client(LocalCluster::CLIENT_CLINIC)?;
     let code = |outcome: Result<Value, warifu_api::ApiError>| Some(outcome.err()?.problem()?.code().to_owned());
     let huge = json!({ "cms": "A".repeat(10 << 20) });
-    ensure!(code(portal.post("/v1/applications", &huge).await).as_deref() == Some("too-large"));
-    ensure!(code(portal.post("/v1/applications", &json!([])).await).as_deref() == Some("malformed"));
-    ensure!(code(portal.get("/v1/dossiers").await).as_deref() == Some("wrong-role"));
+    ensure_eq!(code(portal.post("/v1/applications", &huge).await).as_deref(), Some("too-large"));
+    ensure_eq!(code(portal.post("/v1/applications", &json!([])).await).as_deref(), Some("malformed"));
+    ensure_eq!(code(portal.get("/v1/dossiers").await).as_deref(), Some("wrong-role"));
     let many = json!({ "applications": vec!["0".repeat(64); warifu_application::ORIGINALS_MAX + 1] });
-    ensure!(code(portal.post("/v1/originals", &many).await).as_deref() == Some("wrong-role"));
-    ensure!(code(client(LocalCluster::CLIENT_CA)?.post("/v1/originals", &many).await).as_deref() == Some("malformed"));
+    ensure_eq!(code(portal.post("/v1/originals", &many).await).as_deref(), Some("wrong-role"));
+    ensure_eq!(code(client(LocalCluster::CLIENT_CA)?.post("/v1/originals", &many).await).as_deref(), Some("malformed"));
     ensure!(portal.get::<Value>("/openapi.json").await?["paths"]["/v1/applications"].is_object());
     ensure!(client(LocalCluster::CLIENT_PHARMACY)?.get::<Value>("/openapi.json").await.is_err(), "an unknown client");
     let id = office.desk.dossiers(&[Stage::Review]).await?[0].id();
@@ -409,7 +413,7 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     });
     let forged = json!({ "decision": decision, "signature": Blob(vec![1; 64]) });
     let outcome = client(LocalCluster::CLIENT_CA)?.post("/v1/decisions", &forged).await;
-    ensure!(code(outcome).as_deref() == Some("decision-unauthorized"));
+    ensure_eq!(code(outcome).as_deref(), Some("decision-unauthorized"));
     Ok(())
 }
 
@@ -455,8 +459,8 @@ fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
             .arg(directory);
         Ended::of(&mut grep)
     };
-    ensure!(hits(&office.path("export"))?.out.contains(".cms"), "the search finds the address where it is");
-    ensure!(hits(&office.path("a"))?.out.contains("card.signature.json"), "and in base64");
+    ensure_contains!(hits(&office.path("export"))?.out, ".cms", "the search finds the address where it is");
+    ensure_contains!(hits(&office.path("a"))?.out, "card.signature.json", "and in base64");
     let Ended { code, out, err } = hits(cluster.directory())?;
     ensure!(code == Some(1), "{out}{err}");
     Ok(())

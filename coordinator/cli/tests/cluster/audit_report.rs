@@ -9,7 +9,7 @@ use warifu_document::sample;
 use warifu_protocol::{DocumentKind, Note, OrderCommand, Sha256};
 use warifu_report::facts::{EndingKind, Facts, IncidentKind, KeyOrigin};
 use warifu_report::{SignedReport, Status, Verdict, verify};
-use warifu_testkit::{node, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
 
 use crate::cluster::Running;
@@ -32,8 +32,9 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
     let not_met = with_status(&signed, Status::NotMet);
     ensure!(not_met == "K4 K5 A1 A3", "stores need no consent, but a backup is no defect: {not_met}");
-    ensure!(signed.to_html().contains("Replacing a store needs no consent of sites"));
-    ensure!(!signed.to_html().contains(NAME) && signed.to_html().contains("=SUM(1) &lt;b&gt;"));
+    ensure_contains!(signed.to_html(), "Replacing a store needs no consent of sites");
+    ensure_lacks!(signed.to_html(), NAME);
+    ensure_contains!(signed.to_html(), "=SUM(1) &lt;b&gt;");
     for (code, officer, words, expected) in [
         (1, 2, "--from today --to today", "exists"),
         (2, 2, "--from today --to yesterday --out other.html", "is empty"),
@@ -141,12 +142,13 @@ fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
     }
     attest(1, 3, "ca")?.err_has("custodian must sign before")?;
     attest(0, 2, "custodian")?;
-    ensure!(verdict()? == Verdict::Incomplete);
+    ensure_eq!(verdict()?, Verdict::Incomplete);
     attest(1, 2, "ca")?.err_has("another officer")?;
 
     let page = fs::read_to_string(desk.path("report.html"))?;
     fs::write(desk.path("report.html"), page.replacen("✗ Not met", "✓ Met", 1))?;
-    ensure!(attest(1, 3, "ca")?.err.contains("was edited") && verdict()? == Verdict::Refuted);
+    attest(1, 3, "ca")?.err_has("was edited")?;
+    ensure_eq!(verdict()?, Verdict::Refuted);
     fs::write(desk.path("report.html"), page)?;
     attest(0, 3, "ca")?;
     Ok(())

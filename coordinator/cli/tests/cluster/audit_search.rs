@@ -19,7 +19,7 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, SubjectFields};
-use warifu_testkit::node;
+use warifu_testkit::{ensure_eq, ensure_matches, node};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
 
 use crate::cluster::commands::{Desk, Ended};
@@ -199,9 +199,9 @@ async fn a_call_is_answered_once(run: &mut Running) -> anyhow::Result<()> {
     };
     let call = sign([(node(1), challenge)].into())?;
     let unsigned = SignedCall { grant: SignedGrant { signature: Blob::default(), ..grant.clone() }, ..call.clone() };
-    ensure!(matches!(ask(&unsigned).await?, Err(AuditRefusal::Refused(_))));
-    ensure!(ask(&call).await?.is_ok());
-    ensure!(ask(&call).await? == Err(AuditRefusal::Replayed));
+    ensure_matches!(ask(&unsigned).await?, Err(AuditRefusal::Refused(_)));
+    ensure_matches!(ask(&call).await?, Ok(_));
+    ensure_eq!(ask(&call).await?, Err(AuditRefusal::Replayed));
     run.cluster.stop_node(node(1));
     run.cluster.revive(READY).await?;
     let replayed = ask(&call).await?;

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_protocol::NodeId;
-use warifu_testkit::eventually;
+use warifu_testkit::{ensure_eq, eventually};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::Running;
@@ -185,7 +185,7 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
     desk.approved(1, &["session", "close", &session, "--no-wait"])?;
     let suspended = desk.approved(1, &["credential", "suspend", &credential, "--no-wait"])?;
     ensure!(suspended["submitted"]["stop"]["state"] == "draining", "{suspended}");
-    ensure!(desk.json(&["credential", "show", &credential])?["credential"]["state"] == "suspended");
+    ensure_eq!(desk.json(&["credential", "show", &credential])?["credential"]["state"], "suspended");
     let one = desk.run.cluster.officers.files[0].display().to_string();
     let passphrase = desk.run.cluster.officers.passphrase_file.display().to_string();
     let refused = desk.ends(
@@ -266,7 +266,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     ensure!(cluster["policy"]["session_signatures_max"] == 77, "{cluster}");
     let shown = desk.json(&["policy", "show", "--roster", "roster.json"])?;
     ensure!(shown["session_signatures_max"] == 77 && shown["destroy_after_revocation_millis"] == 0, "{shown}");
-    ensure!(desk.json(&["policy", "show"])?["session_signatures_max"] == 2000, "the genesis alone says what it said");
+    ensure_eq!(desk.json(&["policy", "show"])?["session_signatures_max"], 2000, "the genesis alone says what it said");
 
     let ca = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
     std::fs::write(desk.path("new-ca.pem"), pem::encode(&pem::Pem::new("CERTIFICATE", ca.certificate_der())))?;

@@ -72,10 +72,8 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
             let report = verify(signed.xml.as_bytes(), &trusted);
             ensure!(report.valid, "{report}");
         }
-        ensure!(
-            without_value(one).is_some() && without_value(one) == without_value(other),
-            "one request, two documents"
-        );
+        ensure!(without_value(one).is_some(), "the document has no signature value");
+        ensure!(without_value(one) == without_value(other), "one request, two documents");
         anyhow::Ok(())
     };
 

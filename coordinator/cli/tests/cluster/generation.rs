@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, OrderCommand};
-use warifu_testkit::{eventually, node, until};
+use warifu_testkit::{ensure_contains, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use super::commands::{Desk, Ended, words};
@@ -93,8 +93,9 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     desk.ends(3, &words("credential csr dr-1"))?.err_has("proof of origin")?;
     desk.ends(0, &words("credential show dr-1"))?.out_has("NOT VERIFIED")?;
     desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
-    ensure!(
-        fs::read_to_string(desk.path("report.html"))?.contains("Of 2 RSA keys that are recorded as generated, 1 have")
+    ensure_contains!(
+        fs::read_to_string(desk.path("report.html"))?,
+        "Of 2 RSA keys that are recorded as generated, 1 have"
     );
     fs::write(&files[1], &proof)?;
     run.cluster.stop_node(node(3));

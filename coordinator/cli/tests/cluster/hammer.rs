@@ -17,6 +17,8 @@ use warifu_trial::cluster::OpenSession;
 
 /// Rest between two documents of one platform: some are always under way, and the machine has room for the nodes.
 const REST: Duration = Duration::from_millis(60);
+/// How far ahead of the nodes' clocks an RSA request's signing time may be, with a second to spare.
+pub(crate) const RSA_AHEAD_MILLIS: u64 = 9_000;
 
 /// A session that anybody who has it may sign in, under numbers that nobody uses twice.
 pub(crate) struct SharedSession {
@@ -62,8 +64,7 @@ impl SharedSession {
     /// A request under the next number, as a coordinator sees it, with a signing time that nodes take for as long as
     /// they can.
     pub(crate) fn lasting_request(&self, algorithm: KeyAlgorithm) -> Result<SignedRequest, TerminalError> {
-        // As far ahead of the nodes' clocks as a signing time may be, with a second to spare.
-        let ahead_millis = if algorithm == KeyAlgorithm::Rsa { 9_000 } else { 29_000 };
+        let ahead_millis = if algorithm == KeyAlgorithm::Rsa { RSA_AHEAD_MILLIS } else { 29_000 };
         Ok(self.prepare(warifu_client::clock::now().plus(ahead_millis))?.request)
     }
 }

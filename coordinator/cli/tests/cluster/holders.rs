@@ -7,6 +7,7 @@ use warifu_document::sample;
 use warifu_pki::verify_csr;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
 use warifu_protocol::{DocumentKind, OrderCommand};
+use warifu_testkit::{ensure_contains, ensure_eq};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::commands::{Desk, Ended};
@@ -124,7 +125,7 @@ async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed(
 
     // Long after the key was certified, for two holders at once.
     desk.json(&["credential", "csr", &id, &other.credential.to_string(), "--out", "renewals"])?;
-    ensure!(name_in(&format!("renewals/{id}.csr"))? == "TRIAL doctor");
+    ensure_eq!(name_in(&format!("renewals/{id}.csr"))?, "TRIAL doctor");
     let again = desk.ends(1, &["credential", "csr", &id, "--out", "renewals"])?;
     ensure!(again.err.contains("exists"), "the request of last time is not written over: {}", again.err);
 
@@ -139,13 +140,14 @@ async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed(
     desk.json(&["officer", "submit", "--order", "rename.json"])?;
     // At once: sites that the log has not reached yet render the old name, and are not to be taken for liars.
     desk.json(&["credential", "csr", &id, "--out", "renamed.csr"])?;
-    ensure!(name_in("renamed.csr")? == "TRIAL Yakuzai");
-    ensure!(
-        signer(&mut session, 1).await?.contains("TRIAL doctor"),
+    ensure_eq!(name_in("renamed.csr")?, "TRIAL Yakuzai");
+    ensure_contains!(
+        signer(&mut session, 1).await?,
+        "TRIAL doctor",
         "the certificate under the old name goes on being good"
     );
     run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
-    ensure!(signer(&mut session, 2).await?.contains("TRIAL Yakuzai"), "the same session, under the new name");
+    ensure_contains!(signer(&mut session, 2).await?, "TRIAL Yakuzai", "the same session, under the new name");
 
     let details = desk.json(&["credential", "show", &id])?;
     let renamed =

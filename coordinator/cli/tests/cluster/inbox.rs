@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use warifu_protocol::NodeId;
-use warifu_testkit::{eventually, node, until};
+use warifu_testkit::{ensure_eq, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
@@ -112,7 +112,7 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
 
     let (desk, address) = (Desk { run: &run }, &run.cluster.genesis().body().nodes[2].address);
     eventually(async || {
-        ensure!(desk.json(&["status"])?["consent_rule"]["holds"] == true);
+        ensure_eq!(desk.json(&["status"])?["consent_rule"]["holds"], true);
         Ok(())
     })
     .await?;
@@ -201,7 +201,8 @@ fn make_rsa_keys(desk: &Desk<'_>) -> anyhow::Result<String> {
     })?;
     let approved = desk.reaches(&reference, "dealing")?;
     ensure!(approved["approved_by"].as_array().is_some_and(|names| names.len() == 2), "{approved}");
-    ensure!(deals("security-1")?["orders"] == json!([]) && desk.credential_of("dr-1").is_err());
+    ensure_eq!(deals("security-1")?["orders"], json!([]));
+    ensure!(desk.credential_of("dr-1").is_err());
     let dealt = deals(SUCCESSOR)?;
     ensure!(is_in(&dealt["orders"][0], "done"), "{dealt}");
     let view = desk.credential_of("dr-2")?;

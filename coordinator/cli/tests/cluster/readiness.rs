@@ -7,14 +7,14 @@ use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
-use warifu_testkit::{http, until};
+use warifu_testkit::{ensure_eq, http, until, until_some};
 
 use crate::cluster::commands::{Desk, until_all_applied};
 use crate::cluster::{Running, running};
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
-/// Until a short list is stale: longer than it takes to bring it in.
-const SHORT_MILLIS: u64 = 8_000;
+/// The lifetimes of a CRL that is to go stale. One that expires on its way is rightly refused, so the next gets longer.
+const SHORT_MILLIS: [u64; 3] = [2_000, 8_000, 32_000];
 /// The deadline for a change to be reported on a busy machine.
 const TOLD: Duration = Duration::from_secs(60);
 
@@ -61,13 +61,12 @@ async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow
     let mut run = running().await?;
     let process = run.cluster.coordinator_process(0).context("it runs")?;
     warifu_testkit::must_signal("HUP", process);
-    let started = Instant::now();
     let log = run.cluster.coordinator_directory(0).context("a coordinator")?.join("log");
-    while !std::fs::read_to_string(&log)?.contains("reloaded the HTTPS certificate") {
+    until_some("the certificate is reloaded", async || {
         run.cluster.check_processes()?;
-        ensure!(started.elapsed() < TOLD, "nothing was read again");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        Ok(std::fs::read_to_string(&log)?.contains("reloaded the HTTPS certificate").then_some(()))
+    })
+    .await?;
     let path = log.with_file_name("config.toml");
     let config = std::fs::read_to_string(&path)?;
     let address = toml::from_str::<toml::Table>(&config)?["metrics"].as_str().context("an address")?.parse()?;
@@ -98,7 +97,7 @@ async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> 
         }
     };
     until_all_say(&run, true, &[]).await?;
-    ensure!(signs(1).await? == "signed");
+    ensure_eq!(signs(1).await?, "signed");
 
     let bring = async |run: &Running, number: u64, millis: u64| -> anyhow::Result<()> {
         let now = warifu_client::clock::now();
@@ -106,20 +105,26 @@ async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> 
         run.cluster.order(warifu_desk::crl::crl_command(&list, None)?, Some(&list)).await?;
         Ok(())
     };
-    bring(&run, 2, SHORT_MILLIS).await?;
-    tokio::time::sleep(Duration::from_millis(SHORT_MILLIS)).await;
+    let mut brought = Ok(());
+    for millis in SHORT_MILLIS {
+        brought = bring(&run, 2, millis).await;
+        if !brought.as_ref().is_err_and(|error| format!("{error:#}").contains("the CRL expired")) {
+            break;
+        }
+    }
+    brought?;
     until_all_say(&run, false, &["has been stale since", "LOGINS ARE NOT POSSIBLE"]).await?;
-    ensure!(signs(2).await? == "crl-stale");
+    ensure_eq!(signs(2).await?, "crl-stale");
     bring(&run, 3, DAY_MILLIS).await?;
     until_all_applied(&run.cluster).await?;
     until_all_say(&run, true, &[]).await?;
-    ensure!(signs(3).await? == "signed");
+    ensure_eq!(signs(3).await?, "signed");
 
     for number in [2, 3] {
         run.cluster.kill_node(NodeId::new(number).context("a node id")?);
     }
     until_all_say(&run, false, &["a signature needs 2", "node 3 does not respond"]).await?;
-    ensure!(signs(4).await? == "signers-unavailable");
+    ensure_eq!(signs(4).await?, "signers-unavailable");
     run.cluster.stop();
     Ok(())
 }

@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_agent::AgentConfig;
+use warifu_testkit::ensure_eq;
 use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
 
 const WARIFU: &str = env!("CARGO_BIN_EXE_warifu");
@@ -51,7 +52,9 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     };
     let before = keys()?;
     let again: Value = setup(here, "--trial --out trial --json", 0)?.parse()?;
-    ensure!(again["cluster"] == first["cluster"] && again["written"] == serde_json::json!([]) && keys()? == before);
+    ensure_eq!(again["cluster"], first["cluster"]);
+    ensure_eq!(again["written"], serde_json::json!([]));
+    ensure!(keys()? == before);
     let error = setup(here, "sign-sample trial --wait 0", 3)?;
     ensure!(error.contains("start its daemons"), "{error}");
 
@@ -69,7 +72,8 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     ensure!(sample["suite"] == "rsa-2048", "{sample}");
     let signed = fs::read(trial.join("doctor/prescription.xml"))?;
     let repeated: Value = setup(here, "sign-sample trial --json", 0)?.parse()?;
-    ensure!(repeated == sample && fs::read(trial.join("doctor/prescription.xml"))? != signed);
+    ensure!(repeated == sample);
+    ensure!(fs::read(trial.join("doctor/prescription.xml"))? != signed);
 
     let agent = AgentConfig::load(&trial.join("doctor/agent.toml"))?;
     let files = [agent.terminal_key, agent.genesis, agent.coordinators.key, agent.holders[0].card.clone()];

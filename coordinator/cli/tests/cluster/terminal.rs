@@ -9,6 +9,7 @@ use warifu_client::keys::TerminalKey;
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
+use warifu_testkit::ensure_eq;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::Running;
@@ -105,12 +106,12 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     );
     let signed = terminal.json(&[sign_to("signed.xml").as_slice(), &["--roster", "roster.json"]].concat())?;
     ensure!(signed["seq"] == 1, "the number is not lost: {signed}");
-    ensure!(terminal.json(&sign_to("again.xml"))?["seq"] == 2, "the session knows the CA from then on");
+    ensure_eq!(terminal.json(&sign_to("again.xml"))?["seq"], 2, "the session knows the CA from then on");
     terminal.json(&["logout", "--session", "session.json"])?;
 
     let opened = terminal.log_in(&doctor, &["--roster", "roster.json"])?;
     ensure!(opened["max_signatures"] == 77, "as many as the policy allows by now: {opened}");
-    ensure!(terminal.json(&sign_to("later.xml"))?["seq"] == 1, "the session knows the CA from its login");
+    ensure_eq!(terminal.json(&sign_to("later.xml"))?["seq"], 1, "the session knows the CA from its login");
     terminal.json(&["logout", "--session", "session.json"])?;
     Ok(())
 }
@@ -139,7 +140,7 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     // Signed by the cluster, and then it cannot be put where it was to go.
     let unkept = Ended::of(&mut terminal.command(&sign_to(&"s".repeat(FILE_NAME_BYTES_MAX + 1))))?;
     ensure!(unkept.code == Some(1) && unkept.out.contains("Request 1, sent at"), "{}{}", unkept.out, unkept.err);
-    ensure!(terminal.session()?["pending"] == json!([pending]), "it is not known to be signed");
+    ensure_eq!(terminal.session()?["pending"], json!([pending]), "it is not known to be signed");
     let signed = terminal.json(&sign_to("signed.xml"))?;
     ensure!(
         signed["seq"] == 1 && signed["signing_time"] == pending["request"]["signing_time"],
@@ -150,17 +151,16 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     ensure!(report.valid, "{report}");
 
     let session = terminal.session()?;
-    ensure!(
-        session["next_seq"] == 2 && session["pending"] == json!([]),
-        "one number is used, and nothing is pending: {session}"
-    );
+    ensure_eq!(session["next_seq"], 2, "one number is used");
+    ensure_eq!(session["pending"], json!([]));
     run.cluster.write_trust_anchor(&run.directory.path().join("ca.pem"))?;
     let over = |ca| [sign_to("again.xml").as_slice(), &["--intermediate", ca]].concat();
     let unread = Ended::of(&mut terminal.command(&over("prescription.xml")))?;
     ensure!(unread.code == Some(1) && unread.err.contains("neither DER nor PEM"), "{}", unread.err);
-    ensure!(terminal.session()?["next_seq"] == 2, "no number is spent on it");
-    ensure!(
-        terminal.json(&over("ca.pem"))?["seq"] == 2,
+    ensure_eq!(terminal.session()?["next_seq"], 2, "no number is spent on it");
+    ensure_eq!(
+        terminal.json(&over("ca.pem"))?["seq"],
+        2,
         "a document with its answer may be signed again, as another one"
     );
     terminal.json(&["logout", "--session", "session.json"])?;

@@ -17,8 +17,8 @@ use crate::cluster::{ALONE, READY, Running};
 
 /// More documents than the load comes to while five sites are upgraded.
 const SIGNATURES: u32 = 10_000;
-/// How long a node that cannot go on is watched: it stays up and signs nothing.
-const WATCHED: Duration = Duration::from_secs(3);
+/// Documents that are signed beside a node that cannot go on: it stays up and signs none of them.
+const WATCHED: usize = 30;
 
 /// The environment of the program of the next version.
 fn next() -> Vec<(OsString, OsString)> {
@@ -75,17 +75,17 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     let reasons = async || run.cluster.node_status(node(4)).await.map(|told| told.reasons).unwrap_or_default();
     let says_so = |reason: &String| reason.contains(&says) && reason.contains(&knows);
     until("the older program says what it lacks", async || Ok(reasons().await.iter().any(says_so))).await?;
-    // What was proposed before all knew more is still of the older version.
-    tokio::time::sleep(WATCHED).await;
-    let told = run.cluster.node_status(node(4)).await.context("it stays up")?;
+    // It may still apply what was proposed under the older version, but not these entries.
     write(&run.cluster, &colleague, "without-it.json").await?;
-    tokio::time::sleep(WATCHED).await;
+    let mut logged = 0;
+    for id in [1, 2, 3, 5].map(node) {
+        logged = logged.max(run.cluster.node_status(id).await.context("the others respond")?.applied);
+    }
+    load.sign_on(WATCHED).await?;
     run.cluster.check_node(node(4))?;
     let later = run.cluster.node_status(node(4)).await.context("it stays up")?;
     assert_eq!((later.confirmed, later.shares_given), (false, 0), "{later:?}");
-    assert_eq!(later.applied, told.applied, "it follows the log no further");
-    let others = run.cluster.node_status(node(1)).await.context("node 1 answers")?;
-    assert!(others.applied > later.applied, "the others go on: {others:?}, {later:?}");
+    assert!(later.applied < logged, "it has followed the others to {logged}: {later:?}");
     let log = std::fs::read_to_string(run.cluster.node_directory(node(4)).join("log"))?;
     let warned = log.lines().filter(|line| line.contains("uses an unsupported protocol version")).count();
     assert!((1..=60).contains(&warned), "newer peers are named once for each connection, not {warned} times");

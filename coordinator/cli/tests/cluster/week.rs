@@ -12,6 +12,7 @@ use warifu_client::clock::now;
 use warifu_client::files::read_der;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
+use warifu_testkit::ensure_matches;
 use warifu_trial::cluster::{Holder, LocalCluster};
 use warifu_trial::pki::signing_validity;
 
@@ -104,7 +105,7 @@ fn find_doctors(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
         ensure!(holders == ["dr-01"], "{text}: {holders:?}");
     }
     ensure!(found(desk, "--state certified --suite rsa --without-card --ends-before 3650d")?.len() == doctors);
-    ensure!(found(desk, "--ends-before 30d")?.is_empty());
+    ensure_matches!(found(desk, "--ends-before 30d")?[..], []);
     let csv = desk.ends(0, &words("credential find --csv"))?.out;
     ensure!(csv.starts_with("\u{feff}holder,kanji,") && csv.contains("\r\ndr-02,'=医療<b>,イリョウ,"), "{csv}");
 
@@ -165,7 +166,7 @@ fn revoke(desk: &Desk<'_>, revoked: usize, waits: bool) -> anyhow::Result<()> {
     fs::write(desk.path("left.csv"), format!("holder,reason\n{rows}"))?;
     must_report(&approved(desk, &[0], "credential revoke --list left.csv --dry-run")?, 0, &vec!["planned"; revoked])?;
     desk.ends(1, &words("credential revoke --list left.csv --report left.csv"))?;
-    ensure!(found(desk, "--state revoked")?.is_empty(), "nothing was revoked so far");
+    ensure_matches!(found(desk, "--state revoked")?[..], [], "nothing was revoked so far");
 
     let (wait, started) = (if waits { "" } else { " --no-wait" }, Instant::now());
     let command = format!("credential revoke --list left.csv --receipts receipts --report report.csv{wait}");

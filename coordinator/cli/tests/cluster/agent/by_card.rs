@@ -4,6 +4,7 @@ use std::fs;
 
 use warifu_agent::AgentConfig;
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_testkit::ensure_contains;
 
 use super::*;
 
@@ -28,17 +29,19 @@ pub(super) async fn at_an_agent(run: &Running, sato: &Holder, colleague: &Holder
     must_fail_with(&agent.sign("sato", "visit-1")?, "login-needed", "login")?;
     fs::copy(&sato.card_file, &reader)?;
     let (pin, host) = (fs::read_to_string(&sato.pin_file)?, format!("host: {}", agent.address));
-    ensure!(
-        agent.type_pin("dr-2", &pin)?.1.contains("このカードは別の方のものです。"),
+    ensure_contains!(
+        agent.type_pin("dr-2", &pin)?.1,
+        "このカードは別の方のものです。",
         "her card under his identifier"
     );
-    ensure!(
-        agent.raw("GET", "/login", &[&host], "")?.1.contains("name=\"holder\" value=\"sato\""),
+    ensure_contains!(
+        agent.raw("GET", "/login", &[&host], "")?.1,
+        "name=\"holder\" value=\"sato\"",
         "the card names her"
     );
-    ensure!(agent.type_pin("sato", &pin)?.1.contains("ログインしました"));
+    ensure_contains!(agent.type_pin("sato", &pin)?.1, "ログインしました");
     let first = signed(&agent.sign("sato", "visit-1")?)?;
-    ensure!(agent.raw("GET", "/openapi.json", &[&host], "")?.1.contains("Warifu agent"));
+    ensure_contains!(agent.raw("GET", "/openapi.json", &[&host], "")?.1, "Warifu agent");
     drop(agent);
 
     // After a restart she is still there. A name that is no longer listed is an identifier, and not his.

@@ -5,6 +5,7 @@ use std::sync::{Arc, mpsc};
 
 use parking_lot::RwLock;
 use warifu_protocol::health::KeyAlgorithm;
+use warifu_testkit::ensure_eq;
 
 use super::hospital::{CLINIC, Hospital, Served, contents, has_secrets};
 use super::*;
@@ -95,7 +96,8 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
     let batch =
         || agent.call("POST /v1/sign-batch", &json!({ "documents": [document("dr-1", "a"), document("dr-1", "b")] }));
     let logout = overtake(&relay, "/v1/status", batch, || agent.call("DELETE /v1/sessions/dr-1", &Value::Null))??;
-    ensure!(logout.0 == 204 && !has_secrets(&agent.file("state")), "the key is back");
+    ensure_eq!(logout.0, 204);
+    ensure!(!has_secrets(&agent.file("state")), "the key is back");
 
     // A session that a start had to skip must not return at the next one.
     agent.call("POST /v1/sessions", &json!({ "holder": "dr-1" }))?;
@@ -103,7 +105,8 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
         warifu_client::files::files_in(&agent.file("state/sessions/of-dr-1"), &["json"])?.pop().context("a session")?;
     fs::set_permissions(file, std::os::unix::fs::PermissionsExt::from_mode(0o644))?;
     agent.restart()?;
-    ensure!(agent.call("DELETE /v1/sessions/dr-1", &Value::Null)?.0 == 204 && !has_secrets(&agent.file("state")));
+    ensure_eq!(agent.call("DELETE /v1/sessions/dr-1", &Value::Null)?.0, 204);
+    ensure!(!has_secrets(&agent.file("state")));
     Ok(())
 }
 

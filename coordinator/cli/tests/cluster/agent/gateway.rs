@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use warifu_client::card::{Card as _, PinState};
 use warifu_client::terminal::close_by_card;
-use warifu_testkit::eventually;
+use warifu_testkit::{ensure_eq, eventually};
 
 use super::hospital::{CLINIC, FROM_EHR, Hospital, PHARMACY, Served, stalling_link, wrong_pin};
 use super::web::Browser;
@@ -142,11 +142,11 @@ fn log_in_step_by_step(hospital: &Hospital, sato: &Holder) -> anyhow::Result<Str
     again.must_say("the PIN was not sent to the card")?;
     let finish = browser.submit(&again, &pin)?.next()?;
     ensure!(hospital.card()?.describe().pin_state != PinState::Tries(2), "a signature shows in the card's tries");
-    ensure!(browser.submit(&again, &pin)?.next()? == finish, "a double click leads on too");
+    ensure_eq!(browser.submit(&again, &pin)?.next()?, finish, "a double click leads on too");
     must_fail_with(&hospital.sign("ehr", "sato", "visit-1")?, "login-needed", "login")?;
-    ensure!(browser.get(&finish)?.next()? == "https://ehr.example/day?x=1");
-    ensure!(browser.get(&page.url)?.next()? == finish, "the Back button leads on");
-    ensure!(browser.get(&finish)?.next()? == "https://ehr.example/day?x=1");
+    ensure_eq!(browser.get(&finish)?.next()?, "https://ehr.example/day?x=1");
+    ensure_eq!(browser.get(&page.url)?.next()?, finish, "the Back button leads on");
+    ensure_eq!(browser.get(&finish)?.next()?, "https://ehr.example/day?x=1");
     Ok(finish)
 }
 
@@ -171,7 +171,7 @@ fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow
         "page-refused",
         "no",
     )?;
-    ensure!(hospital.call("ehr", "GET /v1/sessions/sato", &[], &Value::Null)?.1["signer"]["suite"] == "rsa-2048");
+    ensure_eq!(hospital.call("ehr", "GET /v1/sessions/sato", &[], &Value::Null)?.1["signer"]["suite"], "rsa-2048");
 
     // An application with a client certificate and two facilities.
     let client = |name| Browser::new(&hospital.directory.join("ca.pem"), Some(&run.cluster.identity(name).files));
@@ -243,13 +243,13 @@ fn log_out_by_card(hospital: &Hospital, sato: &Holder, colleague: &Holder) -> an
     };
     let certificate = sato.card()?.certificate()?;
     let card = warifu_protocol::Sha256::new(warifu_protocol::canonical::sha256(&certificate));
-    ensure!(post("/agent/sessions", json!({ "card": card, "facilities": [PHARMACY] }))?["Ok"] == json!([]));
+    ensure_eq!(post("/agent/sessions", json!({ "card": card, "facilities": [PHARMACY] }))?["Ok"], json!([]));
     let listed = post("/agent/sessions", json!({ "card": card, "facilities": [CLINIC] }))?;
     let session = listed["Ok"][0]["session"].as_str().context("her session")?.parse()?;
     let mut closing = json!(close_by_card(session, &mut colleague.card()?, &colleague.pin()?)?);
-    ensure!(post("/agent/closing", closing.clone())?["Err"]["code"] == "card-refused");
+    ensure_eq!(post("/agent/closing", closing.clone())?["Err"]["code"], "card-refused");
     closing["card_certificate"] = json!(BASE64.encode(certificate));
-    ensure!(post("/agent/closing", closing)?["Err"]["code"] == "card-refused");
+    ensure_eq!(post("/agent/closing", closing)?["Err"]["code"], "card-refused");
 
     let pin = hospital.insert(sato)?;
     let page = browser.get(&url)?;

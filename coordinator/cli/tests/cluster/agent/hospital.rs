@@ -5,6 +5,7 @@ use std::net::TcpListener;
 
 use rustix::process::{Pid, Signal, kill_process};
 use warifu_client::card::{Card as _, Pin, PinState, SoftwareCard};
+use warifu_testkit::ensure_eq;
 
 use super::web::{Browser, Page};
 use super::*;
@@ -174,7 +175,7 @@ impl Hospital {
         let before = self.card()?.describe().pin_state;
         ensure!(before == PinState::Tries(2), "{before}");
         steps()?;
-        ensure!(self.card()?.describe().pin_state == before, "the card was asked to sign");
+        ensure_eq!(self.card()?.describe().pin_state, before, "the card was asked to sign");
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use warifu_agent::{AgentConfig, RegistrarConfig};
 use warifu_client::card::{CardChoice, Pin};
-use warifu_testkit::{must_pass, this_test};
+use warifu_testkit::{ensure_eq, ensure_matches, must_pass, this_test};
 use warifu_trial::cluster::TrialRegistrar;
 
 use super::hospital::{Hospital, Served};
@@ -33,7 +33,7 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     for name in ["hers", "other"] {
         let mut new = Command::new(format!("{CARDS}/new-card"));
         new.arg(desk.path(name)).arg(run.cluster.directory()).args(["試験 花子", "1985-04-12"]).env("WARIFU", program);
-        ensure!(new.output()?.status.success());
+        ensure_matches!(new.output()?, output if output.status.success());
     }
     let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
     let settings = hospital.directory.join("agent.toml");
@@ -65,9 +65,8 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     let (hers, both) = (insert(&desk, "hers", "--reader 1")?, "passed passed passed passed not_checked not_checked");
     check(&desk, "--card mnc", both)?;
     ensure!(!desk.path("hers/auth.tries").exists(), "a check tries no PIN");
-    let said = desk.ends(1, &words("card show --card mnc"))?.err;
-    ensure!(said.contains("--reader"), "{said}");
-    ensure!(desk.json(&words("card show --card mnc --reader 01"))?["trial"] == false);
+    desk.ends(1, &words("card show --card mnc"))?.err_has("--reader")?;
+    ensure_eq!(desk.json(&words("card show --card mnc --reader 01"))?["trial"], false);
     let mut card = CardChoice { name: "mnc".into(), reader: Some("00 01".to_owned()) }.open(None)?;
     run.cluster
         .bind(run.certified("dr-1", "Medical Doctor").await?, card.as_mut(), &Pin::new("1234".to_owned())?)
@@ -77,7 +76,7 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     page.must_say("take the card off the reader")?;
     let page = browser.submit(&page, "0000")?;
     page.must_say("The PIN is wrong")?;
-    ensure!([tries(&desk, "hers/auth"), tries(&desk, "other/auth")] == ["2", "3"], "only her card gets her PIN");
+    ensure_eq!([tries(&desk, "hers/auth"), tries(&desk, "other/auth")], ["2", "3"], "only her card gets her PIN");
     drop(hers);
     check(&desk, "--reader 01", "passed passed failed not_checked not_checked")?;
     let _pulled = insert(&desk, "hers", "--reader 1 --pull-at-signature")?;
@@ -111,7 +110,8 @@ fn apply(desk: &Desk<'_>, hospital: &Hospital, agent: &Served) -> anyhow::Result
     let fields = "1234&name=試験花子&latin_name=Hanako&licence=physician&number=7&registered=2010-04-20&password=";
     let page = browser.get(&url)?;
     let page = browser.submit(&page, &format!("{fields}trial123"))?;
-    ensure!(page.status == 422 && tries(desk, "other/sign").is_empty(), "a password in small letters is not tried");
+    ensure_eq!(page.status, 422);
+    ensure!(tries(desk, "other/sign").is_empty(), "a password in small letters is not tried");
     let standing = browser.submit(&page, &format!("{fields}TRIAL123"))?.next()?;
     browser.get(&format!("{}{standing}", agent.http()?))?.must_say("Received")
 }

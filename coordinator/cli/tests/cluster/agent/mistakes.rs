@@ -9,7 +9,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::TerminalKey;
 use warifu_protocol::Policy;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_testkit::eventually;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 
 use super::*;
 use crate::cluster::token::{must_run, warifu};
@@ -179,7 +179,8 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     ensure!(signer["common_name"] == "TRIAL dr-1" && signer["suite"] == "rsa-2048", "{session}");
 
     gone("req/early.csv")?;
-    ensure!(folder.join("res/early.xml").exists() && !folder.join("res/early.err.json").exists());
+    ensure!(folder.join("res/early.xml").exists());
+    ensure!(!folder.join("res/early.err.json").exists());
     ensure!(!folder.join("res/slow.xml").exists(), "its writer still has it open");
     writer.write_all(more.as_bytes())?;
     drop(writer);
@@ -188,7 +189,8 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     gone("req/slow.csv")?;
     ensure!(fs::read_to_string(folder.join("res/slow.xml"))?.contains(&BASE64.encode(format!("{first}{more}"))));
     gone("req/early.csv")?;
-    ensure!(folder.join("res/early.err.json").exists() && !folder.join("res/early.xml").exists());
+    ensure!(folder.join("res/early.err.json").exists());
+    ensure!(!folder.join("res/early.xml").exists());
 
     let (page, log) = (shows("All is well")?, fs::read_to_string(agent.config.with_extension("log"))?);
     for told in [&page, &log] {
@@ -203,7 +205,7 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     ensure!(!page.contains("All is well") && page.contains(&*folder.to_string_lossy()), "{page}");
     fs::remove_file(&folder)?;
     shows("All is well")?;
-    ensure!(fs::read_to_string(agent.config.with_extension("log"))?.contains("a folder cannot be used"));
+    ensure_contains!(fs::read_to_string(agent.config.with_extension("log"))?, "a folder cannot be used");
     Ok(())
 }
 
@@ -264,8 +266,8 @@ async fn a_logout_needs_no_network(agent: &mut Agent, link: &Link, run: &Running
     let form = format!("origin: http://{}\r\ncontent-type: application/x-www-form-urlencoded\r\n", agent.address);
     let output = std::io::read_to_string(agent.begin("POST /logout", &form, "holder=dr-1&form=0123")?)?;
     ensure!(output.starts_with("HTTP/1.1 303"), "{output}");
-    ensure!(std::io::read_to_string(under_way)?.contains("login-needed"));
-    ensure!(fs::read_dir(sessions)?.count() == 0, "the key is gone");
+    ensure_contains!(std::io::read_to_string(under_way)?, "login-needed");
+    ensure_eq!(fs::read_dir(sessions)?.count(), 0, "the key is gone");
     agent.kill_and_start()?;
     let desk = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let open = desk.open_sessions(statement.credential).await?;
@@ -315,7 +317,7 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
     ensure!(agent.type_pin("dr-1", &own_pin)?.0 == 403);
     fs::write(&doctor.card_file, &other_card)?;
     agent.must_log_in(&other_pin)?;
-    ensure!(agent.sign("dr-1", "visit")?.1["signer"]["common_name"] == "TRIAL dr-2");
+    ensure_eq!(agent.sign("dr-1", "visit")?.1["signer"]["common_name"], "TRIAL dr-2");
     agent.log_out()
 }
 
@@ -328,7 +330,7 @@ async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() ->
     let colleague = run.holder("dr-2", "Medical Doctor").await?;
     let config = configure(&run, "machine", &run.clinic, &[(&doctor, true), (&colleague, true)])?;
     let ahead = Agent::start(&config, Some(15))?;
-    ensure!(ahead.log_in("dr-2")?.0 == 200, "an Ed25519 key goes by the policy");
+    ensure_eq!(ahead.log_in("dr-2")?.0, 200, "an Ed25519 key goes by the policy");
     ahead.page_when_well().await?;
     must_fail_with(&ahead.log_in("dr-1")?, "clock-wrong", "same")?;
     let mut without_agent = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);

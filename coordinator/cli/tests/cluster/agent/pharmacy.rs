@@ -9,7 +9,7 @@ use warifu_client::files::files_in;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
-use warifu_testkit::{DAY, HOUR, eventually};
+use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, ensure_lacks, eventually};
 use warifu_trial::pki::signing_validity;
 
 use super::hospital::{Hospital, Served};
@@ -58,13 +58,10 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
     let line =
         format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
-    let said = desk.ends(1, &words(&line))?.err;
-    ensure!(said.contains("is revoked"), "{said}");
+    desk.ends(1, &words(&line))?.err_has("is revoked")?;
     fs::write(desk.path("record"), sample::new_dispensing(&dated_before_its_ca(&run)?)?)?;
-    let said = desk.ends(1, &words(&line))?.err;
-    ensure!(said.contains("the dispensing is not signed"), "{said}");
-    let said = desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out;
-    ensure!(said.contains("Accepted because"), "{said}");
+    desk.ends(1, &words(&line))?.err_has("the dispensing is not signed")?;
+    desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out_has("Accepted because")?;
 
     run.cluster.kill_coordinator(0);
     hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;
@@ -89,8 +86,9 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
         .map(|(ca, serial)| signed_prescription(&ca.rsa_doctor(serial, "試験 医師")));
     hospital.must_judge(&good, "not_checked issuer-unknown")?;
     let released = hospital.send(&hospital.url, &hospital.token("ehr")?, "POST /v1/sign", &[], &dispensing(&good)?)?;
-    ensure!(released.header("warifu-warnings") == Some("issuer-unknown") && !released.body.contains("\"warnings\""));
-    ensure!(hospital.log().contains("issuer-unknown"));
+    ensure_eq!(released.header("warifu-warnings"), Some("issuer-unknown"));
+    ensure_lacks!(released.body, "\"warnings\"");
+    ensure_contains!(hospital.log(), "issuer-unknown");
 
     fs::write(file("other.der"), &ca.der)?;
     hospital.reload(&gateway, |all| all["trust"] = json!({ "anchors": ["other.der"], "crls": ["crls"] }))?;
@@ -105,10 +103,9 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     gateway.shows("/readyz", 200, "damaged.crl")?;
     wait_for("the CRL is stored", || files_in(&file("state/crls"), &["crl"]).ok()?.pop())?;
     fs::write(file("revoked.xml"), &revoked)?;
-    let said = Desk { run }
+    Desk { run }
         .ends(1, &words("verify hospital/revoked.xml --trust hospital/other.der --crl hospital/crls/other.der"))?
-        .out;
-    ensure!(said.contains("signature passed, chain passed, role passed, revocation FAILED"), "{said}");
+        .out_has("signature passed, chain passed, role passed, revocation FAILED")?;
 
     fs::remove_dir_all(file("crls"))?;
     drop(gateway);
@@ -117,7 +114,7 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     hospital.must_judge(&revoked, "failed prescription-unverified")?;
     let mut accepted = dispensing(&revoked)?;
     accepted["accept_unverified_prescription"] = true.into();
-    ensure!(hospital.codes(&accepted)? == "revoked");
+    ensure_eq!(hospital.codes(&accepted)?, "revoked");
     Ok(gateway)
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::RwLock;
 use rustix::process::Signal;
 use warifu_client::keys::{KeyKind, TerminalKey};
-use warifu_testkit::until;
+use warifu_testkit::{ensure_contains, until};
 
 use super::hospital::{CLINIC, Hospital, PHARMACY, Served, has_secrets};
 use super::*;
@@ -33,7 +33,7 @@ async fn tenants_come_and_go_without_a_restart() -> anyhow::Result<()> {
     fs::write(&file, &original)?;
     let other = concat!(env!("CARGO_MANIFEST_DIR"), "/../ca/desk/evidence-samples/genesis.toml");
     hospital.reload(&gateway, |all| all["genesis"] = json!(other))?;
-    ensure!(hospital.log().contains("another cluster"));
+    ensure_contains!(hospital.log(), "another cluster");
     fs::write(&file, &original)?;
     a_name_follows_its_credential(&hospital, &gateway, &doctors)?;
 
@@ -136,7 +136,8 @@ fn the_500th_facility_and_a_new_token_fail_nothing(
         let (documents, logins) =
             (documents.join().ok().context("a thread")??, logins.join().ok().context("a thread")??);
         writeln!(std::io::stderr(), "{documents} documents and {logins} logins, of which none failed")?;
-        ensure!(documents > 0 && logins > 0);
+        ensure!(documents > 0);
+        ensure!(logins > 0);
         changed
     })?;
     let finish = browser.submit(&page, &pin)?.next()?;

@@ -7,7 +7,7 @@ use warifu_client::card::{Card as _, CardPublicKey, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::OrderCommand;
-use warifu_testkit::{DAY, eventually, node};
+use warifu_testkit::{DAY, ensure_contains, ensure_eq, ensure_lacks, eventually, node};
 use warifu_trial::pki::Validity;
 
 use super::hospital::{CLINIC, FROM_EHR, Hospital, Served};
@@ -115,10 +115,8 @@ async fn terminals_that_have_ended(run: &Running, gateway: &Served) -> anyhow::R
         (run.cluster.client(LocalCluster::CLIENT_CLINIC, READY)?, TerminalKey::load(&run.clinic)?.terminal);
     let shown = TerminalShown { facility: CLINIC.parse()?, terminal, key: TerminalKey::load(&run.pharmacy)?.public() };
     let check = async |count| client.check_terminals(&TerminalsBody { terminals: vec![shown.clone(); count] }).await;
-    ensure!(
-        format!("{:?}", check(1).await?).contains("another key")
-            && format!("{:?}", check(257).await).contains("at most 256")
-    );
+    ensure_contains!(format!("{:?}", check(1).await?), "another key");
+    ensure_contains!(format!("{:?}", check(257).await), "at most 256");
     run.cluster.order(OrderCommand::RetireTerminal { terminal }, None).await?;
     run.cluster.order(OrderCommand::EndFacility { facility: LocalCluster::PHARMACY.parse()? }, None).await?;
     ["refuses every facility", "is retired", "has ended"]
@@ -141,7 +139,7 @@ fn every_page_leads_back(hospital: &Hospital, doctor: &Holder) -> anyhow::Result
     let link = || anyhow::Ok(renewal(hospital)? + "&return=https%3A%2F%2Fehr.example%2Fday%23top");
     let back = |code| format!("https://ehr.example/day?warifu_error={code}#top");
     let page = browser.open(&link()?, &[FROM_EHR])?;
-    ensure!(browser.get(&page.back()?)?.next()? == back("cancelled"));
+    ensure_eq!(browser.get(&page.back()?)?.next()?, back("cancelled"));
     browser.get(&page.url)?.must_refuse("ticket-refused")?;
     hospital.log_in("dr-1", doctor)?;
     let (first, short) = (signed(&hospital.sign("ehr", "dr-1", "first")?)?, session(hospital)?.1);
@@ -150,11 +148,12 @@ fn every_page_leads_back(hospital: &Hospital, doctor: &Holder) -> anyhow::Result
     let (without_card, unused) = (browser.open(&link()?, &[FROM_EHR])?, link()?);
     drop(gateway);
     let gateway = hospital.start_gateway()?;
-    ensure!(browser.get(&without_card.back()?)?.next()? == back("card-absent"));
-    ensure!(browser.get(&without_card.back()?.replace("card-absent", "made-up"))?.next()? == back("cancelled"));
-    ensure!(hospital.fresh.clone().get(&unused)?.back()? == back("ticket-refused"));
+    ensure_eq!(browser.get(&without_card.back()?)?.next()?, back("card-absent"));
+    ensure_eq!(browser.get(&without_card.back()?.replace("card-absent", "made-up"))?.next()?, back("cancelled"));
+    ensure_eq!(hospital.fresh.clone().get(&unused)?.back()?, back("ticket-refused"));
     ensure!(browser.get(&unused.replace("ehr.example", "other.example"))?.back().is_err());
-    ensure!(short["certificate_ends"].is_u64() && session(hospital)?.1 == short);
+    ensure!(short["certificate_ends"].is_u64());
+    ensure_eq!(session(hospital)?.1, short);
 
     // The night shift renews early, and keeps its documents.
     let pin = hospital.insert(doctor)?;
@@ -176,16 +175,16 @@ fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gatew
     gateway.shows("/readyz", 200, "is not enrolled")?;
     hospital.fresh.clone().open(&link, &[FROM_EHR])?.must_refuse("refused")?;
     hospital.edit(|all| all["url"] = json!("https://other.example"))?;
-    let said = desk.ends(1, &check)?.err;
-    ensure!(said.contains("is not enrolled") && said.contains("does not name other.example"), "{said}");
+    let checked = desk.ends(1, &check)?;
+    checked.err_has("is not enrolled")?;
+    checked.err_has("does not name other.example")?;
 
     fs::write(&file, &original)?;
     hospital.reload(gateway, |all| all["facilities"][0]["client"] = all["facilities"][1]["client"].clone())?;
     must_fail_with(&hospital.sign("ehr", "dr-1", "unlisted")?, "refused", "paper")?;
     fs::write(&file, &original)?;
     hospital.reload(gateway, |_| {})?;
-    let said = desk.ends(0, &check)?.err;
-    ensure!(!said.contains("warning"), "{said}");
+    ensure_lacks!(desk.ends(0, &check)?.err, "warning");
     signed(&hospital.sign("ehr", "dr-1", "listed-again")?).map(drop)
 }
 

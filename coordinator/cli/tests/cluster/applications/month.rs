@@ -13,7 +13,7 @@ use warifu_desk::crl::crl_command;
 use warifu_desk::inbox::Inbox;
 use warifu_pki::{Certificate, CertificateSerial};
 use warifu_protocol::DocumentKind;
-use warifu_testkit::{eventually, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, ensure_matches, eventually, until};
 use warifu_trial::cluster::Holder;
 use warifu_trial::pki::list_times;
 
@@ -65,7 +65,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     office.withdraw(3)?;
     let outcome = sitting.run(key, &Silent).await?;
     ensure!(outcome.left_out.iter().map(|one| one.id.to_string()).eq([moved.id, late.id]), "{outcome:?}");
-    ensure!(outcome.items[0].credentials().len() == 4 && office.desk.dossiers(&[Stage::Refused]).await?.len() == 2);
+    ensure_eq!(outcome.items[0].credentials().len(), 4);
+    ensure_eq!(office.desk.dossiers(&[Stage::Refused]).await?.len(), 2);
 
     // The order for four keys is written again for three.
     office.withdraw(4)?;
@@ -83,7 +84,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     let ((inbox, registrar), key) = (office.parts().await?, &office.run.cluster.officers.keys[OPERATORS[1]]);
     let sitting = Sitting::resume(inbox, registrar, &[last.id.parse()?], key.officer(), &Silent).await?;
     office.withdraw(6)?;
-    ensure!(!sitting.is_empty() && sitting.run(key, &Silent).await?.items.is_empty());
+    ensure!(!sitting.is_empty());
+    ensure!(sitting.run(key, &Silent).await?.items.is_empty());
     let approve = office.by(OPERATORS[1], &text(&listed["orders"][0], "batch_reference")?);
     office.refused(
         &approve.replacen("registrar", "officer inbox approve", 1).replace("--approve-with", "--key"),
@@ -91,7 +93,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     )?;
     office.reaches(&first, Stage::Done).await?;
     office.prescribe(&first).await?;
-    ensure!(office.prescribe(&refused).await.is_err() && office.prescribe(&last).await.is_err());
+    ensure!(office.prescribe(&refused).await.is_err());
+    ensure!(office.prescribe(&last).await.is_err());
 
     office.signs(OPERATORS[1], "continue")?;
     office.signs(SECURITY_OFFICERS[1], "continue")?;
@@ -102,8 +105,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     ))?;
     office.load_crl(pem::parse(fs::read(office.path("hpki.crl"))?)?.contents()).await?;
     office.reaches(&refused, Stage::Refused).await?;
-    ensure!(office.json("credential find たかはし 高橋")?["total"] == 1);
-    ensure!(office.json("registrar list --all タカハシ")?.as_array().is_some_and(|found| found.len() == 1));
+    ensure_eq!(office.json("credential find たかはし 高橋")?["total"], 1);
+    ensure_matches!(office.json("registrar list --all タカハシ")?, serde_json::Value::Array(found) if found.len() == 1);
     Ok(first)
 }
 
@@ -126,7 +129,7 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     }
     ensure!(office.desk.original(first.id.parse()?).await?.contact.is_none());
     office.signs(OPERATORS[0], &format!("refuse {} --reason not-hers", impostor.id))?;
-    ensure!(office.json("credential pending")? == serde_json::json!([]));
+    ensure_eq!(office.json("credential pending")?, serde_json::json!([]));
     office.prescribe(first).await?;
 
     // The desk has enrolled somebody else under the number 7.
@@ -142,12 +145,13 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     })
     .await?;
     let namesake = office.applicant("h", 7, "")?;
-    ensure!(office.reaches(&namesake, Stage::Review).await?.doubts == [Doubt::HolderUncertain]);
+    ensure_eq!(office.reaches(&namesake, Stage::Review).await?.doubts, [Doubt::HolderUncertain]);
     let shown = Ended::of(&mut office.command(&format!("registrar show {}", namesake.id)))?.out;
     ensure!(shown.lines().any(|line| line.contains("dentist-7") && line.contains("other")), "{shown}");
     office.signs(OPERATORS[0], &format!("refuse {} --another-person", namesake.id))?;
     let own = office.desk.dossier(&text(&office.json(&apply("h", 7, ""))?, "id")?).await?;
-    ensure!(own.task == Task::New && own.standing.credential != other);
+    ensure_eq!(own.task, Task::New);
+    ensure!(own.standing.credential != other);
     Ok(())
 }
 
@@ -173,16 +177,15 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
     office.replace_register(&register)?;
     office.all_continue(&OPERATORS)?;
     office.reaches(&married, Stage::Done).await?;
-    ensure!(office.prescribe(&married).await?.subject().to_string().contains("Suzuki"));
-    ensure!(office.json("credential find 鈴木")?["total"] == 1);
+    ensure_contains!(office.prescribe(&married).await?.subject().to_string(), "Suzuki");
+    ensure_eq!(office.json("credential find 鈴木")?["total"], 1);
 
     let (from, until) = list_times(now());
     office.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("a/card.json")?], from, until)?).await?;
-    ensure!(office.json(&format!("registrar status {}", first.id))?["hindrance"] == "card-ended");
-    let said = Ended::of(&mut office.command("credential show dentist-1"))?.out;
-    ensure!(said.contains("(revoked, until"), "{said}");
-    ensure!(office.json("credential cards")? == serde_json::json!([]));
-    ensure!(office.json("credential cards --ends-before 3000d")?[0]["person"]["holder"] == "dentist-1");
+    ensure_eq!(office.json(&format!("registrar status {}", first.id))?["hindrance"], "card-ended");
+    Ended::of(&mut office.command("credential show dentist-1"))?.out_has("(revoked, until")?;
+    ensure_eq!(office.json("credential cards")?, serde_json::json!([]));
+    ensure_eq!(office.json("credential cards --ends-before 3000d")?[0]["person"]["holder"], "dentist-1");
     Ok(married)
 }
 
@@ -191,7 +194,8 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
     let list = |flags: &str| Ended::of(&mut office.command(&format!("registrar withdrawn --csv {flags}")));
     office.replace_register(&register.replace(&format!("{MARRIED},{BORN}"), "別人太郎,1950-01-01"))?;
     office.withdraw(1)?;
-    ensure!(!list("")?.out.contains("dentist-1") && list("--unconfirmed")?.out.contains("dentist-1"));
+    ensure_lacks!(list("")?.out, "dentist-1");
+    ensure_contains!(list("--unconfirmed")?.out, "dentist-1");
     office.replace_register("half a file")?;
     ensure!(list("")?.code == Some(3));
     office.replace_register(&register)?;
@@ -214,8 +218,9 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
         Ok(())
     })
     .await?;
-    ensure!(
-        office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?["applications"] == 10
+    ensure_eq!(
+        office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?["applications"],
+        10
     );
     // An order may have the longest life, and an officer may post what only others approve.
     let desk = Desk { run: &office.run };

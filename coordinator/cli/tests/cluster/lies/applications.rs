@@ -15,7 +15,7 @@ use warifu_desk::{Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
-use warifu_testkit::{eventually, http, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, until};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::{TrialJpkiSignature, signing_validity};
@@ -136,7 +136,7 @@ async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Be
     let forged = office.sign(other_card, &TrialJpkiSignature::new(now())?, NAME)?;
     invent(office, real, &forged, "new").await?;
     believed.unless(office.prepare(Step::Accept, &forged).await, "anchors do not vouch");
-    ensure!(office.prepare(Step::Refuse, &forged).await?.warning().is_none());
+    ensure_matches!(office.prepare(Step::Refuse, &forged).await?.warning(), None);
     let page = offer_in_console(office).await?;
     believed.0.extend((!page.contains("署名者を確認できません")).then(|| "the console offers a forgery".to_owned()));
     let anchors = office.registrar.anchors.take();
@@ -320,7 +320,7 @@ async fn other_dealers(office: &mut Office, believed: &mut Believed) -> anyhow::
     }
     fs::write(file, own)?;
     office.registrar.anchors = Some(Anchors::load(file)?);
-    ensure!(office.prepare(Step::Accept, &signed).await?.orders().len() == 1, "an officer may choose another dealer");
+    ensure_eq!(office.prepare(Step::Accept, &signed).await?.orders().len(), 1, "an officer may choose another dealer");
     Ok(())
 }
 
@@ -343,7 +343,7 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
     let approved = inbox.approve(&office.open_orders(&signed).await?, dealer, StopWait::No, &Silent).await?;
     inbox.deal(&approved, dealer, &Silent).await?;
     waits_for("older than version 0.4.0").await?;
-    ensure!(first_answer(&office, &signed, "old", "").await?.contains("older than"), "a new registrar falls back");
+    ensure_contains!(first_answer(&office, &signed, "old", "").await?, "older than", "a new registrar falls back");
 
     // An earlier run has left the foreign CSR behind, and the coordinator offers it again.
     let der = foreign_csr(&office, &signed)?;
@@ -378,7 +378,7 @@ async fn a_damaged_record_a_hidden_holder_and_a_released_desk_let_nobody_pass() 
     office.desk_to_registrar.edit(move |_, body| *body = damaged.clone());
     let mut items = office.open_orders(&signed).await?;
     hold_back(&office.registrar.client, &mut items).await?;
-    ensure!(matches!(&items[0].state, InboxState::Blocked { reason } if reason.contains("damaged")));
+    ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("damaged"));
     office.desk_to_registrar.be_honest();
     office.complete(Step::Deal, &signed).await?;
     office.complete(Step::Install, &signed).await?;

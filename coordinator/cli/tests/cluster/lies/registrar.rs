@@ -14,7 +14,7 @@ use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{CertificateHash, Enrolment, ObjectVersion, OrderCommand};
-use warifu_testkit::eventually;
+use warifu_testkit::{ensure_eq, eventually};
 use warifu_trial::cluster::LocalCluster;
 
 use super::office::{Office, Signed, Step};
@@ -230,8 +230,8 @@ impl<'a> Trial<'a> {
     async fn conclude(self) -> anyhow::Result<()> {
         for (signed, stage) in &self.finished {
             judge(self.office, signed).await?;
-            ensure!(self.office.dossier(signed).await?.standing.stage == *stage);
-            ensure!(self.office.row(signed).await?.is_some() == (*stage == Stage::Done));
+            ensure_eq!(self.office.dossier(signed).await?.standing.stage, *stage);
+            ensure_eq!(self.office.row(signed).await?.is_some(), *stage == Stage::Done);
         }
         let told: usize = self.outcomes.values().sum();
         ensure!(told >= self.at_desk.len(), "the relays told only {told} lies");
@@ -301,7 +301,7 @@ async fn check_sitting(office: &Office, sitting: &Sitting, signed: &Signed) -> a
 pub(super) async fn judge(office: &Office, signed: &Signed) -> anyhow::Result<()> {
     let (application, dossier, seen) = (&signed.application, office.dossier(signed).await?, office.seen_by_ca(signed)?);
     let stage = dossier.standing.stage;
-    ensure!((dossier.task, &dossier.holder) == (Task::New, &application.holder()));
+    ensure_eq!((dossier.task, &dossier.holder), (Task::New, &application.holder()));
     let Some(row) = office.row(signed).await? else {
         ensure!(seen.is_empty() && matches!(stage, Stage::Review | Stage::Key | Stage::Refused), "{stage:?}");
         return Ok(());
@@ -314,9 +314,7 @@ pub(super) async fn judge(office: &Office, signed: &Signed) -> anyhow::Result<()
     let [csr] = seen.as_slice() else { anyhow::bail!("the CA got {} CSRs", seen.len()) };
     let (subject, key): (_, CertificateKey) = verify_csr(csr)?;
     let key = warifu_threshold::rsa::PublicKey::from_modulus(&key.rsa_modulus().context("an RSA key")?)?;
-    ensure!(
-        subject == row.subject && row.key.is_some_and(|id| *id.as_bytes() == key.id().0),
-        "the CA got a foreign CSR"
-    );
+    ensure_eq!(subject, row.subject, "the CA got a foreign CSR");
+    ensure!(row.key.is_some_and(|id| *id.as_bytes() == key.id().0), "the CA got a foreign CSR");
     Ok(())
 }

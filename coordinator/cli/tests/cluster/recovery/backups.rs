@@ -45,7 +45,9 @@ async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -
         .await?;
     let old_kek = run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001");
     run.back_up(1)?;
-    ensure!(old_kek.exists() && is_recoverable()? && attested().await?.is_empty(), "the new point is not complete");
+    ensure!(old_kek.exists(), "the old KEK is gone before the new point is complete");
+    ensure!(is_recoverable()?, "the old point no longer counts");
+    ensure!(attested().await?.is_empty(), "the new point is not complete");
     run.complete_point(&[3, 2, 1]).await?;
     until("all sites attest", async || Ok(attested().await? == [1, 2, 3])).await?;
     let registries = run.files("vault-1/backup", ".registry")?;

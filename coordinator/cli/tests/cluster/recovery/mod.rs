@@ -11,7 +11,7 @@ use anyhow::ensure;
 use serde_json::json;
 use warifu_protocol::OrderCommand;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_testkit::{eventually, node, until};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, node, until};
 
 use self::sites::with_journals;
 use super::agent::hospital::{Hospital, Served};
@@ -45,7 +45,7 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.at(1, 0, "recover record-drill --plan drill")?;
     says(&run.at(3, 1, "recover record-drill --plan drill")?, "does not show")?;
     run.desk().by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
-    ensure!(fs::read_to_string(run.desk().path("report.html"))?.contains("1 of 3 sites have recorded"));
+    ensure_contains!(fs::read_to_string(run.desk().path("report.html"))?, "1 of 3 sites have recorded");
     says(&run.recover_at(1, 1, "offer")?, "stop the node")?;
 
     // Site 1 survives, and site 3 has kept its key files.
@@ -87,7 +87,7 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 
     run.sign_as(&doctor, "after").await?;
     let pinned = format!("credential show revoked --roster-pin {}", run.cluster.genesis().cluster());
-    ensure!(run.desk().json(&words(&pinned))?["credential"]["state"] == "revoked");
+    ensure_eq!(run.desk().json(&words(&pinned))?["credential"]["state"], "revoked");
     run.proves("before").await?;
     run.proves("after").await?;
     says(&run.desk().by("security-1", 3, "audit search --holder doctor --officer")?, "and the recovery at")?;

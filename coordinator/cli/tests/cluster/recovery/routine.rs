@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::ensure;
-use warifu_testkit::{eventually, node, until};
+use warifu_testkit::{ensure_eq, eventually, node, until};
 use warifu_trial::cluster::NODE_COMMAND;
 
 use super::{DOCTOR, says};
@@ -27,7 +27,7 @@ async fn nodes_move_and_whatever_is_then_missing_is_named() -> anyhow::Result<()
             genesis.nodes[0].address
         )),
     )?;
-    ensure!(genesis.nodes[0] == toml::from_str(&entry.out)?);
+    ensure_eq!(genesis.nodes[0], toml::from_str(&entry.out)?);
     run.admin(3, "archive close")?;
 
     for site in [2, 3] {
