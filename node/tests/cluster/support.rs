@@ -171,7 +171,10 @@ impl TestCluster {
         let (stop, stopped) = watch::channel(false);
         let config = self.configs[&id].clone();
         // Otherwise a test whose node cannot start shows only what the other nodes wait for.
-        let run = daemon::run(config, found, stopped).inspect_err(move |error| eprintln!("node {id} ended: {error:#}"));
+        let run = daemon::run(config, found, stopped).inspect_err(move |error| {
+            tracing::error!("node {id} ended: {error:#}");
+            eprintln!("node {id} ended: {error:#}");
+        });
         self.running.insert(id, (stop, self.runtimes.of(id).spawn(run)));
     }
 
@@ -334,8 +337,15 @@ impl TestCluster {
         what: &str,
         reached: impl Fn(&NodeStatus) -> bool,
     ) -> anyhow::Result<NodeStatus> {
-        let judge = |seen| if reached(&seen) { Ok(seen) } else { bail!("node {node} is not {what}: {seen:?}") };
-        eventually(async || judge(self.status(node).await?)).await
+        let has_ended = || self.running.get(&node).is_some_and(|(_, task)| task.is_finished());
+        let look = async || match self.status(node).await {
+            Ok(seen) if reached(&seen) => Ok(Some(seen)),
+            Ok(seen) => bail!("{seen:?}"),
+            Err(_) if has_ended() => Ok(None),
+            Err(error) => Err(error),
+        };
+        let seen = eventually(look).await.with_context(|| format!("not in time: node {node} is {what}"))?;
+        seen.with_context(|| format!("node {node} ended before it was {what}"))
     }
 }
 

@@ -74,3 +74,13 @@ async fn a_node_does_not_run_on_a_store_of_another_cluster_or_with_keys_that_are
     cluster.start_node(node, false);
     cluster.until_confirmed(&[node]).await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_for_a_node_that_cannot_start_says_that_it_ended() -> anyhow::Result<()> {
+    let (mut cluster, node) = (TestCluster::found(3, 2, Default::default())?, node_id(1));
+    std::fs::write(cluster.config(node).node.keys.join("identity.key"), "damaged")?;
+    cluster.start_node(node, true);
+    let error = cluster.until_confirmed(&[node]).await.expect_err("it has no key");
+    assert_eq!(error.to_string(), "node 1 ended before it was confirmed");
+    Ok(())
+}
