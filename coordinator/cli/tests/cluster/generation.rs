@@ -9,6 +9,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
+use warifu_protocol::generation::GenerationFailure;
 use warifu_protocol::{DocumentKind, OrderCommand};
 use warifu_testkit::{ensure_contains, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
@@ -19,12 +20,17 @@ use super::{READY, Running, running};
 pub(super) const ENROL: &str =
     "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
 
-/// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it.
+/// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it,
+/// unless the machine was resumed from an image: the nodes then rightly start again.
 pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     loop {
         let status = eventually(async || client.generation().await?.context("no status")).await?;
-        ensure!(status.void.is_none(), "{status:?}");
+        if let Some(void) = &status.void {
+            let log = fs::read_to_string(run.cluster.node_directory(void.reported_by).join("log"))?;
+            let was_resumed = log.contains("the VM generation has changed");
+            ensure!(void.cause == GenerationFailure::Interrupted && was_resumed, "{status:?}");
+        }
         if status.generated >= count {
             return Ok(());
         }
