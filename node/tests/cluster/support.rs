@@ -243,8 +243,8 @@ impl TestCluster {
     }
 
     async fn until_work(&self, node: NodeId, what: &str, reached: impl Fn(&Work) -> bool) -> anyhow::Result<()> {
-        let judge = |work| if reached(&work) { Ok(()) } else { bail!("not at node {node} that {what}: {work:?}") };
-        eventually(async || judge(self.work(node).await?)).await
+        let judge = |work| if reached(&work) { Ok(()) } else { bail!("{work:?}") };
+        self.wait_at(node, what, async || judge(self.work(node).await?)).await
     }
 
     pub(crate) async fn propose(&self, node: NodeId, command: Command) -> anyhow::Result<Verdict> {
@@ -286,9 +286,9 @@ impl TestCluster {
     ) -> anyhow::Result<CredentialView> {
         let look = async || match self.call(node, &OrderCall::Read(Read::Credential(credential))).await? {
             OrderReply::View(Some(View::Credential(view))) if reached(&view) => Ok(*view),
-            other => bail!("the credential is not {what}: {other:?}"),
+            other => bail!("{other:?}"),
         };
-        eventually(look).await
+        self.wait_at(node, &format!("the credential is {what}"), look).await
     }
 
     /// An order that changes the cluster: approved by the security officers and with the consents of these sites, each
@@ -337,15 +337,27 @@ impl TestCluster {
         what: &str,
         reached: impl Fn(&NodeStatus) -> bool,
     ) -> anyhow::Result<NodeStatus> {
-        let has_ended = || self.running.get(&node).is_some_and(|(_, task)| task.is_finished());
-        let look = async || match self.status(node).await {
-            Ok(seen) if reached(&seen) => Ok(Some(seen)),
-            Ok(seen) => bail!("{seen:?}"),
-            Err(_) if has_ended() => Ok(None),
-            Err(error) => Err(error),
+        let look = async || match self.status(node).await? {
+            seen if reached(&seen) => Ok(seen),
+            seen => bail!("{seen:?}"),
         };
-        let seen = eventually(look).await.with_context(|| format!("not in time: node {node} is {what}"))?;
-        seen.with_context(|| format!("node {node} ended before it was {what}"))
+        self.wait_at(node, &format!("it is {what}"), look).await
+    }
+
+    /// Repeats a look at a node until it succeeds, and fails at once if the node has ended.
+    async fn wait_at<T>(
+        &self,
+        node: NodeId,
+        what: &str,
+        mut look: impl AsyncFnMut() -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let has_ended = || self.running.get(&node).is_some_and(|(_, task)| task.is_finished());
+        let look = async || match look().await {
+            Err(_) if has_ended() => Ok(None),
+            seen => seen.map(Some),
+        };
+        let seen = eventually(look).await.and_then(|seen| seen.context("the node has ended"));
+        seen.with_context(|| format!("waiting at node {node} until {what}"))
     }
 }
 

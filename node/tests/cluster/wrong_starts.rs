@@ -81,6 +81,6 @@ async fn waiting_for_a_node_that_cannot_start_says_that_it_ended() -> anyhow::Re
     std::fs::write(cluster.config(node).node.keys.join("identity.key"), "damaged")?;
     cluster.start_node(node, true);
     let error = cluster.until_confirmed(&[node]).await.expect_err("it has no key");
-    assert_eq!(error.to_string(), "node 1 ended before it was confirmed");
+    assert_eq!(format!("{error:#}"), "waiting at node 1 until it is confirmed: the node has ended");
     Ok(())
 }
