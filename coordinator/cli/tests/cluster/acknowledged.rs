@@ -39,6 +39,8 @@ struct Victim {
     hammer: Hammer,
     hoarder: RogueCoordinator,
     hoard: Vec<Begun>,
+    /// When the first hoarded signature was begun.
+    hoarded: Option<Instant>,
 }
 
 impl Victim {
@@ -51,12 +53,14 @@ impl Victim {
             hammer,
             hoarder: RogueCoordinator::take_over(&run.cluster, 1, view)?,
             hoard: Vec::new(),
+            hoarded: None,
         })
     }
 
     /// Begins signatures that lack nothing but the share of the node that is cut off, or of one that is not.
     async fn hoard(&mut self, count: usize) -> anyhow::Result<()> {
         let sets = [[1, 2, LOST], [3, 4, LOST], [1, 3, LOST], [1, 2, 3]];
+        self.hoarded = Some(Instant::now());
         for set in sets.iter().cycle().take(count) {
             let signers = set.map(node);
             let mut begun = self.hoarder.begin(&self.session.lasting_request(self.algorithm)?, &signers).await?;
@@ -67,12 +71,13 @@ impl Victim {
         Ok(())
     }
 
-    /// Returns how long nodes complete a hoarded signature.
-    const fn hoard_life(&self) -> Duration {
-        Duration::from_millis(match self.algorithm {
+    /// Returns true if the hoarded signatures may be too old for the nodes to complete.
+    fn hoard_may_have_expired(&self) -> bool {
+        let life = Duration::from_millis(match self.algorithm {
             KeyAlgorithm::Rsa => RSA_AHEAD_MILLIS + RSA_REQUEST_AGE_MILLIS_MAX,
             KeyAlgorithm::Ed25519 => NONCE_LIFE_MILLIS,
-        })
+        });
+        self.hoarded.is_some_and(|hoarded| hoarded.elapsed() > life)
     }
 
     /// Asks everybody for what the first `count` hoarded signatures lack, and for signatures that are begun anew by
@@ -165,7 +170,6 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         let before = victim.hammer.signed();
         until("signing goes on without it", async || Ok(victim.hammer.signed() > before + 10)).await?;
     }
-    let hoarded = Instant::now();
     // RSA requests expire soonest, so they are hoarded last.
     for victim in victims.iter_mut().rev() {
         victim.hoard(HOARD).await?;
@@ -192,8 +196,10 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     // hoarder knows its trade.
     for victim in &mut victims {
         let (old, new, said) = victim.finish(HOARD / 2).await?;
-        let has_expired = hoarded.elapsed() > victim.hoard_life();
-        ensure!(old > 0 || has_expired, "the node that is cut off completes what was begun: {said:?}");
+        ensure!(
+            old > 0 || victim.hoard_may_have_expired(),
+            "the node that is cut off completes what was begun: {said:?}"
+        );
         ensure!(new == 0, "{new} signatures began after the acknowledgement");
     }
 
