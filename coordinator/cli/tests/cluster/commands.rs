@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_protocol::NodeId;
-use warifu_testkit::{ensure_eq, eventually};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::Running;
@@ -27,13 +27,13 @@ impl Ended {
 
     /// Fails unless standard output contains `text`.
     pub(crate) fn out_has(&self, text: &str) -> anyhow::Result<()> {
-        ensure!(self.out.contains(text), "no `{text}` in standard output: {}", self.out);
+        ensure_contains!(self.out, text, "standard output");
         Ok(())
     }
 
     /// Fails unless standard error contains `text`.
     pub(crate) fn err_has(&self, text: &str) -> anyhow::Result<()> {
-        ensure!(self.err.contains(text), "no `{text}` in standard error: {}", self.err);
+        ensure_contains!(self.err, text, "standard error");
         Ok(())
     }
 
@@ -143,18 +143,28 @@ impl Desk<'_> {
     }
 }
 
+async fn applied(cluster: &LocalCluster, id: NodeId) -> anyhow::Result<u64> {
+    Ok(cluster.node_status(id).await.with_context(|| format!("node {id} does not respond"))?.applied)
+}
+
+/// Returns the newest log index that any of these nodes has applied.
+pub(crate) async fn newest_applied(
+    cluster: &LocalCluster,
+    nodes: impl IntoIterator<Item = NodeId>,
+) -> anyhow::Result<u64> {
+    let mut newest = 0_u64;
+    for id in nodes {
+        newest = newest.max(eventually(async || applied(cluster, id).await).await?);
+    }
+    Ok(newest)
+}
+
 /// Waits until every running node has applied what any has applied now. An acknowledgement does not promise that.
 pub(crate) async fn until_all_applied(cluster: &LocalCluster) -> anyhow::Result<()> {
-    let applied = async |id: NodeId| {
-        anyhow::Ok(cluster.node_status(id).await.with_context(|| format!("node {id} does not respond"))?.applied)
-    };
-    let mut newest = 0_u64;
-    for id in cluster.running() {
-        newest = newest.max(eventually(async || applied(id).await).await?);
-    }
+    let newest = newest_applied(cluster, cluster.running()).await?;
     for id in cluster.running() {
         eventually(async || {
-            let index = applied(id).await?;
+            let index = applied(cluster, id).await?;
             ensure!(index >= newest, "node {id} has applied {index} of {newest} entries");
             Ok(())
         })

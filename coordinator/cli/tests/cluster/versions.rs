@@ -11,6 +11,7 @@ use warifu_testkit::node;
 use warifu_testkit::until;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
+use crate::cluster::commands::newest_applied;
 use crate::cluster::generation::{ENROL, by_both};
 use crate::cluster::hammer::{Hammer, SharedSession};
 use crate::cluster::{ALONE, READY, Running};
@@ -77,10 +78,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     until("the older program says what it lacks", async || Ok(reasons().await.iter().any(says_so))).await?;
     // It may still apply what was proposed under the older version, but not these entries.
     write(&run.cluster, &colleague, "without-it.json").await?;
-    let mut logged = 0;
-    for id in [1, 2, 3, 5].map(node) {
-        logged = logged.max(run.cluster.node_status(id).await.context("the others respond")?.applied);
-    }
+    let logged = newest_applied(&run.cluster, [1, 2, 3, 5].map(node)).await?;
     load.sign_on(WATCHED).await?;
     run.cluster.check_node(node(4))?;
     let later = run.cluster.node_status(node(4)).await.context("it stays up")?;
