@@ -21,7 +21,7 @@ use warifu_testkit::{eventually, trial_key, until_some};
 use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::rsa::{Gathering, KeyState, Members, PartialSignature, SecretKey, SiteSet};
 
-use crate::cluster::support::{CALL, TestCluster, node_id};
+use crate::cluster::support::{BULK_CALL, CALL, TestCluster, node_id};
 
 /// Gives a holder a key, by the order with this id. An RSA key is the trial key of the same number.
 pub(crate) async fn give_key(cluster: &TestCluster, id: u8, enrolment: Enrolment) -> anyhow::Result<CredentialView> {
@@ -115,7 +115,12 @@ async fn bring(cluster: &TestCluster, to: NodeId, packet: KeyPacket) -> anyhow::
 }
 
 pub(crate) async fn sign(cluster: &TestCluster, node: NodeId, call: &SignCall) -> anyhow::Result<SignReply> {
-    let reply = cluster.client.call(node, Role::Sign, &postcard::to_stdvec(call)?, CALL).await?;
+    let is_key_test = |item: &SignItem| matches!(item.work, SignWork::KeyTest { .. });
+    let time = match call {
+        SignCall::SignBatch { items, .. } if items.iter().any(is_key_test) => BULK_CALL,
+        _ => CALL,
+    };
+    let reply = cluster.client.call(node, Role::Sign, &postcard::to_stdvec(call)?, time).await?;
     Ok(postcard::from_bytes(&reply)?)
 }
 

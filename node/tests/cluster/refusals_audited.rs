@@ -25,7 +25,7 @@ use crate::cluster::corrupt_members::client;
 use crate::cluster::keys::sign;
 use crate::cluster::lost_shares::events;
 use crate::cluster::signing::{csr, enrolled, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, name, node_id};
+use crate::cluster::support::{BULK_CALL, CALL, TestCluster, name, node_id};
 
 /// More refused stops than a node records in the seconds that they take, of which it records 50 each.
 const MANY: u64 = 1000;
@@ -418,7 +418,7 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
         ),
     ] {
         let request = postcard::to_stdvec(&call)?;
-        let reply = as_liar.call(node, Role::Ceremony, &request, CALL).await?;
+        let reply = as_liar.call(node, Role::Ceremony, &request, BULK_CALL).await?;
         let CeremonyReply::Refused(refusal) = postcard::from_bytes(&reply)? else { bail!("{called} is not refused") };
         assert_eq!(refusal.code(), code, "{called}: {refusal}");
         let entry = until_recorded(&cluster, node, &other, called, Some(&request)).await?;

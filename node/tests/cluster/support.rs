@@ -29,6 +29,8 @@ pub(crate) use warifu_testkit::{name, node as node_id};
 
 /// Time for one call of a test.
 pub(crate) const CALL: Duration = Duration::from_secs(10);
+/// Time for a call that a node answers at the lowest priority, and so only when a busy machine has time left.
+pub(crate) const BULK_CALL: Duration = Duration::from_secs(120);
 /// Time for a cluster to get somewhere: several elections on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(90);
 /// Life of an order: longer than anything that a test waits for.
@@ -212,7 +214,12 @@ impl TestCluster {
     }
 
     pub(crate) async fn call(&self, node: NodeId, call: &OrderCall) -> anyhow::Result<OrderReply> {
-        let reply = self.client.call(node, Role::Order, &postcard::to_stdvec(call)?, CALL).await?;
+        let time = match call {
+            OrderCall::KeyPacket(_) | OrderCall::ImportPacket(_) => BULK_CALL,
+            OrderCall::Propose(command) if matches!(**command, Command::KeyDealt(_)) => BULK_CALL,
+            _ => CALL,
+        };
+        let reply = self.client.call(node, Role::Order, &postcard::to_stdvec(call)?, time).await?;
         Ok(postcard::from_bytes(&reply)?)
     }
 

@@ -21,7 +21,10 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     algorithm: KeyAlgorithm,
 ) -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
-    let mut run = running_under(Policy { ceremony_millis_max: 5_000, ..Policy::default() }).await?;
+    // A step of an RSA refresh computes at the lowest priority, which takes long under load. The restarted node aborts
+    // the attempt, so nothing waits for this deadline.
+    let ceremony_millis_max = if algorithm == KeyAlgorithm::Rsa { 60_000 } else { 5_000 };
+    let mut run = running_under(Policy { ceremony_millis_max, ..Policy::default() }).await?;
     run.algorithm = algorithm;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let other = run.certified("doctor-2", "Dentist").await?;
