@@ -62,10 +62,11 @@ mod tests {
 
     #[tokio::test]
     async fn bulk_work_runs_in_order_at_the_lowest_priority_and_outlives_a_panic() {
-        let bulk = BulkThread::start().expect("a thread");
         let priority = || rustix::process::getpriority_process(None).expect("the thread's own priority");
+        let own = priority();
+        let bulk = BulkThread::start().expect("a thread");
         assert_eq!(bulk.run(priority).await, Some(NICE));
-        assert_eq!(priority(), 0, "other threads keep theirs");
+        assert_eq!(priority(), own, "other threads keep theirs");
         assert_eq!(bulk.run(|| -> u8 { panic!("a piece that fails") }).await, None);
         assert_eq!(bulk.run(|| 7).await, Some(7));
     }
