@@ -117,7 +117,7 @@ async fn bring(cluster: &TestCluster, to: NodeId, packet: KeyPacket) -> anyhow::
 pub(crate) async fn sign(cluster: &TestCluster, node: NodeId, call: &SignCall) -> anyhow::Result<SignReply> {
     let is_key_test = |item: &SignItem| matches!(item.work, SignWork::KeyTest { .. });
     let time = match call {
-        SignCall::SignBatch { items, .. } if items.iter().any(is_key_test) => BULK_CALL,
+        SignCall::SignBatch { items, .. } if !items.is_empty() && items.iter().all(is_key_test) => BULK_CALL,
         _ => CALL,
     };
     let reply = cluster.client.call(node, Role::Sign, &postcard::to_stdvec(call)?, time).await?;

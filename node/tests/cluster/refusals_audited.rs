@@ -418,7 +418,8 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
         ),
     ] {
         let request = postcard::to_stdvec(&call)?;
-        let reply = as_liar.call(node, Role::Ceremony, &request, BULK_CALL).await?;
+        let time = if matches!(call, CeremonyCall::Repair(_)) { BULK_CALL } else { CALL };
+        let reply = as_liar.call(node, Role::Ceremony, &request, time).await?;
         let CeremonyReply::Refused(refusal) = postcard::from_bytes(&reply)? else { bail!("{called} is not refused") };
         assert_eq!(refusal.code(), code, "{called}: {refusal}");
         let entry = until_recorded(&cluster, node, &other, called, Some(&request)).await?;
