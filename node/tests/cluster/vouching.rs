@@ -182,7 +182,8 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
     let accept = async |index, hash| ask(&cluster, behind, AdminRequest::AcceptSnapshot { index, hash }).await;
     let refusal =
         async |index, hash| accept(index, hash).await.err().map(|error| error.to_string()).unwrap_or_default();
-    // A leader may renew its snapshot once, and then the administrator begins again.
+    // A leader may renew its snapshot once, and then the administrator begins again. The new one may come after the
+    // first was installed, so a moment without an offer is not the end.
     let mut accepted = Vec::new();
     let follow_runbook = async || {
         let offers = waiting().await?;
@@ -201,10 +202,9 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
                 accepted.push((index, hash));
             }
         }
-        Ok((offers.is_empty() && !accepted.is_empty()).then_some(()))
+        Ok((offers.is_empty() && !accepted.is_empty() && cluster.status(behind).await?.confirmed).then_some(()))
     };
-    until_some("a snapshot is accepted and has passed", follow_runbook).await?;
-    cluster.until_confirmed(&[behind]).await?;
+    until_some("a snapshot is accepted and the node is confirmed", follow_runbook).await?;
     let AdminReply::Audit(entries) = ask(&cluster, behind, AdminRequest::Audit { from: 0, limit: 1_000 }).await? else {
         bail!("no entries")
     };
