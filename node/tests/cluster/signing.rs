@@ -75,7 +75,7 @@ async fn a_node_says_why_it_is_not_ready_and_counts_the_signatures_of_a_new_key(
     for node in [2, 3] {
         cluster.start_node(node_id(node), true);
     }
-    cluster.until_confirmed(&[1, 2, 3].map(node_id)).await?;
+    cluster.until_founded().await?;
     let (status, reasons) = page(port, "/readyz").await?;
     assert!(
         status == 503 && reasons.contains("there is no CRL of ") && !reasons.contains("not confirmed"),

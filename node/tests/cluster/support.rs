@@ -21,11 +21,13 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
-    AnchorKind, Command, CredentialId, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand, Policy, Refusal,
-    Threshold,
+    AnchorKind, AuditEvent, Command, CredentialId, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand,
+    Policy, Refusal, Threshold,
 };
 use warifu_testkit::{Ca, Officers, cluster_directory, eventually, http, order_body, test_directory, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
+
+use crate::cluster::lost_shares::events;
 
 /// Time for one call of a test.
 pub(crate) const CALL: Duration = Duration::from_secs(10);
@@ -95,7 +97,26 @@ impl TestCluster {
         for node in &nodes {
             self.start_node(*node, true);
         }
-        self.until_confirmed(&nodes).await
+        self.until_founded().await
+    }
+
+    /// Waits until all nodes are confirmed and have applied each other's starts. A node that is confirmed before it has
+    /// applied the last start still uses log version 1, and refuses newer commands.
+    pub(crate) async fn until_founded(&self) -> anyhow::Result<()> {
+        let nodes: Vec<NodeId> = self.configs.keys().copied().collect();
+        self.until_confirmed(&nodes).await?;
+        let mut last_start = 0;
+        for node in &nodes {
+            let start = events(self, *node).await?.into_iter().rev().find_map(|event| match event {
+                AuditEvent::Confirmed { index, .. } => Some(index),
+                _ => None,
+            });
+            last_start = last_start.max(start.context("a confirmed node has audited its start")?);
+        }
+        for node in nodes {
+            self.until(node, "past the last start", |status| status.applied >= last_start).await?;
+        }
+        Ok(())
     }
 
     pub(crate) fn found(nodes: u8, threshold: u8, policy: Policy) -> anyhow::Result<Self> {

@@ -26,7 +26,7 @@ async fn no_nonce_of_before_a_new_vm_generation_signs_and_new_ones_do() -> anyho
     for node in 1..=3 {
         cluster.start_node(node_id(node), true);
     }
-    cluster.until_confirmed(&[1, 2, 3].map(node_id)).await?;
+    cluster.until_founded().await?;
     cluster.algorithm = KeyAlgorithm::Ed25519;
     let credential = enrol(&cluster).await?;
     until_generated_at(&cluster, &nodes).await?;
