@@ -36,23 +36,10 @@ fn spoil(data: &Path, change: Change) -> anyhow::Result<()> {
     Ok(write.commit()?)
 }
 
-/// The audit log of a node.
-pub(crate) async fn events(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<AuditEvent>> {
-    let mut events = Vec::new();
-    loop {
-        let from = events.len() as u64;
-        match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Audit { from, limit: 1000 }).await? {
-            AdminReply::Audit(entries) if entries.is_empty() => return Ok(events),
-            AdminReply::Audit(entries) => events.extend(entries.into_iter().map(|(_, entry)| entry.event)),
-            other => bail!("no entries: {other:?}"),
-        }
-    }
-}
-
 /// How often the log of this node has taken somebody's word that shares are lost.
 async fn losses(cluster: &TestCluster, node: NodeId) -> anyhow::Result<usize> {
     let is_loss = |event: &AuditEvent| matches!(event, AuditEvent::EntryApplied { kind, refusal: None, .. } if kind == "shares-lost");
-    Ok(events(cluster, node).await?.iter().filter(|event| is_loss(event)).count())
+    Ok(cluster.events(node).await?.iter().filter(|event| is_loss(event)).count())
 }
 
 async fn damaged(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
@@ -91,6 +78,6 @@ async fn a_share_that_is_damaged_or_gone_is_found_said_to_be_lost_and_repaired(
         ensure!(left == 0, "a whole one is in its place: node {victim} counts {left} damaged");
     }
     let named = |event: &AuditEvent| matches!(event, AuditEvent::ShareDamaged { credential: named, .. } if *named == credential.credential);
-    ensure!(events(&cluster, node_id(2)).await?.iter().any(named), "the site's own record names what was damaged");
+    ensure!(cluster.events(node_id(2)).await?.iter().any(named), "the site's own record names what was damaged");
     Ok(())
 }

@@ -23,7 +23,6 @@ use warifu_testkit::eventually;
 use crate::cluster::clinic::{Clinic, LISTS_AGE_MILLIS};
 use crate::cluster::corrupt_members::client;
 use crate::cluster::keys::sign;
-use crate::cluster::lost_shares::events;
 use crate::cluster::signing::{csr, enrolled, until_generated_at};
 use crate::cluster::support::{BULK_CALL, CALL, TestCluster, name, node_id};
 
@@ -69,7 +68,7 @@ async fn refusals(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<Aud
         AuditEvent::CommandRefused { peer, .. } | AuditEvent::CallRefused { peer, .. } => *peer == coordinator(),
         _ => false,
     };
-    Ok(events(cluster, node).await?.into_iter().filter(is_refusal).collect())
+    Ok(cluster.events(node).await?.into_iter().filter(is_refusal).collect())
 }
 
 /// What the node answers, of which all that it says is a refusal.
@@ -364,7 +363,7 @@ async fn until_recorded(
     let digest = sent.map(|bytes| Sha256::new(sha256(bytes)));
     let started = Instant::now();
     loop {
-        let found = events(cluster, node).await?.into_iter().filter_map(|event| match event {
+        let found = cluster.events(node).await?.into_iter().filter_map(|event| match event {
             AuditEvent::CallRefused { peer: by, call, subject, request, refusal }
                 if (&by, call.as_str(), request) == (peer, called, digest) =>
             {
@@ -396,11 +395,7 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
     // Messages for another node, and a start of the liar that was not.
     let round2 = identity.sign(Round2 { ceremony, attempt: 1, to, packages: Vec::new() });
     let part = identity.sign(RepairPart { ceremony, attempt: 1, to, kind: RepairPartKind::Delta, hashes: Vec::new() });
-    let confirmed = events(&cluster, liar).await?.into_iter().find_map(|event| match event {
-        AuditEvent::Confirmed { index, .. } => Some(index),
-        _ => None,
-    });
-    let index = confirmed.context("the start of node 2")?;
+    let index = cluster.confirmed_start(liar).await?;
     let about = AuditSubject { ceremony: Some(ceremony), node: Some(liar), ..AuditSubject::default() };
     for (called, call, code, subject) in [
         ("round-2 packages", CeremonyCall::Round2(Box::new(round2)), "malformed", about),

@@ -27,8 +27,6 @@ use warifu_protocol::{
 use warifu_testkit::{Ca, Officers, cluster_directory, eventually, http, order_body, test_directory, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
 
-use crate::cluster::lost_shares::events;
-
 /// Time for one call of a test.
 pub(crate) const CALL: Duration = Duration::from_secs(10);
 /// Time for a call that a node answers at the lowest priority, and so only when a busy machine has time left.
@@ -93,25 +91,24 @@ impl TestCluster {
 
     /// Starts all nodes of a cluster that was only founded.
     pub(crate) async fn start_all(&mut self) -> anyhow::Result<()> {
-        let nodes: Vec<NodeId> = self.configs.keys().copied().collect();
-        for node in &nodes {
-            self.start_node(*node, true);
+        for node in self.nodes() {
+            self.start_node(node, true);
         }
         self.until_founded().await
+    }
+
+    fn nodes(&self) -> Vec<NodeId> {
+        self.configs.keys().copied().collect()
     }
 
     /// Waits until all nodes are confirmed and have applied each other's starts. A node that is confirmed before it has
     /// applied the last start still uses log version 1, and refuses newer commands.
     pub(crate) async fn until_founded(&self) -> anyhow::Result<()> {
-        let nodes: Vec<NodeId> = self.configs.keys().copied().collect();
+        let nodes = self.nodes();
         self.until_confirmed(&nodes).await?;
         let mut last_start = 0;
         for node in &nodes {
-            let start = events(self, *node).await?.into_iter().rev().find_map(|event| match event {
-                AuditEvent::Confirmed { index, .. } => Some(index),
-                _ => None,
-            });
-            last_start = last_start.max(start.context("a confirmed node has audited its start")?);
+            last_start = last_start.max(self.confirmed_start(*node).await?);
         }
         for node in nodes {
             self.until(node, "past the last start", |status| status.applied >= last_start).await?;
@@ -256,6 +253,28 @@ impl TestCluster {
             AdminReply::Work(work) => Ok(*work),
             other => bail!("not what is under way: {other:?}"),
         }
+    }
+
+    /// Returns the events in a node's audit log.
+    pub(crate) async fn events(&self, node: NodeId) -> anyhow::Result<Vec<AuditEvent>> {
+        let mut events = Vec::new();
+        loop {
+            let request = AdminRequest::Audit { from: events.len() as u64, limit: 1000 };
+            match admin::ask(&self.configs[&node].admin_socket(), &request).await? {
+                AdminReply::Audit(entries) if entries.is_empty() => return Ok(events),
+                AdminReply::Audit(entries) => events.extend(entries.into_iter().map(|(_, entry)| entry.event)),
+                other => bail!("no entries: {other:?}"),
+            }
+        }
+    }
+
+    /// Returns the log index of a node's latest confirmed start.
+    pub(crate) async fn confirmed_start(&self, node: NodeId) -> anyhow::Result<u64> {
+        let start = self.events(node).await?.into_iter().rev().find_map(|event| match event {
+            AuditEvent::Confirmed { index, .. } => Some(index),
+            _ => None,
+        });
+        start.with_context(|| format!("node {node} has audited no confirmed start"))
     }
 
     /// Waits until a node sees every member vote, in this plan of the membership or a later one. Whoever only looks at

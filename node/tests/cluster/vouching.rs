@@ -184,7 +184,7 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
         async |index, hash| accept(index, hash).await.err().map(|error| error.to_string()).unwrap_or_default();
     // A leader may renew its snapshot once, and then the administrator begins again. The new one may come after the
     // first was installed, so a moment without an offer is not the end.
-    let mut accepted = Vec::new();
+    let (mut accepted, mut last_seen) = (Vec::new(), None);
     let follow_runbook = async || {
         let offers = waiting().await?;
         for offer in &offers {
@@ -202,9 +202,12 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
                 accepted.push((index, hash));
             }
         }
-        Ok((offers.is_empty() && !accepted.is_empty() && cluster.status(behind).await?.confirmed).then_some(()))
+        let (offers, status) = last_seen.insert((offers, cluster.status(behind).await.ok()));
+        let is_confirmed = status.as_ref().is_some_and(|status| status.confirmed);
+        Ok((offers.is_empty() && !accepted.is_empty() && is_confirmed).then_some(()))
     };
-    until_some("a snapshot is accepted and the node is confirmed", follow_runbook).await?;
+    let followed = until_some("a snapshot is accepted and the node is confirmed", follow_runbook).await;
+    followed.with_context(|| format!("accepted {accepted:?}; the last offers and status were {last_seen:?}"))?;
     let AdminReply::Audit(entries) = ask(&cluster, behind, AdminRequest::Audit { from: 0, limit: 1_000 }).await? else {
         bail!("no entries")
     };
