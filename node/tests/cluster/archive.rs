@@ -94,11 +94,8 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     fs::rename(&away, &directory)?;
     let status = ask(cluster, second, ArchiveRequest::Close).await?;
     assert_eq!((status.failure, status.cosigned), (None, status.archived));
-    let page = AdminRequest::Audit { from: 0, limit: 1000 };
-    let AdminReply::Audit(entries) = admin::ask(&cluster.config(second).admin_socket(), &page).await? else {
-        bail!("no entries")
-    };
-    assert_eq!(entries.iter().filter(|(_, entry)| matches!(entry.event, AuditEvent::DocumentShare { .. })).count(), 2);
+    let events = cluster.events(second).await?;
+    assert_eq!(events.iter().filter(|event| matches!(event, AuditEvent::DocumentShare { .. })).count(), 2);
 
     // A backup keeps the newest shares of this store, all those of other stores, and a copy of the archive.
     let [to, keys_to] = ["backup", "key-backup"].map(|name| cluster.directory.path().join(name));

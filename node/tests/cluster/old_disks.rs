@@ -112,8 +112,7 @@ async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyh
     let mut cluster = TestCluster::found(5, 4, Policy::default())?;
     // What a site keeps of its key-encryption key survives its disk.
     cluster.configure(|config| config.kek.directory = Some(config.kek_directory()));
-    (1..=5).for_each(|id| cluster.start_node(node_id(id), true));
-    cluster.until_founded().await?;
+    cluster.start_all().await?;
     let credential = enrol(&cluster).await?;
     let victim = node_id(5);
     until_generated_at(&cluster, &[victim]).await?;

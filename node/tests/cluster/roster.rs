@@ -166,12 +166,10 @@ async fn a_consent_is_given_at_the_sites_own_socket_and_only_to_what_the_site_wo
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    let AdminReply::Audit(entries) = admin::ask(&socket, &AdminRequest::Audit { from: 0, limit: 1000 }).await? else {
-        bail!("no audit")
-    };
+    let events = cluster.events(node_id(1)).await?;
     let consented = |entry: &warifu_protocol::AuditEvent| matches!(entry, warifu_protocol::AuditEvent::Consented { order, digest, .. } if *order == given.body.id && *digest == given.body.digest());
     assert_eq!(
-        entries.iter().filter(|(_, entry)| consented(&entry.event)).count(),
+        events.iter().filter(|event| consented(event)).count(),
         1,
         "the one consent that was given is on record"
     );

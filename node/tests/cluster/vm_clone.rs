@@ -23,10 +23,7 @@ async fn no_nonce_of_before_a_new_vm_generation_signs_and_new_ones_do() -> anyho
     let (nodes, id) = ([node_id(1), node_id(3)], cluster.directory.path().join("generation-id"));
     std::fs::write(&id, "first")?;
     cluster.config_mut(node_id(1)).node.vm_generation_id_file = Some(id.clone());
-    for node in 1..=3 {
-        cluster.start_node(node_id(node), true);
-    }
-    cluster.until_founded().await?;
+    cluster.start_all().await?;
     cluster.algorithm = KeyAlgorithm::Ed25519;
     let credential = enrol(&cluster).await?;
     until_generated_at(&cluster, &nodes).await?;

@@ -208,14 +208,12 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
     };
     let followed = until_some("a snapshot is accepted and the node is confirmed", follow_runbook).await;
     followed.with_context(|| format!("accepted {accepted:?}; the last offers and status were {last_seen:?}"))?;
-    let AdminReply::Audit(entries) = ask(&cluster, behind, AdminRequest::Audit { from: 0, limit: 1_000 }).await? else {
-        bail!("no entries")
-    };
-    let audited = entries.iter().filter_map(|(_, entry)| match entry.event {
+    let events = cluster.events(behind).await?;
+    let audited = events.iter().filter_map(|event| match *event {
         AuditEvent::SnapshotAccepted { index, mark, .. } => Some((index, mark)),
         _ => None,
     });
-    ensure!(audited.eq(accepted), "{entries:?}");
+    ensure!(audited.eq(accepted), "{events:?}");
 
     // The t survivors consent to a new store, and vouch for its snapshot.
     lose_and_replace(&mut cluster, node_id(nodes), 1).await?;

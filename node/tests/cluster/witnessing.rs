@@ -8,7 +8,7 @@ use warifu_node::local::LocalStore;
 use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
+use warifu_protocol::{AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
 use warifu_testkit::eventually;
 
 use crate::cluster::corrupt_members::client;
@@ -22,13 +22,6 @@ async fn cosign(cluster: &TestCluster, node: NodeId, since: Option<u64>) -> anyh
     match ask(cluster, node, &AdminRequest::Cosign { since }).await? {
         AdminReply::Cosigned { note, proof } => Ok((note, proof)),
         other => bail!("not cosigned: {other:?}"),
-    }
-}
-
-async fn entries(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<AuditEntry>> {
-    match ask(cluster, node, &AdminRequest::Audit { from: 0, limit: 1000 }).await? {
-        AdminReply::Audit(entries) => Ok(entries.into_iter().map(|(_, entry)| entry).collect()),
-        other => bail!("no entries: {other:?}"),
     }
 }
 
@@ -94,12 +87,12 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
         if refused && reasons.contains("ALARM: this node's audit log was rewritten") { Ok(()) } else { bail!(reasons) }
     })
     .await?;
-    let named = |entry: AuditEntry| match entry.event {
+    let named = |event| match event {
         AuditEvent::LogBroken { log, fault, .. } => Some((log.node, fault)),
         _ => None,
     };
     assert_eq!(
-        Vec::from_iter(entries(&cluster, witness).await?.into_iter().filter_map(named)),
+        Vec::from_iter(cluster.events(witness).await?.into_iter().filter_map(named)),
         [(culprit, LogFault::Rewritten)]
     );
     let (_, metrics) = page(port, "/metrics").await?;
