@@ -16,7 +16,7 @@ use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 
 use crate::cluster::clinic::Clinic;
 use crate::cluster::support::{TestCluster, node_id};
-use crate::cluster::vouching::first_entry;
+use crate::cluster::vouching::log_until_purged;
 
 async fn ask(cluster: &TestCluster, node: NodeId, request: ArchiveRequest) -> anyhow::Result<ArchiveStatus> {
     match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Archive(request)).await? {
@@ -65,9 +65,7 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
         clinic.cluster.write(first, id).await?;
     }
     until(&clinic.cluster, first, |status| status.cosigned > 0).await?;
-    for node in [first, second] {
-        warifu_testkit::until("the login is purged", async || Ok(first_entry(&clinic.cluster, node)? > missed)).await?;
-    }
+    log_until_purged(&clinic.cluster, &[first, second], missed).await?;
     clinic.cluster.start_node(third, false);
     clinic.cluster.until_confirmed(&[third]).await?;
     let cluster = &clinic.cluster;

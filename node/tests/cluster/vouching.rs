@@ -14,7 +14,7 @@ use warifu_node::store::DatabaseOptions;
 use warifu_protocol::transport::{CallError, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, NodeId, Sha256, StateMark};
-use warifu_testkit::{ensure_contains, ensure_matches, until, until_some};
+use warifu_testkit::{ensure_contains, ensure_matches, eventually, until_some};
 
 use crate::cluster::corrupt_members::changed;
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
@@ -108,15 +108,37 @@ async fn leave_behind(cluster: &mut TestCluster, away: NodeId, others: &[NodeId]
     cluster.stop_node(away).await?;
     let missed = cluster.write(others[0], 9).await?;
     log_until_snapshot(cluster, others, missed + SNAPSHOT_ENTRIES / 2, 10).await?;
-    // A leader postpones the purge until its call to the stopped node has failed.
-    for node in others {
-        until("the missed entries are purged", async || Ok(first_entry(cluster, *node)? > missed)).await?;
+    log_until_purged(cluster, others, missed).await
+}
+
+/// Waits until these nodes have purged an entry that a stopped node has missed.
+///
+/// A leader postpones the purge until its call to the stopped node has failed. If it steps down first, it purges at its
+/// next snapshot, so a follower that has not purged gets more entries.
+pub(super) async fn log_until_purged(cluster: &TestCluster, nodes: &[NodeId], missed: u64) -> anyhow::Result<()> {
+    // These numbers are free in every caller, and are more than a snapshot needs.
+    let mut unused_orders = 124..160;
+    for &node in nodes {
+        let has_purged = async || {
+            let first = first_entry(cluster, node)?;
+            if first > missed {
+                return Ok(());
+            }
+            let leader = cluster.status(node).await?.leader;
+            if leader != Some(node)
+                && let Some(order) = unused_orders.next()
+            {
+                cluster.write(node, order).await?;
+            }
+            bail!("node {node} has not purged entry {missed}: its log begins at {first}, and its leader is {leader:?}")
+        };
+        eventually(has_purged).await?;
     }
     Ok(())
 }
 
 /// Returns the first index in a running node's Raft log, which it reads from a copy.
-pub(super) fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
+fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
     let copy = cluster.directory.path().join("log-copy");
     std::fs::copy(cluster.config(node).node.data.join("raft/raft.redb"), &copy)?;
     let database = redb::Database::open(copy)?;

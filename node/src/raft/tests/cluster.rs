@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use warifu_protocol::SpkiHash;
@@ -76,8 +76,9 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_a_snapshot() {
     .await;
     let leader = cluster.leader().await;
     let away = cluster.follower_of(leader);
+    let mut logged = 0;
     for wiped in [false, true] {
-        let before = cluster.nodes[&leader].ledger.commands().len();
+        let before = logged;
         cluster.stop_node(away).await;
         if wiped {
             cluster.wipe(away);
@@ -86,12 +87,23 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_a_snapshot() {
         for number in 0..COMMANDS {
             cluster.must_propose(leader, &vec![u8::try_from(100 + number % 100).unwrap(); 8 * 1024]).await;
         }
-        // Whoever leads when the node is back. A leader cuts its log only between two tries to send that part of it.
+        logged += COMMANDS;
+        // Any node may lead when this one is back. A leader cuts its log only between two tries to send that part of
+        // it. If it steps down first, it cuts the log at its next snapshot, which needs more commands.
         let is_cut = |status: RaftStatus| status.purged.is_some_and(|at| at.index as usize > before + COMMANDS / 2);
-        cluster.eventually("every log is cut", || cluster.statuses().all(is_cut)).await;
+        let start = Instant::now();
+        while !cluster.statuses().all(is_cut) {
+            assert!(start.elapsed() < PATIENCE, "a log is not cut: {:#?}", Vec::from_iter(cluster.statuses()));
+            if cluster.statuses().any(|status| !status.is_leader && !is_cut(status)) {
+                cluster.must_propose(leader, b"more").await;
+                logged += 1;
+            } else {
+                sleep(Duration::from_millis(50)).await;
+            }
+        }
         // Without first members, as on a replaced disk.
         cluster.start_node(away, !wiped).await;
-        cluster.must_agree_on(before + COMMANDS).await;
+        cluster.must_agree_on(logged).await;
         // Raft tells of a snapshot a moment after the state has it.
         let has_snapshot = || cluster.status(away).snapshot.is_some_and(|at| at.index as usize > before);
         cluster.eventually("it came as a snapshot", has_snapshot).await;
@@ -100,7 +112,7 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_a_snapshot() {
     cluster.stop_node(away).await;
     cluster.start_node(away, true).await;
     cluster.eventually("the snapshot is kept", || cluster.status(away).snapshot.is_some()).await;
-    cluster.must_agree_on(2 * COMMANDS).await;
+    cluster.must_agree_on(logged).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
