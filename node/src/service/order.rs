@@ -91,9 +91,9 @@ impl OrderService {
         self.budgets.weigh(coordinator, Some(&self.context.state), &encoded).await.map_err(RpcRefusal::busy)?;
         let peer = PeerId::Coordinator(coordinator.clone());
         let reply = if matches!(command, Command::KeyDealt(_)) {
-            self.propose_tried(peer, command, |trial| bulk.run(trial)).await
+            self.propose_tried(peer, command, |trial| bulk.run(trial), said).await
         } else {
-            self.propose_tried(peer, command, run_blocking).await
+            self.propose_tried(peer, command, run_blocking, said).await
         };
         if matches!(&reply, OrderReply::Verdict(verdict) if verdict.index > 0 && verdict.outcome.is_err()) {
             self.budgets.refused(Instant::now(), coordinator);
@@ -105,13 +105,13 @@ impl OrderService {
     /// with its log, would refuse is refused without filling the log, and the audit log says so; the closing of a
     /// session that is closed is answered from the state.
     pub async fn propose(self: &Arc<Self>, command: Command) -> OrderReply {
-        self.propose_tried(PeerId::Node(self.context.identity.node()), command, run_blocking).await
+        self.propose_tried(PeerId::Node(self.context.identity.node()), command, run_blocking, said).await
     }
 
     /// As [`Self::propose`], for commands of ceremonies: whether they would be refused is found out at the priority of
     /// bulk work.
     pub async fn propose_bulk(self: &Arc<Self>, command: Command, bulk: &BulkThread) -> OrderReply {
-        self.propose_tried(PeerId::Node(self.context.identity.node()), command, |trial| bulk.run(trial)).await
+        self.propose_tried(PeerId::Node(self.context.identity.node()), command, |trial| bulk.run(trial), said).await
     }
 
     async fn propose_tried<F: Future<Output = Option<Option<Trial>>>>(
@@ -119,6 +119,7 @@ impl OrderService {
         peer: PeerId,
         command: Command,
         run: impl FnOnce(BoxedTrial) -> F,
+        reply_to: fn(&Proposed) -> OrderReply,
     ) -> OrderReply {
         let entry = LogEntry::new(clock::now(), command.clone()).in_version(self.context.current.log_version());
         let bytes = match entry.encode() {
@@ -156,7 +157,7 @@ impl OrderService {
         match self.raft.propose(encoded, PROPOSE_DEADLINE).await {
             Ok(done) => {
                 self.context.metrics.raft_proposal_seconds.observe(started.elapsed().as_secs_f64());
-                let reply = said(&done);
+                let reply = reply_to(&done);
                 if let OrderReply::Verdict(Verdict { index: 0, outcome: Err(vetoed) }) = &reply {
                     self.record_refusal(peer, &command, vetoed).await;
                 }
@@ -168,7 +169,8 @@ impl OrderService {
 
     /// Proposes a command of this site's administrator, and waits until this node has applied it. A repetition succeeds.
     pub(crate) async fn log_for_administrator(self: &Arc<Self>, command: Command) -> anyhow::Result<()> {
-        match self.propose(command).await {
+        let me = PeerId::Node(self.context.identity.node());
+        match self.propose_tried(me, command, run_blocking, said_to_administrator).await {
             OrderReply::Verdict(Verdict { index, outcome: Ok(_) | Err(Refusal::OrderReplayed) }) => {
                 self.raft.wait_applied(index, OWN_APPLY_DEADLINE).await;
                 Ok(())
@@ -303,6 +305,14 @@ fn said(done: &Proposed) -> OrderReply {
     }
 }
 
+/// As [`said`]. A replay shows that the state has the administrator's change, whichever attempt made it.
+fn said_to_administrator(done: &Proposed) -> OrderReply {
+    match postcard::from_bytes(&done.response) {
+        Ok(verdict @ Verdict { outcome: Err(Refusal::OrderReplayed), .. }) => OrderReply::Verdict(verdict),
+        _ => said(done),
+    }
+}
+
 fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreError> {
     Ok(match read {
         Read::Credential(id) => {
@@ -433,5 +443,16 @@ mod tests {
         assert!(
             matches!(done(Err(Refusal::OrderReplayed), true), OrderReply::Unknown { reason } if reason.contains("refused"))
         );
+    }
+
+    #[test]
+    fn an_administrators_retry_has_a_verdict_only_if_it_is_refused_as_a_replay() {
+        let retry = |refusal| {
+            let response = postcard::to_stdvec(&Verdict { index: 7, outcome: Err(refusal) }).expect("it is encoded");
+            let position = LogPosition { term: 1, leader: 1, index: 7 };
+            said_to_administrator(&Proposed { position, response, after_unknown: true })
+        };
+        assert!(matches!(retry(Refusal::OrderReplayed), OrderReply::Verdict(Verdict { index: 7, .. })));
+        assert!(matches!(retry(Refusal::ConsentUnneeded), OrderReply::Unknown { .. }));
     }
 }
