@@ -91,9 +91,9 @@ impl OrderService {
         self.budgets.weigh(coordinator, Some(&self.context.state), &encoded).await.map_err(RpcRefusal::busy)?;
         let peer = PeerId::Coordinator(coordinator.clone());
         let reply = if matches!(command, Command::KeyDealt(_)) {
-            self.propose_tried(peer, command, |trial| bulk.run(trial), said).await
+            self.propose_tried(peer, command, |trial| bulk.run(trial)).await
         } else {
-            self.propose_tried(peer, command, run_blocking, said).await
+            self.propose_tried(peer, command, run_blocking).await
         };
         if matches!(&reply, OrderReply::Verdict(verdict) if verdict.index > 0 && verdict.outcome.is_err()) {
             self.budgets.refused(Instant::now(), coordinator);
@@ -105,13 +105,13 @@ impl OrderService {
     /// with its log, would refuse is refused without filling the log, and the audit log says so; the closing of a
     /// session that is closed is answered from the state.
     pub async fn propose(self: &Arc<Self>, command: Command) -> OrderReply {
-        self.propose_tried(PeerId::Node(self.context.identity.node()), command, run_blocking, said).await
+        self.propose_tried(PeerId::Node(self.context.identity.node()), command, run_blocking).await
     }
 
     /// As [`Self::propose`], for commands of ceremonies: whether they would be refused is found out at the priority of
     /// bulk work.
     pub async fn propose_bulk(self: &Arc<Self>, command: Command, bulk: &BulkThread) -> OrderReply {
-        self.propose_tried(PeerId::Node(self.context.identity.node()), command, |trial| bulk.run(trial), said).await
+        self.propose_tried(PeerId::Node(self.context.identity.node()), command, |trial| bulk.run(trial)).await
     }
 
     async fn propose_tried<F: Future<Output = Option<Option<Trial>>>>(
@@ -119,7 +119,6 @@ impl OrderService {
         peer: PeerId,
         command: Command,
         run: impl FnOnce(BoxedTrial) -> F,
-        reply_to: fn(&Proposed) -> OrderReply,
     ) -> OrderReply {
         let entry = LogEntry::new(clock::now(), command.clone()).in_version(self.context.current.log_version());
         let bytes = match entry.encode() {
@@ -157,7 +156,7 @@ impl OrderService {
         match self.raft.propose(encoded, PROPOSE_DEADLINE).await {
             Ok(done) => {
                 self.context.metrics.raft_proposal_seconds.observe(started.elapsed().as_secs_f64());
-                let reply = reply_to(&done);
+                let reply = said(&peer, &done);
                 if let OrderReply::Verdict(Verdict { index: 0, outcome: Err(vetoed) }) = &reply {
                     self.record_refusal(peer, &command, vetoed).await;
                 }
@@ -169,8 +168,7 @@ impl OrderService {
 
     /// Proposes a command of this site's administrator, and waits until this node has applied it. A repetition succeeds.
     pub(crate) async fn log_for_administrator(self: &Arc<Self>, command: Command) -> anyhow::Result<()> {
-        let me = PeerId::Node(self.context.identity.node());
-        match self.propose_tried(me, command, run_blocking, said_to_administrator).await {
+        match self.propose(command).await {
             OrderReply::Verdict(Verdict { index, outcome: Ok(_) | Err(Refusal::OrderReplayed) }) => {
                 self.raft.wait_applied(index, OWN_APPLY_DEADLINE).await;
                 Ok(())
@@ -294,22 +292,18 @@ enum Trial {
     Done(Verdict),
 }
 
-/// Returns the response to the client for a command that was applied.
-fn said(done: &Proposed) -> OrderReply {
+/// Returns the response to the peer whose command was applied.
+fn said(peer: &PeerId, done: &Proposed) -> OrderReply {
     match postcard::from_bytes::<Verdict>(&done.response) {
+        // A replay shows that the state has the change. Only a coordinator's client cares which attempt made it.
+        Ok(verdict @ Verdict { outcome: Err(Refusal::OrderReplayed), .. }) if matches!(peer, PeerId::Node(_)) => {
+            OrderReply::Verdict(verdict)
+        }
         Ok(Verdict { outcome: Err(refusal), .. }) if done.after_unknown => OrderReply::Unknown {
             reason: format!("an earlier attempt may have been applied, and the retry was refused: {refusal}"),
         },
         Ok(verdict) => OrderReply::Verdict(verdict),
         Err(error) => OrderReply::Unknown { reason: format!("the verdict cannot be decoded: {error}") },
-    }
-}
-
-/// As [`said`]. A replay shows that the state has the administrator's change, whichever attempt made it.
-fn said_to_administrator(done: &Proposed) -> OrderReply {
-    match postcard::from_bytes(&done.response) {
-        Ok(verdict @ Verdict { outcome: Err(Refusal::OrderReplayed), .. }) => OrderReply::Verdict(verdict),
-        _ => said(done),
     }
 }
 
@@ -431,12 +425,15 @@ mod tests {
     use super::*;
     use crate::raft::LogPosition;
 
+    fn reply(peer: &PeerId, outcome: Result<Applied, Refusal>, after_unknown: bool) -> OrderReply {
+        let response = postcard::to_stdvec(&Verdict { index: 7, outcome }).expect("verdicts can be encoded");
+        said(peer, &Proposed { position: LogPosition { term: 1, leader: 1, index: 7 }, response, after_unknown })
+    }
+
     #[test]
     fn what_a_second_try_is_refused_for_is_no_verdict_on_the_first() {
-        let done = |outcome: Result<Applied, Refusal>, after_unknown| {
-            let response = postcard::to_stdvec(&Verdict { index: 7, outcome }).expect("verdicts can be encoded");
-            said(&Proposed { position: LogPosition { term: 1, leader: 1, index: 7 }, response, after_unknown })
-        };
+        let coordinator = PeerId::Coordinator("front".parse().expect("it is a name"));
+        let done = |outcome, after_unknown| reply(&coordinator, outcome, after_unknown);
         let is_verdict = |reply: &OrderReply| matches!(reply, OrderReply::Verdict(_));
         assert!(is_verdict(&done(Ok(Applied::Done), false)) && is_verdict(&done(Ok(Applied::Done), true)));
         assert!(is_verdict(&done(Err(Refusal::OrderReplayed), false)));
@@ -446,12 +443,9 @@ mod tests {
     }
 
     #[test]
-    fn an_administrators_retry_has_a_verdict_only_if_it_is_refused_as_a_replay() {
-        let retry = |refusal| {
-            let response = postcard::to_stdvec(&Verdict { index: 7, outcome: Err(refusal) }).expect("it is encoded");
-            let position = LogPosition { term: 1, leader: 1, index: 7 };
-            said_to_administrator(&Proposed { position, response, after_unknown: true })
-        };
+    fn a_nodes_own_retry_has_a_verdict_only_if_it_is_refused_as_a_replay() {
+        let node = PeerId::Node(NodeId::new(1).expect("it is a node's number"));
+        let retry = |refusal| reply(&node, Err(refusal), true);
         assert!(matches!(retry(Refusal::OrderReplayed), OrderReply::Verdict(Verdict { index: 7, .. })));
         assert!(matches!(retry(Refusal::ConsentUnneeded), OrderReply::Unknown { .. }));
     }
