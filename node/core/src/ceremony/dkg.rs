@@ -198,6 +198,11 @@ fn begin<S: StateStore>(
     if record.participants.len() <= usize::from(threshold)
         || !terms::are_in_roster(&context.state.cluster()?, &record.participants)
     {
+        // The registry drops a removed node from a refresh when it looks at the keys in use, so it may keep one here.
+        // Each abort uses up an attempt, which ends the refresh in every version of the log.
+        if refreshes_only_ended_keys(context)? {
+            return Ok(Attempt::declined(context));
+        }
         return Err(CeremonyError::StateForged {
             ceremony,
             what: "participants that are not more than t nodes of the roster",
@@ -213,6 +218,16 @@ fn begin<S: StateStore>(
         .map_err(|source| CeremonyError::Own { ceremony, source })?;
     let (attempt, packages) = (record.attempt, packages.into_iter().map(Blob).collect());
     Ok(Attempt::new(attempt, terms, secrets, identity.sign(Round1 { ceremony, attempt, packages })))
+}
+
+/// Whether this is a refresh whose keys have all been revoked or destroyed since it began.
+fn refreshes_only_ended_keys<S: StateStore>(context: &StepContext<'_, S>) -> Result<bool, StateStoreError> {
+    for id in &context.record.credentials {
+        if context.state.credential(*id)?.is_some_and(|credential| credential.needs_shares()) {
+            return Ok(false);
+        }
+    }
+    Ok(context.record.kind == CeremonyKind::Refresh)
 }
 
 /// Whether this node has the shares that a refresh names, or may store those that a generation makes.

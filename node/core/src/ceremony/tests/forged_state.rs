@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CeremonyId, Command, Epoch, NodeSigned, Order, RepairCommitments, Round1};
 
 use super::cluster::{CEREMONY, CREDENTIALS, Cluster, identity, node};
@@ -74,6 +75,29 @@ fn participants_are_more_than_t_nodes_of_the_roster() {
         });
         assert!(finds_forgery(&mut cluster, 3), "{participants:?}");
     }
+}
+
+#[test]
+fn a_refresh_with_a_removed_node_is_forged_unless_all_its_keys_have_ended() {
+    let mut cluster = generated();
+    cluster.open_refresh(REFRESH);
+    for number in 1..=5 {
+        forge(&mut cluster, number, key(table::CEREMONY, &[REFRESH.as_ref()]), |record: &mut CeremonyRecord| {
+            record.candidates = [1, 2, 3, 9].map(node).to_vec();
+            record.participants.clone_from(&record.candidates);
+        });
+    }
+    for credential in CREDENTIALS {
+        assert!(finds_forgery(&mut cluster, 3), "a key is still in use");
+        let place = key(table::CREDENTIAL, &[credential.as_ref()]);
+        for number in 1..=5 {
+            forge(&mut cluster, number, place.clone(), |record: &mut CredentialRecord| {
+                record.state = CredentialState::Revoked;
+            });
+        }
+    }
+    assert!(only_aborts(&mut cluster, 3));
+    cluster.run_while(|cluster| cluster.sites.values().any(|site| site.store.scan_table(table::CEREMONY_OPEN) > 0));
 }
 
 #[test]
