@@ -21,7 +21,7 @@ pub enum CeremonyEffect {
     /// The message holds parts of the recipient's shares: it goes over a confidential, mutually authenticated channel
     /// and nowhere else.
     SendRound2 { to: NodeId, message: NodeSigned<Round2>, terms: Sha256 },
-    /// Sends parts of a repair to their recipient; [`super::repair::Repairs::acknowledged`] is called when it answers
+    /// Sends parts of a repair to their recipient; [`super::Repairs::acknowledged`] is called when it answers
     /// that they are taken.
     ///
     /// # Security

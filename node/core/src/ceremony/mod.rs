@@ -1,71 +1,38 @@
 //! Ceremonies: the protocols by which nodes obtain key shares without assembling the private key.
 //!
-//! [`Dkg`] runs distributed key generation (Pedersen's, with proofs of knowledge, as frost-core implements it) for
-//! batches of credentials. Its round 1 and the hashes of its round 2 go through the log, so that all participants have
-//! one view; the round-2 packages themselves go from node to node. [`repair::Repairs`] gives a node the shares that it
-//! lacks, and [`Imports`] takes those of a key that existed before. RSA keys have [`RsaGenerations`], [`Dealings`],
-//! [`RsaRepairs`] and [`RsaRefreshes`].
+//! | module | `rsa` | `ed25519` |
+//! |---|---|---|
+//! | `generation`: a key that is never whole | [`RsaGenerations`] | [`Dkg`] |
+//! | `dealing`: the shares of a key that existed before | [`Dealings`] | [`Imports`] |
+//! | `repair`: the shares that one node lacks | [`RsaRepairs`] | [`Repairs`], [`Backlog`] |
+//! | `refresh`: new shares of the same key | [`RsaRefreshes`] | [`DueRefreshes`], then [`Dkg`] |
 //!
-//! # Key generation, step by step
-//!
-//! Up to 256 credentials are generated in one ceremony. [`CeremonyStep`](crate::registry::CeremonyStep) goes from
-//! `Round1` over `Round2` and `Confirm` to `Done`, or to `Failed`.
-//!
-//! 1. An enrolment is applied: the ceremony is open with all nodes. Only a confirmed node takes part. *A crash
-//!    changes nothing: it is in the log.*
-//! 2. Each node logs its round-1 packages, so that everybody sees the same ones. *A node that restarts now has lost
-//!    its polynomial. It finds its own round 1 in the log and logs `CeremonyAbort`.*
-//! 3. Each logs the hashes of its round-2 packages and sends a package to each other node, signed, until it is
-//!    taken. *A crash: as in 2.*
-//! 4. With all packages a node computes its shares, seals and stores them, and then logs `CeremonyConfirm` with the
-//!    hash of the transcript and of the public keys. *A crash after the store: the confirmation is in the log, or
-//!    the attempt ends at its deadline and a later one overwrites the share.*
-//! 5. All participants have confirmed the same: the credentials become `Generated`. If outcomes differ, the
-//!    minority is left out and a new attempt begins.
-//!
-//! `CeremonyAbort` removes the node that asks, so nobody can throw out another with it. `CeremonyAccused` carries
-//! proof: a wrong round-1 package is in the log, and a wrong or contradictory round-2 message carries its sender's
-//! signature. Every node judges it and removes the culprit or, if the package is right, the accuser.
-//! A round-2 message is shown only if its sender had the same terms as the accuser (`terms.rs`).
-//! `CeremonyOverdue` counts when the deadline has passed by the log's time, and removes those that were missing.
-//! With fewer than t + 1 left, all begin again. After eight attempts the credentials are forgotten and their
-//! holders are free for a new order.
+//! The other modules serve both suites. The replicated state is in `registry/ceremony`.
 
-mod attempt;
-mod backlog;
 mod binding;
-mod dealings;
-mod dkg;
-mod due_refreshes;
+mod ed25519;
 mod effect;
-mod generation;
-mod imports;
-pub mod repair;
 mod retry;
 mod rsa;
-mod rsa_repairs;
 mod shares;
 mod start_quota;
 mod terms;
-mod transcript;
 mod walk;
 
-#[cfg(test)]
-mod tests;
-
-pub use backlog::Backlog;
 pub use binding::bind;
 pub(crate) use binding::reject_binding;
-pub use dealings::{Dealings, OneTimeKeys, SystemKeys};
-pub use dkg::{ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg};
-pub use due_refreshes::DueRefreshes;
+pub use ed25519::dealing::Imports;
+pub use ed25519::generation::{
+    ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg, round2_hash, transcript,
+};
+pub use ed25519::refresh::DueRefreshes;
+pub use ed25519::repair::{Backlog, REPAIR_GRACE_MILLIS, Repairs};
 pub use effect::{CeremonyEffect, CeremonyError};
-pub use generation::{GenerationEffect, GenerationInputs, RsaGenerations};
-pub use imports::Imports;
 pub use retry::{PROPOSE_RETRY_MILLIS, SEND_RETRY_MILLIS};
-pub use rsa::{DueRsaRefreshes, RsaRefreshProgress, RsaRefreshes};
-pub use rsa_repairs::RsaRepairs;
+pub use rsa::dealing::{Dealings, OneTimeKeys, SystemKeys};
+pub use rsa::generation::{GenerationEffect, GenerationInputs, RsaGenerations};
+pub use rsa::refresh::{DueRsaRefreshes, RsaRefreshProgress, RsaRefreshes};
+pub use rsa::repair::RsaRepairs;
 pub use shares::OpenShare;
-pub use transcript::{round2_hash, transcript};
 pub use walk::PAGE;
 pub(crate) use walk::rests;

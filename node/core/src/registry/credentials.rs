@@ -11,8 +11,8 @@ use warifu_protocol::{
 
 use super::bindings;
 use super::cards;
-use super::ceremony::generation::{self, GenerationReads as _};
-use super::ceremony::{rounds, rsa_refresh};
+use super::ceremony::rsa::generation::GenerationReads as _;
+use super::ceremony::{ed25519, rsa};
 use super::context::{ApplyAbort, Context};
 use super::crl::holds;
 use super::due;
@@ -45,7 +45,7 @@ pub(super) fn enrol<S: StateStore>(
         admit(state, order, enrolment, Origin::Generated)?;
     }
     let kind = (CeremonyKind::Generate, None);
-    rounds::start(state, context, ceremony, kind, seen_in_order(enrolments), context.cluster.node_ids());
+    ed25519::generation::start(state, context, ceremony, kind, seen_in_order(enrolments), context.cluster.node_ids());
     Ok(Applied::CeremonyStarted(ceremony))
 }
 
@@ -249,7 +249,7 @@ pub(super) fn revoke<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let mut credential = existing(state, id)?;
     if credential.state == CredentialState::Generating && state.has_queued_keys(credential.enrolled_by)? {
-        generation::withdraw(state, id)?;
+        rsa::generation::withdraw(state, id)?;
     } else if matches!(credential.state, CredentialState::Generating | CredentialState::Destroyed) {
         return Err(wrong_state(&credential, "a generated key").into());
     }
@@ -297,7 +297,7 @@ pub(super) fn destroy<S: StateStore>(
     match credential.state {
         CredentialState::Destroyed => return Ok(Applied::Done),
         CredentialState::Generating if state.has_queued_keys(credential.enrolled_by)? => {
-            generation::withdraw(state, id)?
+            rsa::generation::withdraw(state, id)?
         }
         CredentialState::Generating => return Err(wrong_state(&credential, "a generated key").into()),
         CredentialState::Generated
@@ -334,7 +334,7 @@ fn end_for_good<S: StateStore>(
     credential.state = CredentialState::Destroyed;
     write_changed(state, id, credential);
     state.put(key(table::DESTROYED, &[&index.to_be_bytes(), id.as_ref()]), Vec::new());
-    rsa_refresh::key_destroyed(state, id)
+    rsa::refresh::key_destroyed(state, id)
 }
 
 pub(super) fn existing<S: StateStore>(state: &S, credential: CredentialId) -> Result<CredentialRecord, ApplyAbort> {

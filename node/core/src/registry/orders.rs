@@ -9,7 +9,7 @@ use warifu_protocol::{
 
 use super::bindings::{self, BindingEvidence};
 use super::ceremony::orders::Kept;
-use super::ceremony::{dealings, generation, imports, refreshes, refreshes_due};
+use super::ceremony::{ed25519, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::crl::sets::{self, AnnouncedSet};
 use super::crl::uploads;
@@ -139,20 +139,20 @@ pub(super) fn carry_out<S: StateStore>(
         OrderCommand::Resume { credential } => credentials::resume(state, context, *credential),
         OrderCommand::Revoke { credential } => credentials::revoke(state, context, *credential),
         OrderCommand::Rename { credential, subject } => credentials::rename(state, *credential, subject),
-        OrderCommand::DealKeys { keys } => dealings::open(state, context, order, keys),
+        OrderCommand::DealKeys { keys } => rsa::dealing::open(state, context, order, keys),
         OrderCommand::NewRsaKeys { enrolments, bits, dealer } => {
             inbox::order_new_keys(state, context, order, (enrolments, *bits, dealer))
         }
         OrderCommand::DealNewKeys { order: digest, keys } => inbox::deal_new_keys(state, context, order, *digest, keys),
         OrderCommand::GenerateRsaKeys { enrolments, bits } => {
-            generation::enqueue(state, context, order, (enrolments, *bits))
+            rsa::generation::enqueue(state, context, order, (enrolments, *bits))
         }
         // The history has it from the order itself.
         OrderCommand::Annotate { .. } => Ok(Applied::Done),
         OrderCommand::CloseSession { session } => sessions::close(state, *session),
-        OrderCommand::Refresh { credentials } => refreshes::start(state, context, id, credentials),
+        OrderCommand::Refresh { credentials } => ed25519::refresh::start(state, context, id, credentials),
         OrderCommand::RefreshAll { held_by } => refreshes_due::order_all(state, context, *held_by),
-        OrderCommand::Import { import } => imports::start(state, context, order, import),
+        OrderCommand::Import { import } => ed25519::dealing::start(state, context, order, import),
         OrderCommand::EnrolFacility { facility } => enrol_facility(state, facility),
         OrderCommand::EndFacility { facility } => end_facility(state, context, facility),
         OrderCommand::RecordNames { names, .. } => names::record(state, context.now, names),

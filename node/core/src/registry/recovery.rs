@@ -13,7 +13,7 @@ use warifu_protocol::{
     Command, CredentialId, Epoch, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, UnixMillis, chain_hash,
 };
 
-use super::ceremony::{dealings, generation, imports, refreshes_due, rounds};
+use super::ceremony::{ed25519, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::{
     CeremonyKind, CeremonyStep, Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans,
@@ -72,7 +72,7 @@ pub fn recover<S: StateStore>(
     let mut steps = Steps { store, write };
     steps.run(|state| {
         end_ceremonies(state)?;
-        generation::cluster_revised(state, &Context { cluster: &before, ..context }, cluster)
+        rsa::generation::cluster_revised(state, &Context { cluster: &before, ..context }, cluster)
     })?;
     for table in DROPPED {
         steps.each(table, |state, key, _| {
@@ -154,12 +154,12 @@ fn end_ceremonies<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), Apply
             record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))?;
         }
         record.step = CeremonyStep::Failed;
-        rounds::finish(state, id, &record)?;
+        ed25519::generation::finish(state, id, &record)?;
     }
     for (id, record) in state.open_imports(usize::MAX)? {
-        imports::fail(state, id, record)?;
+        ed25519::dealing::fail(state, id, record)?;
     }
-    state.open_dealings(usize::MAX)?.into_iter().try_for_each(|(id, record)| dealings::give_up(state, id, record))
+    state.open_dealings(usize::MAX)?.into_iter().try_for_each(|(id, record)| rsa::dealing::give_up(state, id, record))
 }
 
 fn admit_stores<S: StateStore>(

@@ -10,7 +10,7 @@ use warifu_protocol::{
     BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
 };
 
-use super::ceremony::{generation, refreshes_due, repairs, rounds, rsa_refresh};
+use super::ceremony::{ed25519, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
@@ -70,7 +70,7 @@ pub(super) fn revise<S: StateStore>(
         }
         _ => {}
     }
-    generation::cluster_revised(state, context, &revised)?;
+    rsa::generation::cluster_revised(state, context, &revised)?;
     state.put(key(table::ROSTER_ORDER, &[&revised.revision().to_be_bytes()]), encode(order));
     state.put(key(table::CLUSTER, &[]), encode(&revised));
     versions::settle(state)?;
@@ -81,9 +81,9 @@ pub(super) fn revise<S: StateStore>(
 /// without it.
 fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone: NodeId) -> Result<(), ApplyAbort> {
     super::backups::leave(state, gone)?;
-    rounds::leave(state, context, gone)?;
-    rsa_refresh::leave(state, gone)?;
-    repairs::leave(state, context, gone)
+    ed25519::generation::leave(state, context, gone)?;
+    rsa::refresh::leave(state, gone)?;
+    ed25519::repair::leave(state, context, gone)
 }
 
 /// Returns the record of a node before its first start on a new store.
@@ -146,7 +146,7 @@ pub fn check_rsa_fits<S: StateStore>(
 #[must_use]
 pub fn rsa_misfit(cluster: &ClusterRecord, revised: &ClusterRecord) -> Option<Refusal> {
     let grows = revised.nodes.iter().any(|node| cluster.node(node.id).is_none());
-    rsa_refresh::members(revised).err().filter(|_| grows)
+    rsa::refresh::members(revised).err().filter(|_| grows)
 }
 
 /// Refuses to let the identifier of a removed node come back while shares that the removed one was given still count:

@@ -16,10 +16,9 @@ use super::gate::Gate;
 use super::own_shares::{OwnShares, ShareCheck};
 use super::pending_starts::PendingStarts;
 use super::share_batch::MapItems;
-use crate::ceremony::repair::Repairs;
 use crate::ceremony::{
     Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, DueRsaRefreshes, Imports, OneTimeKeys,
-    OpenShare, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys, reject_binding,
+    OpenShare, Repairs, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys, reject_binding,
 };
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;

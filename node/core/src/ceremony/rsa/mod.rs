@@ -1,9 +1,6 @@
-//! This node's part in refreshes of RSA keys. The steps are described at
-//! [`RsaRefreshStep`](crate::registry::RsaRefreshStep) and in the registry's `ceremony/rsa_refresh`.
+//! The ceremonies of RSA keys.
 
-mod due;
-mod member;
-mod refreshes;
-
-pub use due::{DueRsaRefreshes, RsaRefreshProgress};
-pub use refreshes::RsaRefreshes;
+pub(super) mod dealing;
+pub(super) mod generation;
+pub(super) mod refresh;
+pub(super) mod repair;

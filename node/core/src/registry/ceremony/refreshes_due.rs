@@ -17,7 +17,7 @@ use warifu_protocol::limits::DUE_REFRESHES_OPEN_MAX;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CredentialId, NodeId, NodeSigned, ObjectVersion, RefreshStart, Refusal, UnixMillis};
 
-use super::{refreshes, rounds};
+use super::ed25519;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry, decode, encode, key, read, table};
@@ -205,7 +205,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     if !Registry::node(state, node)?.is_some_and(|record| record.has_started()) {
         return Err(Refusal::NodeUnknown { node }.into());
     }
-    let ceremony = rounds::id_of_entry(context);
+    let ceremony = ed25519::generation::id_of_entry(context);
     // An order may have been given this id.
     if state.ceremony(ceremony)?.is_some() {
         return Err(Refusal::CeremonyDuplicate { node }.into());
@@ -218,7 +218,7 @@ pub(in crate::registry) fn start<S: StateStore>(
         .into());
     }
     let rules = RefreshRules::read(state)?;
-    refreshes::open(state, context, (ceremony, Some(node)), &body.credentials, |credential, record| {
+    ed25519::refresh::open(state, context, (ceremony, Some(node)), &body.credentials, |credential, record| {
         if rules.cause(record).is_some() { Ok(()) } else { Err(Refusal::RefreshNotDue { credential }) }
     })
 }

@@ -14,8 +14,8 @@ use warifu_protocol::{
 use warifu_threshold::rsa::KeySize;
 
 use super::entries;
-use crate::registry::ceremony::dealings;
 use crate::registry::ceremony::orders::Kept;
+use crate::registry::ceremony::rsa;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::orders::check_time;
@@ -38,7 +38,7 @@ pub(in crate::registry) fn order_new_keys<S: StateStore>(
         return Err(refused(format!("RSA keys have 2048, 3072 or 4096 bits, not {bits}")));
     }
     check_dealer(context, dealer)?;
-    dealings::members(context)?;
+    rsa::dealing::members(context)?;
     let mut trial = Overlay::new(state);
     for enrolment in enrolments {
         credentials::admit(&mut trial, order.body.id, enrolment, Origin::Generated)?;
@@ -86,7 +86,7 @@ pub(in crate::registry) fn deal_new_keys<S: StateStore>(
     if !officers.contains(dealer) {
         officers.push(dealer.clone());
     }
-    let applied = dealings::open_for(state, context, dealing, keys, (entry.id, &officers))?;
+    let applied = rsa::dealing::open_for(state, context, dealing, keys, (entry.id, &officers))?;
     Kept::Mandate.write(state, dealing.body.id.into(), order)?;
     entries::write(state, Some(place), entry, context.now)?;
     Ok(applied)

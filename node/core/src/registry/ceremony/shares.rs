@@ -1,0 +1,106 @@
+//! A node's reports of the shares that it has lost or found, for keys of both suites.
+
+use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{CredentialId, Epoch, NodeId, NodeSigned, Refusal, SharesFound, SharesLost};
+
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::nodes::{self, check_signature};
+use crate::registry::reader::Registry;
+use crate::registry::records::NodeRecord;
+use crate::registry::store::{Overlay, StateStore};
+
+/// A node has these shares no more: they count as missing from now on, so that coordinators ask others and the node may
+/// ask for repair. It costs nobody but the node that says it anything but the work of giving them again.
+pub(in crate::registry) fn lose<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    message: &NodeSigned<SharesLost>,
+) -> Result<Applied, ApplyAbort> {
+    check_signature(context, message)?;
+    let (node, shares) = (message.node, &message.body.shares);
+    check_named(shares)?;
+    let record = next_word(state, node, message.body.number)?;
+    let mut found = false;
+    for (id, epoch) in shares {
+        let Some(mut credential) = state.credential(*id)? else { continue };
+        let holders = if credential.epoch == *epoch {
+            &mut credential.share_nodes
+        } else {
+            match &mut credential.previous {
+                Some(previous) if previous.epoch == *epoch => &mut previous.share_nodes,
+                Some(_) | None => continue,
+            }
+        };
+        let count = holders.len();
+        holders.retain(|holding| holding.node != node);
+        if holders.len() < count {
+            found = true;
+            credentials::write_unversioned(state, *id, &credential);
+        }
+    }
+    if !found {
+        return Err(Refusal::ShareNotHeld { node }.into());
+    }
+    nodes::write(state, node, &record);
+    Ok(Applied::Done)
+}
+
+/// A node has these shares, which the log does not count: they count from now on. Like a repair it needs the node's
+/// word alone, and a false word gives false signature shares, which are found out by the public key package. What a
+/// ceremony is changing is left to the ceremony.
+pub(in crate::registry) fn find<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    message: &NodeSigned<SharesFound>,
+) -> Result<Applied, ApplyAbort> {
+    check_signature(context, message)?;
+    let (node, shares) = (message.node, &message.body.shares);
+    check_named(shares)?;
+    let record = next_word(state, node, message.body.number)?;
+    let stores = state.store_numbers()?;
+    let holding = stores.holding(node).ok_or(Refusal::NodeUnknown { node })?;
+    let mut found = false;
+    for (id, epoch) in shares {
+        let Some(mut credential) = state.credential(*id)?.filter(|credential| credential.epoch == *epoch) else {
+            continue;
+        };
+        if !credential.may_hold_share(node) || !state.may_find_share(*id, &credential, node, &stores)? {
+            continue;
+        }
+        credential.share_nodes.retain(|held| held.node != node);
+        credential.share_nodes.push(holding);
+        credential.share_nodes.sort_unstable();
+        credential.epoch_made.give(node);
+        credentials::write_unversioned(state, *id, &credential);
+        found = true;
+    }
+    if !found {
+        return Err(Refusal::SharesNotWanted { node }.into());
+    }
+    nodes::write(state, node, &record);
+    Ok(Applied::Done)
+}
+
+/// Returns the node's record after this share report takes effect. Replaying an old report into the log changes
+/// nothing.
+fn next_word<S: StateStore>(state: &Overlay<'_, S>, node: NodeId, number: u64) -> Result<NodeRecord, ApplyAbort> {
+    let record = Registry::node(state, node)?.ok_or(Refusal::NodeUnknown { node })?;
+    let expected = record.next_share_report_seq();
+    if number != expected {
+        return Err(Refusal::SharesWordNumber { node, found: number, expected }.into());
+    }
+    Ok(NodeRecord { share_report_seq: expected, ..record })
+}
+
+fn check_named(shares: &[(CredentialId, Epoch)]) -> Result<(), Refusal> {
+    if shares.is_empty() || shares.len() > CEREMONY_CREDENTIALS_MAX || !shares.is_sorted_by(|left, right| left < right)
+    {
+        return Err(Refusal::TooLarge {
+            what: "the number of shares (at least 1, in ascending order)".to_owned(),
+            limit: CEREMONY_CREDENTIALS_MAX as u64,
+        });
+    }
+    Ok(())
+}
