@@ -9,6 +9,8 @@ use anyhow::Context as _;
 use serde::Serialize;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
+use warifu_measure::outcome::commit;
+pub use warifu_measure::outcome::{Outcome, Progress};
 
 /// Hidden command of a program that founds clusters: what follows it goes to the code of `warifu`.
 pub(crate) const WARIFU_COMMAND: &str = "__warifu";
@@ -62,31 +64,6 @@ impl Again {
 impl fmt::Display for Again {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (commit {})", self.command, self.commit)
-    }
-}
-
-/// The commit that the working directory stands at, if git says so.
-pub(crate) fn commit() -> String {
-    let output = std::process::Command::new("git").args(["rev-parse", "HEAD"]).output();
-    output
-        .ok()
-        .filter(|output| output.status.success())
-        .map_or_else(|| "unknown".to_owned(), |output| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-}
-
-/// What came of a run, for people by its text.
-pub trait Outcome: Serialize + fmt::Display {
-    /// Whether what the program holds to be true was so.
-    fn passes(&self) -> bool;
-}
-
-/// The name under which a program tells how far it is, on standard error.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Progress(pub(crate) &'static str);
-
-impl Progress {
-    pub(crate) fn tell(self, what: &str) -> anyhow::Result<()> {
-        Ok(writeln!(std::io::stderr().lock(), "{}: {what}", self.0)?)
     }
 }
 

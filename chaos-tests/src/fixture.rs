@@ -10,13 +10,13 @@ use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_client::terminal::{LoginTerms, prepare};
+use warifu_measure::Spent;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{CredentialId, NodeId, OrderCommand, Policy, SessionOpening, SubjectFields};
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
 
 use crate::command::Progress;
-use crate::measure::Spent;
 use crate::site::Bulk;
 
 pub(crate) const NODES: u8 = 5;

@@ -30,6 +30,7 @@ use warifu_client::card::{Card, CardDescription, CardError, Pin, PinEntry, PinSt
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_document::sample;
+use warifu_measure::{Latencies, Spread};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, Name};
 use warifu_threshold::rsa::{KeySize, SecretKey};
@@ -38,7 +39,6 @@ use warifu_trial::pki::{list_times, signing_validity};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::fixture::Fixture;
-use crate::measure::{Latencies, Spread};
 use crate::site::numbered_holder;
 
 const PROGRESS: Progress = Progress("gateway-holders");

@@ -13,11 +13,11 @@ use warifu_api::ApiError;
 use warifu_client::clock::now;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
+use warifu_measure::{Latencies, Spread};
 use warifu_protocol::{DocumentKind, SessionId};
 use warifu_trial::cluster::OpenSession;
 
 use crate::fixture::document_id;
-use crate::measure::{Latencies, Spread};
 use crate::numbers::Numbers;
 
 /// An open loop: each document comes at its instant, whether or not those before it are signed.

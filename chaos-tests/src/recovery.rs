@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::process::Command;
 use tokio::time::Instant;
 use warifu_core::registry::{encode, key, table};
+use warifu_measure::Memory;
 use warifu_protocol::{Epoch, OfficerRole};
 use warifu_testkit::node;
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
@@ -20,7 +21,6 @@ use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::{Commands, text};
 use crate::copies::{add_copies, copy_id};
 use crate::fixture::Fixture;
-use crate::measure::Memory;
 use crate::open_loop::{Load, Phase};
 use crate::state_size::open_local;
 

@@ -56,8 +56,8 @@ pub(crate) fn goals(steps: &[Step], counts: &[u32]) -> Vec<Goal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::{Latencies, Spread};
     use crate::open_loop::Phase;
+    use warifu_measure::{Latencies, Spread};
 
     #[test]
     fn goals_compare_the_last_refresh_with_its_quiet_step_and_with_the_first_refresh() {

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
+use warifu_measure::plot::{Plot, page};
+use warifu_measure::{LoadAverage, load_average, write_load_averages};
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{CredentialId, Epoch, NodeId, OfficerRole};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::{Commands, text};
 use crate::fixture::{Fixture, NODES, THRESHOLD};
-use crate::measure::{LoadAverage, load_average, write_load_averages};
 use crate::open_loop::{Attempts, Load, Phase};
-use crate::plot::{Plot, page};
 use crate::sign_latency::Goal;
 use crate::site::Bulk;
 
@@ -258,7 +258,7 @@ impl fmt::Display for Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::Latencies;
+    use warifu_measure::Latencies;
 
     #[test]
     fn a_run_passes_only_if_documents_came_all_were_signed_and_every_step_held() {

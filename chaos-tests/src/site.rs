@@ -10,6 +10,7 @@ use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::clock::now;
 use warifu_desk::crl::crl_command;
+use warifu_measure::Memory;
 use warifu_node::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
@@ -19,7 +20,6 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 
 use crate::command::Progress;
 use crate::commands::{Commands, text};
-use crate::measure::Memory;
 
 /// How often bulk work is looked at.
 const POLL: Duration = Duration::from_millis(200);

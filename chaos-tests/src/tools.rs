@@ -9,17 +9,17 @@ use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
 use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupted};
 use crate::preload::{WRITER_COMMAND, run_writer};
-use crate::simulate::{ReplayError, ReplayOptions};
 use crate::{
     audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants, nation,
-    raft_lines, recovery, runbooks, sign_latency, simulate, state_size, torment, years,
+    raft_lines, recovery, runbooks, sign_latency, state_size, torment, years,
 };
+use warifu_simulator::{ReplayError, ReplayOptions};
 
 /// Simulate, disturb and measure Warifu clusters.
 #[derive(Parser)]
 #[command(version, after_help = "Example:\n  chaos simulate --iterations 20")]
 enum Tool {
-    Simulate(simulate::Options),
+    Simulate(warifu_simulator::Options),
     Replay(ReplayOptions),
     Torment(torment::Options),
     RaftLines(raft_lines::Options),
@@ -56,7 +56,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         _ => drop(arguments.splice(..1, ["chaos"].into_iter().chain(tool).map(OsString::from))),
     }
     match Tool::parse_from(arguments) {
-        Tool::Simulate(options) => finish(&simulate::run(&options)?, options.json),
+        Tool::Simulate(options) => finish(&warifu_simulator::run(&options)?, options.json),
         Tool::Replay(options) => replay(&options),
         Tool::Mutants(options) => finish(&mutants::run(&options)?, options.json),
         Tool::StateSize(options) => match &options.phase {
@@ -86,9 +86,9 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
 fn replay(options: &ReplayOptions) -> anyhow::Result<ExitCode> {
     let file = std::fs::File::open(&options.file).map_err(ReplayError::from);
     Ok(
-        match file
-            .and_then(|file| simulate::replay(options, BufReader::new(file), io::stdin().lock(), io::stdout().lock()))
-        {
+        match file.and_then(|file| {
+            warifu_simulator::replay(options, BufReader::new(file), io::stdin().lock(), io::stdout().lock())
+        }) {
             Ok(0) => ExitCode::from(1),
             Ok(_) => ExitCode::SUCCESS,
             // The reader has seen enough.

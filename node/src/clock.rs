@@ -1,9 +1,9 @@
 //! The clocks of this machine, and the watch that notices when they disagree.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
-use warifu_core::signer::MonotonicMillis;
+use warifu_core::signer::{CLOCK_JUMP_MILLIS, MonotonicMillis};
 use warifu_protocol::UnixMillis;
 
 /// The wall clock.
@@ -18,10 +18,6 @@ pub fn now() -> UnixMillis {
 pub fn boot_millis() -> MonotonicMillis {
     MonotonicMillis(millis(ClockId::Boottime))
 }
-
-/// The drift between two clocks, from one reading to the next, that counts as a jump. It is more than any slewing
-/// causes in a second, and less than a paused, restored or cloned machine shows.
-pub const JUMP: Duration = Duration::from_secs(2);
 
 /// Compares how far the wall, boot and monotonic clocks went between two looks.
 #[derive(Debug, Clone, Copy)]
@@ -51,7 +47,7 @@ impl ClockWatch {
         let spans =
             [passed(self.wall, next.wall), passed(self.boot, next.boot), passed(self.monotonic, next.monotonic)];
         let (least, most) = (spans.iter().min().copied().unwrap_or(0), spans.iter().max().copied().unwrap_or(0));
-        most - least > JUMP.as_millis() as i128
+        most - least > i128::from(CLOCK_JUMP_MILLIS)
     }
 }
 

@@ -15,6 +15,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_desk::Silent;
 use warifu_desk::audit::{Auditor, Coverage, SearchResult};
+use warifu_measure::{Memory, median};
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Records};
 use warifu_protocol::{LogId, NodeId, OfficerRole, UnixMillis};
 use warifu_testkit::DAY;
@@ -25,7 +26,6 @@ use super::report::{DiskBytes, Measured, Report};
 use crate::command::{ClusterOptions, Progress};
 use crate::commands::Commands;
 use crate::fixture::Fixture;
-use crate::measure::{Memory, median};
 use crate::site;
 
 const PROGRESS: Progress = Progress("audit-scale");

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use serde::Serialize;
+use warifu_measure::{LoadAverage, Spread, write_load_averages};
 
 use crate::command::Outcome;
-use crate::measure::{LoadAverage, Spread, write_load_averages};
 
 /// A login with many lists may take this many times as long as with two, at the median.
 pub const LOGIN_RATIO_MAX: f64 = 1.2;

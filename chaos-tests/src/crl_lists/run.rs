@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_document::sample;
+use warifu_measure::{Latencies, Memory, Spread, load_average};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CrlSet, DocumentKind, NodeId};
 use warifu_trial::card::new_trial_card_at;
@@ -19,7 +20,6 @@ use super::options::Options;
 use super::report::{Day, Logins, Report};
 use crate::command::Progress;
 use crate::fixture::{Fixture, document_id, opening};
-use crate::measure::{Latencies, Memory, Spread, load_average};
 use crate::sign_latency::throughput;
 
 const PROGRESS: Progress = Progress("crl-lists");

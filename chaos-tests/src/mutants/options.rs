@@ -2,7 +2,7 @@
 
 use clap::{Parser, ValueEnum};
 
-use crate::simulate::Focus;
+use warifu_simulator::Focus;
 
 /// Run mutation tests. Disables one check of the product at a time (a weakening) and runs what must detect it:
 /// simulator seeds until an invariant is violated, a test that must fail, or both. The same seeds and tests must pass

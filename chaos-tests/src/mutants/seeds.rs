@@ -91,7 +91,7 @@ fn noticed(by: &BySeeds, mut broken: impl Iterator<Item = String>) -> Option<Str
 mod tests {
     use super::super::weakening::SeedFocus;
     use super::*;
-    use crate::simulate::Focus;
+    use warifu_simulator::Focus;
 
     #[test]
     fn only_the_invariant_that_is_meant_counts_where_one_is() {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use clap::ValueEnum as _;
 use serde::Deserialize;
 
-use crate::simulate::Focus;
+use warifu_simulator::Focus;
 
 /// Environment variable by which a process of the weakened copy is told which weakening is on.
 pub(super) const VARIABLE: &str = "WARIFU_MUTANT";
@@ -154,7 +154,7 @@ pub(super) fn read_all() -> anyhow::Result<Vec<Weakening>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulate::invariants::Invariants;
+    use warifu_simulator::invariants::Invariants;
 
     #[test]
     fn what_is_to_notice_a_weakening_is_a_test_that_there_is_or_an_invariant() {

@@ -2,12 +2,12 @@
 
 use anyhow::Context as _;
 use rand_core::OsRng;
+use warifu_measure::{median, thread_time};
 use warifu_testkit::trial_key;
 use warifu_threshold::rsa::refresh::{Attempt, Candidate, Dealing, Seeds};
 use warifu_threshold::rsa::{KeyState, Members, Shares, SiteSet};
 
 use crate::fixture::{NODES, THRESHOLD};
-use crate::measure::{median, thread_time};
 
 const ROUNDS: usize = 21;
 

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until};
 use warifu_api::{ApiClient, SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_document::{canonical_digest, sample};
+use warifu_measure::{Memory, median, processors};
 use warifu_protocol::{DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::Signer;
 use warifu_trial::cluster::LocalCluster;
@@ -20,7 +21,6 @@ use super::population::Population;
 use super::report::{Aim, Figures};
 use super::sites;
 use crate::fixture::{Fixture, document_id};
-use crate::measure::{Memory, median, processors};
 use crate::sign_latency::{RsaTrial, floor};
 
 /// The nation's logins in a second of its morning.

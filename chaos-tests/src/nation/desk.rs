@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::task::block_in_place;
 use warifu_core::site::MapItems as _;
+use warifu_measure::median;
 use warifu_node::service::AllCores;
 use warifu_protocol::OfficerRole;
 use warifu_testkit::http;
@@ -15,7 +16,6 @@ use warifu_trial::cluster::LocalCluster;
 
 use super::report::{Aim, Figures};
 use crate::commands::{Commands, text};
-use crate::measure::median;
 
 /// Each figure is the median of this many enrolments, or of requests for a page.
 const ENROLMENTS: u32 = 7;

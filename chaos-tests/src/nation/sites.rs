@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
+use warifu_measure::processor_seconds;
 use warifu_protocol::{NodeId, OfficerRole};
 use warifu_trial::cluster::LocalCluster;
 
@@ -14,7 +15,6 @@ use super::population::Population;
 use super::report::{Aim, Figures};
 use super::{PROGRESS, arithmetic, clinics};
 use crate::commands::Commands;
-use crate::measure::processor_seconds;
 use crate::site::{lose_disk, metric, replace_store};
 use crate::state_size::snapshot;
 

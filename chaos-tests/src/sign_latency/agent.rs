@@ -10,12 +10,12 @@ use anyhow::Context as _;
 use serde::Serialize;
 use warifu_agent::{AgentClient, DocumentRequest, start};
 use warifu_document::sample;
+use warifu_measure::{Latencies, Spread};
 use warifu_protocol::{Blob, DocumentKind};
 
 use super::end_to_end;
 use super::report::line;
 use crate::fixture::Fixture;
-use crate::measure::{Latencies, Spread};
 
 /// Documents signed before those that are measured.
 const WARM_UP: u32 = 40;

@@ -9,8 +9,7 @@ use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use frost_ed25519::{SigningPackage, aggregate, round1, round2};
 use rand_core::OsRng;
 use serde::Serialize;
-
-use crate::measure::{Latencies, Spread};
+use warifu_measure::{Latencies, Spread};
 
 /// Signatures that are made before those that are measured.
 const WARM_UP: u32 = 50;

@@ -11,12 +11,12 @@ use warifu_api::{SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::terminal::check_answer;
 use warifu_document::{canonical_digest, sample};
+use warifu_measure::{Latencies, PerDocument, Spread};
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{DocumentKind, Request, SignedRequest, UnixMillis};
 use warifu_trial::cluster::OpenSession;
 
 use crate::fixture::{Fixture, document_id};
-use crate::measure::{Latencies, PerDocument, Spread};
 use crate::numbers::Numbers;
 
 /// Documents signed before those that are measured: connections are open, and the coordinator has commitments of every

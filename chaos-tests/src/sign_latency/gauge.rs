@@ -7,10 +7,10 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use warifu_measure::thread_time;
 
 use super::floor::Trial;
 use crate::fixture::{NODES, THRESHOLD};
-use crate::measure::thread_time;
 
 /// Between two signatures, which so take one or two parts in a hundred of two cores.
 const PAUSE: Duration = Duration::from_millis(40);

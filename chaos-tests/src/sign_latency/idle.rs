@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use tokio::task::block_in_place;
+use warifu_measure::{durable_writes, median};
 use warifu_trial::cluster::OpenSession;
 
 use super::bare::bare;
 use super::end_to_end::sequential;
 use crate::fixture::{NODES, THRESHOLD};
-use crate::measure::{durable_writes, median};
 
 /// Both sides are measured in turn, since a shared machine changes its speed by half within seconds.
 const TURNS: usize = 21;

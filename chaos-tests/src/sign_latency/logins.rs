@@ -9,6 +9,7 @@ use rand_core::OsRng;
 use serde::Serialize;
 use tokio::time::Instant;
 use warifu_client::clock::now;
+use warifu_measure::{Latencies, Spread};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CredentialId, OrderCommand, SessionOpening, Statement, TerminalId};
 use warifu_testkit::{Card, DAY, Signer, name, statement};
@@ -16,7 +17,6 @@ use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
 
 use crate::fixture::{Fixture, new_holder};
-use crate::measure::{Latencies, Spread};
 use crate::open_loop::{Load, Phase};
 
 /// Physicians who log in beside each other: enough that what sites write to their disks serves several at once, as it

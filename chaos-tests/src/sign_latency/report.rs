@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::Serialize;
+use warifu_measure::{LoadAverage, Memory, Spread, write_load_averages};
 
 use super::agent::ByAgent;
 use super::bare::Bare;
@@ -14,7 +15,6 @@ use super::round_trip::RoundTrip;
 use super::rsa::Rsa;
 use super::steady::Steady;
 use crate::command::Outcome;
-use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 
 /// The result of either kind of run.
 #[derive(Debug, Clone, Serialize)]

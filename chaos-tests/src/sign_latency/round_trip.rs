@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use serde::Serialize;
+use warifu_measure::{LoadAverage, load_average, processors, write_load_averages};
 use warifu_protocol::NodeId;
 use warifu_testkit::proxy::Faults;
 
@@ -14,7 +15,6 @@ use super::report::line;
 use super::run::{PROGRESS, THROUGHPUT};
 use crate::command::Outcome;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
-use crate::measure::{LoadAverage, load_average, processors, write_load_averages};
 use crate::site::metric;
 use crate::torment::lay;
 

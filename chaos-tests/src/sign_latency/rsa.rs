@@ -9,11 +9,11 @@ use aws_lc_rs::rsa::KeySize as WholeKeySize;
 use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use rand_core::OsRng;
 use serde::Serialize;
+use warifu_measure::{Latencies, Spread, median, thread_time};
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
 
 use super::end_to_end::{Sequential, Throughput};
 use super::report::line;
-use crate::measure::{Latencies, Spread, median, thread_time};
 
 /// Signatures that are made before those that are measured.
 const WARM_UP: u32 = 5;

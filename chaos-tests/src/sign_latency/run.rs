@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::task::block_in_place;
+use warifu_measure::plot::{escaped, page};
+use warifu_measure::{Memory, durable_writes, load_average, processors};
 
 use super::agent::by_agent;
 use super::bare::bare;
@@ -21,8 +23,6 @@ use super::saturated::saturated;
 use super::steady::steady;
 use crate::command::Progress;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
-use crate::measure::{Memory, durable_writes, load_average, processors};
-use crate::plot::{escaped, page};
 
 pub(super) const PROGRESS: Progress = Progress("sign-latency");
 /// Callers and documents in a call, for throughput: 16 workplaces, one nightly job, several of these, and the same with

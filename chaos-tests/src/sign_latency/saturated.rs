@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use tokio::task::block_in_place;
+use warifu_measure::{median, processors};
 
 use super::end_to_end::{SESSIONS, throughput};
 use super::floor::{Arithmetic, floor};
 use crate::fixture::Fixture;
-use crate::measure::{median, processors};
 
 /// Both sides are measured in turn, as those of the idle ratio are.
 const TURNS: usize = 7;

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
+use warifu_measure::plot::Plot;
+use warifu_measure::{Spread, median};
 
 use super::end_to_end::{SESSIONS, saturate, sign};
 use super::gauge::gauged;
 use crate::fixture::Fixture;
-use crate::measure::{Spread, median};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load, NotSigned, Phase};
-use crate::plot::Plot;
 
 /// The part of the throughput at which they come.
 const PART: f64 = 0.8;

@@ -18,6 +18,7 @@ use tokio::task::block_in_place;
 use warifu_core::registry::{Registry as _, StateStore as _, table};
 use warifu_core::signer::ShareRecord;
 use warifu_core::site::AuditWrite;
+use warifu_measure::{Latencies, Memory, Spread};
 use warifu_node::clock;
 use warifu_node::cluster::current::{CurrentCluster, OwnKeys};
 use warifu_node::config::StoreSection;
@@ -39,7 +40,6 @@ use super::copies;
 use super::dealt::DealtKeys;
 use super::generator::{CEREMONY, Feed, credential_id};
 use super::report::{HolderReport, Reads, Service, StoreSizes};
-use crate::measure::{Latencies, Memory, Spread};
 
 /// Entries in one transaction: as many as the node's own adapter takes, when so many wait.
 const ENTRIES_PER_APPLY: usize = 256;

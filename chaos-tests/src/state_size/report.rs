@@ -3,11 +3,11 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use warifu_measure::{LoadAverage, Memory, Spread, write_load_averages};
 use warifu_protocol::Sha256;
 
 use super::daemons::Daemons;
 use crate::command::Outcome;
-use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 
 /// The bound: 512 MB of resident memory for the registry and the shares of one node, with any number of credentials.
 pub const MEMORY_MAX_BYTES: u64 = 512_000_000;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use tokio::process::Command;
 use tokio::task::block_in_place;
+use warifu_measure::load_average;
 use warifu_node::config::StoreSection;
 use warifu_protocol::{Command as LogCommand, LogEntry, OrderCommand};
 use warifu_testkit::{eventually, node};
@@ -21,7 +22,6 @@ use super::report::{HolderReport, Report};
 use super::{daemons, holder};
 use crate::command::{CHAOS_COMMAND, Progress};
 use crate::fixture::Fixture;
-use crate::measure::load_average;
 
 /// Frames made ahead of the holder, so that making and applying overlap; each has at most some megabytes.
 const FRAMES_AHEAD: usize = 4;

@@ -5,14 +5,14 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 use serde::Serialize;
+use warifu_measure::plot::{Plot, escaped, page};
+use warifu_measure::{LoadAverage, Spread, optional_seconds, write_load_averages};
 use warifu_testkit::proxy::Injected;
 
 use super::checker::Checked;
 use super::nemesis::{Away, MEANWHILE, NOT_DONE, Nemesis};
 use crate::command::{Again, Outcome};
-use crate::measure::{LoadAverage, Spread, optional_seconds, write_load_averages};
 use crate::open_loop::Phase;
-use crate::plot::{Plot, escaped, page};
 
 /// Longest time without a signature while at most n - t nodes are away.
 const SIGNING_GAP_GOAL: Duration = Duration::from_secs(1);
@@ -308,7 +308,7 @@ impl fmt::Display for Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::Latencies;
+    use warifu_measure::Latencies;
 
     fn phase() -> Phase {
         Phase { attempted: 10, failed: 2, retried: 0, call: Latencies::default().spread(), first_failure: None }

@@ -24,7 +24,7 @@ pub(crate) use backup::{FrozenShares, check_backup};
 pub use check::LocalDamage;
 pub use marks::Mark;
 pub(crate) use meta::found_as;
-pub use meta::{BOOTS_KEPT_MAX, StartRecord, StoreMeta, draw_boot};
+pub use meta::{StoreMeta, draw_boot};
 pub(crate) use outbox::{Waiting, journalled};
 pub use records::AppliedWrite;
 pub use rotation::Shredded;
@@ -32,7 +32,7 @@ pub use segments::open_compacted;
 pub use superseded::{ShareStatus, Swept};
 pub use sweep::SweepCursor;
 pub use vault::{KEK_DEADLINE, KekStatus};
-pub use warifu_core::site::{AuditWrite, HoldEnd, HoldRecord, SpendOutcome};
+pub use warifu_core::site::{AuditWrite, HoldEnd, HoldRecord, SpendOutcome, StartRecord};
 
 use std::collections::BTreeSet;
 use std::path::Path;

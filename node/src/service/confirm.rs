@@ -9,15 +9,13 @@ use warifu_core::site::gate::Confirmed;
 use warifu_core::site::{ANSWER_MILLIS, ConfirmStep, Confirming, RETRY_MILLIS};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply};
-use warifu_protocol::{
-    AuditEntry, AuditEvent, BootId, Command, NodeId, NodeSigned, NodeStarted, Sha256, StateRoot, log_entry_version,
-};
+use warifu_protocol::{AuditEntry, AuditEvent, BootId, Command, NodeId, NodeSigned, Sha256, StateRoot};
 
 use super::context::NodeContext;
 use super::order::OrderService;
 use super::sign::SignService;
 use crate::clock;
-use crate::local::{AuditWrite, LocalStoreError, StartRecord, draw_boot};
+use crate::local::{AuditWrite, LocalStoreError, draw_boot};
 use crate::replicated::{NodeState, Progress};
 
 /// Gets this node confirmed.
@@ -122,7 +120,7 @@ impl ConfirmService {
         // Otherwise the process ends.
         let Ok(starts) = crate::blocking::run(move || local.starts()).await else { return Ok(()) };
         let starts = starts.map_err(|error| format!("the local store cannot be read: {error}"))?;
-        let command = Command::NodeStarted(self.context.identity.sign(announcement(&starts, boot)));
+        let command = Command::NodeStarted(self.context.identity.sign(starts.announcement(boot)));
         if let OrderReply::Unknown { reason } = self.orders.propose(command).await {
             tracing::debug!(reason, "this node's start is not in the log yet");
         }
@@ -164,20 +162,5 @@ impl ConfirmService {
     async fn record(&self, event: AuditEvent) -> Result<(), LocalStoreError> {
         let write = AuditWrite::plain(AuditEntry::new(clock::now(), event));
         self.context.local.record(vec![write]).await.map(|_| ())
-    }
-}
-
-/// Returns a node's announcement of its latest start, which has this boot id.
-#[must_use]
-pub fn announcement(starts: &StartRecord, boot: BootId) -> NodeStarted {
-    let StartRecord { store, incarnation, audit_size, raft_index, .. } = *starts;
-    NodeStarted {
-        store,
-        incarnation,
-        boot,
-        audit_size,
-        raft_index,
-        earlier: starts.earlier(),
-        log_version: log_entry_version(),
     }
 }

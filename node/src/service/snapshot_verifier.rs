@@ -23,7 +23,6 @@ use tokio::time::Instant;
 use warifu_core::confirmation::{FORGER_PAUSE_MILLIS, MarkTally, MarkVerdict, VOUCH_MILLIS};
 use warifu_core::registry::{ClusterRecord, Registry as _};
 use warifu_core::site::{ANSWER_MILLIS, RETRY_MILLIS};
-use warifu_protocol::cluster::follow_all;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, NodeId, Sha256};
@@ -35,7 +34,7 @@ use crate::cluster::membership::plan_members;
 use crate::cluster::roster_trust::{RosterTrust, TrustError};
 use crate::local::AuditWrite;
 use crate::raft::MembershipView;
-use crate::state::{SnapshotError, SnapshotSummary, mark};
+use crate::state::{SnapshotError, mark};
 
 /// Why a snapshot is not installed. The state is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -183,7 +182,9 @@ impl SnapshotVerifier {
             Ok::<_, SnapshotRefused>((known, examined))
         });
         let (known, examined) = examined.await.map_err(|error| unable(&error))??;
-        let cluster = explain(known, &examined, &members)?;
+        let cluster = examined
+            .explain(known, &members.voters, &plan_members(&members.nodes))
+            .map_err(|reason| SnapshotRefused::Unexplained { reason })?;
         let found = mark(&position, examined.root);
         let current = self.context.current.cluster();
         let newest = if current.revision() > cluster.revision() { &*current } else { &cluster };
@@ -254,26 +255,6 @@ impl SnapshotVerifier {
             tokio::time::sleep(Duration::from_millis(RETRY_MILLIS)).await;
         }
     }
-}
-
-/// The cluster of a snapshot, if the orders in it lead there from the known one and its members are planned in it.
-///
-/// # Errors
-/// [`SnapshotRefused::Unexplained`].
-pub fn explain(
-    known: ClusterRecord,
-    examined: &SnapshotSummary,
-    members: &MembershipView,
-) -> Result<ClusterRecord, SnapshotRefused> {
-    let unexplained = |reason: String| SnapshotRefused::Unexplained { reason };
-    let followed = follow_all(known, &examined.orders).map_err(|error| unexplained(error.to_string()))?;
-    if followed != examined.cluster {
-        return Err(unexplained("its orders do not lead to the cluster record that it contains".to_owned()));
-    }
-    if !examined.plans.allow(&members.voters, &plan_members(&members.nodes)) {
-        return Err(unexplained("its members do not match the membership plan that it contains".to_owned()));
-    }
-    Ok(followed)
 }
 
 enum Asked {

@@ -8,8 +8,9 @@ mod snapshot;
 mod store;
 
 pub(crate) use evidence::EntryEvidence;
-pub use snapshot::{FrozenState, PairWriter, SnapshotError, SnapshotSummary};
+pub use snapshot::{FrozenState, PairWriter, SnapshotError};
 pub use store::StateView;
+pub use warifu_core::site::{applied_event, mark};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -23,7 +24,7 @@ use warifu_core::registry::{
 };
 use warifu_core::site::MapItems as _;
 use warifu_protocol::health::KeyGroup;
-use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256, canonical};
+use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256};
 
 use self::census::{Census, Counts};
 use self::directory::Directory;
@@ -57,12 +58,6 @@ pub struct EntryBytes {
     pub members: Option<Members>,
     /// Where consensus stands after it, as bytes that only consensus understands.
     pub position: Vec<u8>,
-}
-
-/// Returns the hash that identifies a state and its position in the log. It is equal on all honest nodes.
-#[must_use]
-pub fn mark(position: &[u8], root: Sha256) -> Sha256 {
-    Sha256::new(canonical::sha256(&canonical::postcard_message(canonical::TAG_STATE_AT, &(position, root))))
 }
 
 /// Voter sets and members, as a membership entry names them.
@@ -284,17 +279,6 @@ impl store::WriteView<'_> {
             Some(_) => Ok(Some(self.cluster().map_err(corrupt)?.cluster)),
             None => Ok(None),
         }
-    }
-}
-
-/// Returns the audit event for an applied entry.
-#[must_use]
-pub fn applied_event(index: u64, payload: &[u8], outcome: &EntryOutcome) -> AuditEvent {
-    AuditEvent::EntryApplied {
-        index,
-        entry: Sha256::new(canonical::sha256(payload)),
-        kind: outcome.kind.to_owned(),
-        refusal: outcome.verdict.outcome.as_ref().err().cloned(),
     }
 }
 

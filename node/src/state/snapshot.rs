@@ -4,12 +4,11 @@
 use std::io::{BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
-use warifu_core::registry::{
-    self, ClusterRecord, MembershipPlans, Overlay, Pairs, Registry as _, StateStore as _, state_root, table,
-};
+use warifu_core::registry::{self, Overlay, Pairs, Registry as _, StateStore as _, state_root, table};
+use warifu_core::site::SnapshotSummary;
+use warifu_protocol::NodeId;
 use warifu_protocol::canonical::Hasher;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
-use warifu_protocol::{Consent, NodeId, NodeSigned, Order};
 
 use super::store::{REGISTRY, StateView, WriteView};
 use super::{APPLIED, MARKS, OUTCOMES, POSITION, StateDatabase, corrupt, mark};
@@ -65,20 +64,6 @@ pub enum SnapshotError {
     /// This node's store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-}
-
-/// The contents of a snapshot, which only its sender vouches for until other nodes are asked.
-#[derive(Debug)]
-pub struct SnapshotSummary {
-    /// The state root that its content has.
-    pub root: warifu_protocol::Sha256,
-    pub cluster: ClusterRecord,
-    /// Which nodes consensus should have by then.
-    pub plans: MembershipPlans,
-    /// The orders that changed the cluster after the revision that was asked for, as many as one snapshot may bring.
-    pub orders: Vec<Order>,
-    /// The sites' consents to the replacements among them.
-    pub consents: Vec<NodeSigned<Consent>>,
 }
 
 /// A consistent view of the registry, kept while applying goes on.

@@ -104,6 +104,8 @@ fn dependencies_point_downward_only() {
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
         "warifu-testkit",
+        "warifu-measure",
+        "warifu-simulator",
         "warifu-chaos",
     ];
     assert_eq!(metadata.workspace_members.len(), order.len(), "every crate has its place");
@@ -135,8 +137,8 @@ fn only_the_command_line_and_the_test_clusters_link_the_node() {
 fn only_the_threshold_crate_knows_a_suites_arithmetic() {
     let banned = ["frost-core", "frost-ed25519", "curve25519-dalek", "crypto-bigint", "crypto-primes"];
     for package in metadata().workspace_packages() {
-        let is_free =
-            ["warifu-modexp", "warifu-threshold", "warifu-testkit", "warifu-chaos"].contains(&package.name.as_str());
+        let is_free = ["warifu-modexp", "warifu-threshold", "warifu-testkit", "warifu-simulator", "warifu-chaos"]
+            .contains(&package.name.as_str());
         let mut links = package.dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal);
         let found = links.find(|dep| !is_free && banned.contains(&dep.name.as_str()));
         assert!(found.is_none(), "{} depends on {}", package.name, found.map_or("", |dep| &dep.name));

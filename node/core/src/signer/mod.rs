@@ -19,7 +19,7 @@ mod tests;
 pub use check::{
     CheckContext, CheckError, CheckedWork, RETRY_BEHIND_MILLIS, RETRY_NONCE_MILLIS, SpendKey, check, refused_event,
 };
-pub use nonces::{MonotonicMillis, NonceMaker, NoncePools, UnusedNonces};
+pub use nonces::{CLOCK_JUMP_MILLIS, MonotonicMillis, NonceMaker, NoncePools, UnusedNonces};
 pub use prepared::{Prepared, SignError};
 pub use share::{ShareRecord, ShareRecordError};
 pub use warifu_threshold::KeyShare;

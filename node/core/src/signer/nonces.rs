@@ -9,6 +9,10 @@ use warifu_protocol::wire::FreshCommitments;
 use warifu_protocol::{Blob, Name, NonceId};
 use warifu_threshold::ed25519::{NonceHedge, Nonces};
 
+/// The drift between two clocks, from one reading to the next, that counts as a jump. It is more than any slewing
+/// causes in a second, and less than a paused, restored or cloned machine shows.
+pub const CLOCK_JUMP_MILLIS: u64 = 2_000;
+
 /// Milliseconds of a clock that never goes back while the process lives. It has no relation to wall-clock time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct MonotonicMillis(pub u64);

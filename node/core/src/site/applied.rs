@@ -1,6 +1,8 @@
 //! The local consequences of an applied entry, beyond the registry.
 
-use warifu_protocol::{BootId, Command, LogEntry, NodeId, NodeStarted, Refusal, Sha256, StopId, StopObject, StoreId};
+use warifu_protocol::{
+    AuditEvent, BootId, Command, LogEntry, NodeId, NodeStarted, Refusal, Sha256, StopId, StopObject, StoreId, canonical,
+};
 
 use super::gate::Gate;
 use super::hold_record::HoldEnd;
@@ -82,6 +84,17 @@ impl Watcher<'_> {
             _ => {}
         }
         Vec::new()
+    }
+}
+
+/// Returns the audit event for an applied entry.
+#[must_use]
+pub fn applied_event(index: u64, payload: &[u8], outcome: &EntryOutcome) -> AuditEvent {
+    AuditEvent::EntryApplied {
+        index,
+        entry: Sha256::new(canonical::sha256(payload)),
+        kind: outcome.kind.to_owned(),
+        refusal: outcome.verdict.outcome.as_ref().err().cloned(),
     }
 }
 

@@ -30,6 +30,16 @@ pub trait MapItems: Sync {
     fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U>;
 }
 
+/// Processes the items one after the other, on the calling thread.
+#[derive(Clone, Copy, Debug)]
+pub struct InTurn;
+
+impl MapItems for InTurn {
+    fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
+        items.into_iter().map(map).collect()
+    }
+}
+
 /// The parts of the node that every item is checked against.
 #[derive(Clone, Copy)]
 pub struct ShareIssuer<'a, M> {

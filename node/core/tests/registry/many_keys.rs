@@ -8,13 +8,13 @@ use warifu_core::registry::{
     CredentialRecord, Holding, MemoryStore, Overlay, Pairs, Registry as _, StateStore, StateStoreError, apply, encode,
     key, table,
 };
-use warifu_core::site::{Ceremonies, SHARES_REST_MILLIS, Scans, StepBudget};
+use warifu_core::site::{Ceremonies, InTurn, SHARES_REST_MILLIS, Scans, StepBudget};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 use warifu_protocol::{Command, CredentialId, LogEntry, Refusal, SealingKey};
 use warifu_testkit::{DAY, HOUR, node};
 
 use crate::roster::replacement;
-use crate::rsa_sites::{DEALT, InTurn, Sites, nodes};
+use crate::rsa_sites::{DEALT, Sites, nodes};
 use crate::support::policy;
 
 /// Returns sites with one key and its copies.

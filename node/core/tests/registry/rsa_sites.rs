@@ -17,7 +17,7 @@ use warifu_core::registry::{
 };
 use warifu_core::signer::{self, CheckContext, KeyShare, MonotonicMillis, ShareRecord};
 use warifu_core::site::gate::{Confirmed, Gate};
-use warifu_core::site::{Ceremonies, MapItems, OwnShares, Parcel, Scans, StepBudget};
+use warifu_core::site::{Ceremonies, InTurn, OwnShares, Parcel, Scans, StepBudget};
 use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, CeremonySecret, SignAnswer, SignItem, SignWork, SignerCommitments,
 };
@@ -41,14 +41,6 @@ pub(crate) static KEYS: [LazyLock<SecretKey>; 2] = [LazyLock::new(|| generate(1)
 
 fn generate(seed: u64) -> SecretKey {
     SecretKey::generate(KeySize::Rsa2048, &mut ChaCha20Rng::seed_from_u64(seed))
-}
-
-pub(crate) struct InTurn;
-
-impl MapItems for InTurn {
-    fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
-        items.into_iter().map(map).collect()
-    }
 }
 
 /// A site's sealed shares.

@@ -11,7 +11,7 @@ use crate::registry::CredentialKey;
 use crate::signer::{KeyShare, MonotonicMillis, SignError, UnusedNonces};
 use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
-use crate::site::{MapItems, RateBound, ShareIssuer, SpendOutcome};
+use crate::site::{InTurn, RateBound, ShareIssuer, SpendOutcome};
 use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
 
@@ -241,12 +241,6 @@ fn whoever_speaks_the_first_version_is_told_points_without_witnesses_and_gets_it
 
 #[test]
 fn a_stop_does_not_wait_for_a_share_that_is_being_made_and_that_share_does_not_leave() {
-    struct InTurn;
-    impl MapItems for InTurn {
-        fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
-            items.into_iter().map(map).collect()
-        }
-    }
     let mut fixture = Fixture::new();
     let [first, second] = [fixture.good_item(), fixture.good_item()];
     let (gate, holds) = (&Gate::new(BootId::new([1; BootId::LEN])), &Holds::new(Vec::new(), 0, MONOTONIC));
