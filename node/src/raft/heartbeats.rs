@@ -1,8 +1,8 @@
 //! Heartbeats whose responses may arrive late.
 //!
-//! openraft gives a heartbeat only until the next one is due, and a leader without answers accepts no commands. A long
-//! round trip, or a queue on a slow link, would so stop a cluster that works. Here a heartbeat stays in flight when
-//! openraft gives up, and its answer serves a later heartbeat that asks the same.
+//! openraft sends no heartbeat while one is unanswered, so a long round trip or a queue on a slow link would start an
+//! election in a cluster that works. The caller therefore gives up when the next heartbeat is due. A leader without
+//! answers accepts no commands, so the heartbeat stays in flight, and its answer serves a later one that asks the same.
 //!
 //! The leader's lease may therefore last up to [`APPEND_DEADLINE`] too long. Nothing is read under that lease.
 

@@ -131,6 +131,11 @@ pub(super) fn examine<'a>(
     if entries.len() > ENTRIES_PER_APPEND_MAX {
         return Err(InspectRefusal::new(format!("too many entries in one request: {}", entries.len())));
     }
+    // openraft panics when it computes the index after the last possible one.
+    let mut named = previous.into_iter().chain(committed).chain(entries.iter().map(|entry| &entry.log_id));
+    if named.any(|id| id.index == u64::MAX) {
+        return Err(refuse(u64::MAX, "is beyond the end of any log"));
+    }
     let mut before = previous.copied();
     if before.is_some_and(|id| id.leader_id > *leader) {
         return Err(InspectRefusal::new("the previous entry is from a later leader than the sender"));

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use openraft::alias::{SnapshotOf, VoteOf};
 use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendResult, TransferLeaderRequest, VoteRequest};
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
 use warifu_protocol::transport::{CallError, PeerClient, Role, RpcRefusal};
@@ -36,6 +36,8 @@ pub(super) struct PeerCaller {
     target: u64,
     spki: SpkiHash,
     client: PeerClient,
+    /// True for the caller of the periodic heartbeats. Replication sends empty appends too, and waits for their responses.
+    sends_heartbeats: bool,
     heartbeats: Heartbeats<(Vote, Option<LogId>), Result<Vec<u8>, CallError>>,
     slow_appends: Arc<SlowAppends>,
     renewal: Arc<Renewal>,
@@ -50,10 +52,15 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             target,
             spki: node.spki,
             client: self.client.clone(),
+            sends_heartbeats: false,
             heartbeats: Heartbeats::default(),
             slow_appends: Arc::clone(&self.slow_appends),
             renewal: Arc::clone(&self.renewal),
         }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &RosterNode) -> PeerCaller {
+        PeerCaller { sends_heartbeats: true, ..self.new_client(target, node).await }
     }
 }
 
@@ -122,24 +129,31 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        _: RPCOption,
-    ) -> Result<AppendReply, RPCError<TypeConfig>> {
-        let (target, asked, previous, is_heartbeat) =
-            (self.target()?, rpc.vote, rpc.prev_log_id, rpc.entries.is_empty());
+        option: RPCOption,
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
+        let target = self.target()?;
+        let (asked, previous) = (rpc.vote, rpc.prev_log_id);
+        let is_heartbeat = rpc.entries.is_empty();
+        let mut sent = vec![previous];
+        sent.extend(rpc.entries.iter().map(|entry| Some(entry.log_id)));
         let (client, request) = (self.client.clone(), messages::encode(&RaftRequest::Append(rpc)));
         let (bytes, started) = (request.len(), Instant::now());
         let call = async move { client.call(target, Role::Raft, &request, APPEND_DEADLINE).await };
         let reply = if is_heartbeat {
-            let reply = self.heartbeats.send((asked, previous), call).await;
-            reply.unwrap_or(Err(CallError::Deadline { node: target, deadline: APPEND_DEADLINE }))
+            let reply = self.heartbeats.send((asked, previous), call);
+            let deadline = if self.sends_heartbeats { option.hard_ttl() } else { APPEND_DEADLINE };
+            let reply = tokio::time::timeout(deadline, reply).await.ok().flatten();
+            reply.unwrap_or(Err(CallError::Deadline { node: target, deadline }))
         } else {
             call.await.inspect(|_| self.slow_appends.note(self.target, bytes, started.elapsed()))
         };
-        let reply = self.read(reply.map_err(|error| self.translate(RPCTypes::AppendEntries, &error))?)?;
+        let reply: AppendReply = self.read(reply.map_err(|error| self.translate(RPCTypes::AppendEntries, &error))?)?;
         if let AppendReply::HigherVote(vote) = &reply {
             self.check_vote(&asked, vote)?;
         }
-        Ok(reply)
+        reply.at_leader(&sent).ok_or_else(|| {
+            NetworkError::from_string(format!("node {target} responded for an entry that it was not sent")).into()
+        })
     }
 
     async fn vote(
@@ -148,7 +162,7 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
         option: RPCOption,
     ) -> Result<VoteReply, RPCError<TypeConfig>> {
         let asked = rpc.vote;
-        let reply: VoteReply = self.call(RPCTypes::Vote, &RaftRequest::Vote(rpc), option.hard_ttl()).await?;
+        let reply: VoteReply = self.call(RPCTypes::Vote, &RaftRequest::Vote(rpc.into()), option.hard_ttl()).await?;
         self.check_vote(&asked, &reply.vote).map(|()| reply)
     }
 
@@ -158,7 +172,8 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
         option: RPCOption,
     ) -> Result<VoteReply, RPCError<TypeConfig>> {
         let asked = rpc.vote;
-        let reply: VoteReply = self.call(RPCTypes::Vote, &RaftRequest::PreVote(rpc), option.hard_ttl()).await?;
+        let reply: VoteReply =
+            self.call(RPCTypes::PreVote, &RaftRequest::PreVote(rpc.into()), option.hard_ttl()).await?;
         self.check_vote(&asked, &reply.vote).map(|()| reply)
     }
 

@@ -8,6 +8,7 @@ use futures::StreamExt as _;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::error::ClientWriteError;
+use openraft::raft::WriteOption;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -148,7 +149,7 @@ pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
 /// Logs commands by one append. Whoever gets no answer does not know what became of theirs.
 async fn append<S: ReplicatedState>(raft: &Raft<TypeConfig, StateMachine<S>>, batch: Vec<Proposal>) {
     let (commands, answers): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-    let Ok(mut results) = raft.client_write_many(commands).await else { return };
+    let Ok(mut results) = raft.client_write_many(commands, WriteOption::default()).await else { return };
     for answer in answers {
         let reply = match results.next().await {
             Some(Ok(Ok(written))) => {

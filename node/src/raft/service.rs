@@ -9,14 +9,14 @@ use openraft::LogIdOptionExt as _;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::entry::RaftEntry;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::{BodyError, BodyStream, RpcRefusal};
 
 use super::config::{TERM_LEAD_MAX, UNAPPLIED_MAX};
 use super::inspect::{InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload, examine};
 use super::liveness::LeaderLiveness;
-use super::messages::{self, ProposeReply, RaftRequest, SnapshotHead};
+use super::messages::{self, AppendReply, Candidacy, ProposeReply, RaftRequest, SnapshotHead};
 use super::propose;
 use super::snapshot::{SnapshotDirectory, SnapshotFile};
 use super::state::{AppliedState, LogPosition, MembershipView, ReplicatedState, encode_membership};
@@ -63,19 +63,21 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
                 if request.leader_commit <= last {
                     self.defer_commit(&mut request);
                 }
-                let reply = self.raft.append_entries(request).await.map_err(stopped)?;
-                // The leader hears how far it was followed, and sends the rest again.
-                let reply = if cut && reply.is_success() { AppendEntriesResponse::PartialSuccess(last) } else { reply };
+                let reply = match self.raft.append_entries(request).await.map_err(stopped)? {
+                    // The leader hears how far it was followed, and sends the rest again.
+                    Ok(_) if cut => AppendReply::PartialSuccess(last),
+                    Ok(_) => AppendReply::Success,
+                    Err(AppendError::Conflict { .. }) => AppendReply::Conflict,
+                    Err(AppendError::HigherVote(vote)) => AppendReply::HigherVote(vote),
+                };
                 Ok(messages::encode(&reply))
             }
-            RaftRequest::Vote(request) => {
-                self.check_vote(from, &request.vote, false)?;
-                self.inspector.may_vote(from).map_err(denied)?;
+            RaftRequest::Vote(candidacy) => {
+                let request = self.check_candidacy(from, candidacy)?;
                 self.raft.vote(request).await.map(|reply| messages::encode(&reply)).map_err(stopped)
             }
-            RaftRequest::PreVote(request) => {
-                self.check_vote(from, &request.vote, false)?;
-                self.inspector.may_vote(from).map_err(denied)?;
+            RaftRequest::PreVote(candidacy) => {
+                let request = self.check_candidacy(from, candidacy)?;
                 self.raft.pre_vote(request).await.map(|reply| messages::encode(&reply)).map_err(stopped)
             }
             RaftRequest::TransferLeader(request) => {
@@ -222,6 +224,12 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
         drop(entries);
         request.entries.truncate(end);
         Ok((request, true))
+    }
+
+    fn check_candidacy(&self, from: NodeId, candidacy: Candidacy) -> Result<VoteRequest<TypeConfig>, RpcRefusal> {
+        self.check_vote(from, &candidacy.vote, false)?;
+        self.inspector.may_vote(from).map_err(denied)?;
+        Ok(candidacy.at_voter(self.raft.metrics().borrow_watched().vote))
     }
 
     fn check_vote(&self, from: NodeId, vote: &Vote, committed: bool) -> Result<(), RpcRefusal> {

@@ -36,7 +36,7 @@ async fn a_member_cannot_speak_in_another_ones_name_nor_run_away_with_the_term()
     let before = cluster.status(victim);
     let (term, far) = (before.term, before.term + (1 << 21));
 
-    let candidacy = |vote| VoteRequest::new(vote, Some(id(9, 99)));
+    let candidacy = |vote| VoteRequest::new(vote, Some(id(9, 99))).into();
     let transfer =
         |from, to| RaftRequest::TransferLeader(TransferLeaderRequest::new(Vote::new_committed(term, from), to, None));
     let table = [
@@ -176,5 +176,19 @@ async fn a_probe_beyond_the_log_gets_a_conflict_whatever_its_entries_are() {
         AppendEntriesRequest { vote, prev_log_id: Some(id(term, 99)), entries: vec![entry], leader_commit: None };
     let request = messages::encode(&RaftRequest::Append(probe));
     let reply = cluster.nodes[&leader].client.call(follower, Role::Raft, &request, PATIENCE).await.expect("an answer");
-    assert!(messages::decode::<AppendReply>(&reply).expect("a reply").is_conflict());
+    assert_eq!(messages::decode(&reply), Ok(AppendReply::Conflict));
+}
+
+#[test]
+fn a_follower_can_respond_only_for_entries_that_it_was_sent() {
+    let sent = [5, 6, 7].map(|index| Some(id(1, index)));
+    assert_eq!(AppendReply::Success.at_leader(&sent), Some(Ok(sent[2])));
+    for taken in sent {
+        assert_eq!(AppendReply::PartialSuccess(taken).at_leader(&sent), Some(Ok(taken)));
+    }
+    for taken in [None, Some(id(1, 4)), Some(id(1, 8)), Some(id(2, 6))] {
+        assert_eq!(AppendReply::PartialSuccess(taken).at_leader(&sent), None, "{taken:?}");
+    }
+    assert!(matches!(AppendReply::Conflict.at_leader(&sent), Some(Err(_))));
+    assert_eq!(AppendReply::Conflict.at_leader(&[None, Some(id(1, 0))]), None, "nothing comes before the first entry");
 }

@@ -1,12 +1,14 @@
 //! The bytes of every Raft message on the wire, and of entries on disk.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::{EntryPayload, SnapshotMeta, Vote};
 
 use super::{id, normal};
-use crate::raft::messages::{AppendReply, ProposeReply, RaftRequest, SnapshotHead, SnapshotReply, VoteReply, encode};
+use crate::raft::messages::{
+    AppendReply, ProposeReply, RaftRequest, SnapshotHead, SnapshotReply, TransferLeaderReply, VoteReply, encode,
+};
 use crate::raft::reread;
 use crate::raft::state::LogPosition;
 use crate::raft::types::{Entry, LogPayload, Membership, RosterNode, StoredMembership};
@@ -35,14 +37,17 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         AppendEntriesRequest { vote: leads, prev_log_id: Some(id(1, 5)), entries, leader_commit: Some(id(1, 6)) };
     let meta =
         SnapshotMeta { last_log_id: Some(id(2, 8)), last_membership: StoredMembership::new(Some(id(2, 8)), members) };
+    let handed_over = VoteRequest { leadership_transfer_from: Some(leads), ..VoteRequest::new(vote, None) };
+    let vote_changed = TransferLeaderError::VoteChanged { expected: leads, actual: vote };
+    let not_flushed = TransferLeaderError::LogNotFlushed { expected: Some(id(2, 8)), actual: None };
     vec![
         ("append", encode(&RaftRequest::Append(append))),
-        ("vote", encode(&RaftRequest::Vote(VoteRequest::new(vote, Some(id(2, 8)))))),
-        ("pre-vote", encode(&RaftRequest::PreVote(VoteRequest::new(vote, None)))),
+        ("vote", encode(&RaftRequest::Vote(VoteRequest::new(vote, Some(id(2, 8))).into()))),
+        ("pre-vote", encode(&RaftRequest::PreVote(VoteRequest::new(vote, None).into()))),
         ("transfer", encode(&RaftRequest::TransferLeader(TransferLeaderRequest::new(leads, 1, Some(id(2, 8)))))),
         ("propose", encode(&RaftRequest::Propose(LogPayload(vec![1, 2, 3])))),
         ("snapshot-head", encode(&SnapshotHead { vote: leads, meta, bytes: 4096 })),
-        ("append-reply", encode::<AppendReply>(&AppendEntriesResponse::PartialSuccess(Some(id(2, 8))))),
+        ("append-reply", encode(&AppendReply::PartialSuccess(Some(id(2, 8))))),
         ("vote-reply", encode::<VoteReply>(&VoteResponse::new(vote, Some(id(2, 8)), true))),
         ("snapshot-reply", encode::<SnapshotReply>(&SnapshotResponse::new(leads))),
         (
@@ -51,6 +56,13 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         ),
         ("not-leader", encode(&ProposeReply::NotLeader { leader: Some(2) })),
         ("refused", encode(&ProposeReply::Refused { reason: "no".to_owned() })),
+        ("vote-after-transfer", encode(&RaftRequest::Vote(handed_over.into()))),
+        ("appended", encode(&AppendReply::Success)),
+        ("conflict", encode(&AppendReply::Conflict)),
+        ("higher-vote", encode(&AppendReply::HigherVote(leads))),
+        ("transferred", encode::<TransferLeaderReply>(&Ok(()))),
+        ("vote-changed", encode::<TransferLeaderReply>(&Err(vote_changed))),
+        ("not-flushed", encode::<TransferLeaderReply>(&Err(not_flushed))),
     ]
 }
 

@@ -119,6 +119,8 @@ fn entries_that_would_spoil_the_log_are_refused_before_raft_sees_them() {
         ("a term after the sender's", Some(id(1, 5)), vec![normal(3, 6, 1)]),
         ("a previous entry after the sender's term", Some(id(3, 5)), vec![]),
         ("the last possible index", Some(id(1, u64::MAX)), vec![normal(1, 0, 1)]),
+        ("a heartbeat at that index", Some(id(1, u64::MAX)), vec![]),
+        ("an entry at that index", Some(id(1, u64::MAX - 1)), vec![normal(1, u64::MAX, 1)]),
         ("a command that is too large", Some(id(1, 5)), vec![normal(1, 6, super::ENTRY_BYTES_MAX + 1)]),
         ("too many entries", Some(id(1, 5)), (6..6 + 257).map(|index| normal(1, index, 1)).collect()),
         ("a member that cannot be", Some(id(1, 5)), vec![with(6, members(&[1, 16]))]),
@@ -127,6 +129,7 @@ fn entries_that_would_spoil_the_log_are_refused_before_raft_sees_them() {
     for (what, previous, entries) in table {
         assert!(examine(&leader, previous.as_ref(), &entries, None).is_err(), "{what}");
     }
+    assert!(examine(&leader, None, &[], Some(&id(1, u64::MAX))).is_err(), "a commit of the last possible index");
 }
 
 #[test]
