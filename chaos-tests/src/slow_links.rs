@@ -8,7 +8,6 @@ use anyhow::{Context as _, ensure};
 use clap::ValueEnum;
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
-use warifu_node::config::NodeConfig;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{NodeId, OrderCommand};
 use warifu_testkit::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
@@ -132,10 +131,7 @@ impl Trial {
         let mut cluster = Fixture::found(directory, program, 1).await?;
         let mesh = lay(&mut cluster, 1, None, seed).await?;
         for node in nodes() {
-            let path = cluster.node_directory(node).join("config.toml");
-            let mut config = NodeConfig::from_toml(&std::fs::read_to_string(&path)?)?;
-            config.raft.snapshot_entries = SNAPSHOT_ENTRIES;
-            std::fs::write(&path, toml::to_string_pretty(&config)?)?;
+            cluster.configure_node(node, |config| config.raft.snapshot_entries = SNAPSHOT_ENTRIES)?;
         }
         let fixture = Fixture::open(cluster).await?;
         let (commands, leader) = (Commands::of(&fixture.cluster, program), leader(&fixture.cluster).await);

@@ -1,11 +1,14 @@
 //! Blocking work, such as disk access. It never runs on an async thread, where it would delay all other tasks.
 
 use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::task::JoinHandle;
 
 /// The niceness of work that must go on beside signing: it gets a tenth of a busy processor.
 pub(crate) const BEHIND_SIGNING: i32 = 10;
+
+static KEEPS_PRIORITY: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     static MAY_WAIT: Cell<bool> = const { Cell::new(false) };
@@ -31,9 +34,15 @@ pub(crate) fn run_behind_signing<T: Send + 'static>(work: impl FnOnce() -> T + S
     run(move || std::thread::spawn(behind).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
 }
 
+/// Turns [`step_back`] off for the rest of this process.
+pub(crate) fn keep_priority() {
+    KEEPS_PRIORITY.store(true, Ordering::Relaxed);
+}
+
 /// Lowers the priority of this thread for good (`nice(2)`, which on Linux leaves the other threads alone).
 pub(crate) fn step_back(niceness: i32) {
     if niceness > 0
+        && !KEEPS_PRIORITY.load(Ordering::Relaxed)
         && let Err(error) = rustix::process::nice(niceness)
     {
         tracing::warn!(%error, "cannot lower the priority of background work; it may slow down signing");

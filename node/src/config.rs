@@ -240,11 +240,15 @@ pub struct BackgroundSection {
     /// than the slowest hundredth of those.
     #[serde(with = "humantime_serde")]
     pub sign_latency_max: Duration,
+    /// Runs background work at the priority of signing, so that other programs on the machine cannot starve it. Default:
+    /// false, which is not written, because earlier releases refuse the setting.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub normal_priority: bool,
 }
 
 impl Default for BackgroundSection {
     fn default() -> Self {
-        Self { batch: 64, sign_latency_max: Duration::from_millis(30) }
+        Self { batch: 64, sign_latency_max: Duration::from_millis(30), normal_priority: false }
     }
 }
 

@@ -95,6 +95,9 @@ struct Node {
 
 impl Node {
     async fn open(config: NodeConfig, found: bool) -> anyhow::Result<Self> {
+        if config.background.normal_priority {
+            crate::blocking::keep_priority();
+        }
         let id = config.node.id;
         let StartFiles { genesis, roster: trust, keys } = StartFiles::read(&config)?;
         let file = trust.file.as_ref().map(|file| file.cluster().clone());

@@ -15,7 +15,7 @@ use warifu_client::clock::now;
 use warifu_core::registry::{
     CredentialRecord, FacilityRecord, Registry as _, StateStore as _, TerminalRecord, encode, key, table,
 };
-use warifu_node::config::{NodeConfig, RaftSection};
+use warifu_node::config::RaftSection;
 use warifu_node::state::StateView;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::canonical::sha256;
@@ -51,10 +51,7 @@ pub(super) struct Population {
 pub(super) async fn found(directory: &Path, program: &Path, nodes: u8) -> anyhow::Result<Fixture> {
     let configure = |cluster: &LocalCluster, entries| {
         sites::all(cluster).into_iter().try_for_each(|site| {
-            let path = cluster.node_directory(site).join("config.toml");
-            let mut config = NodeConfig::from_toml(&fs::read_to_string(&path)?)?;
-            config.raft.snapshot_entries = entries;
-            anyhow::Ok(fs::write(path, toml::to_string(&config)?)?)
+            anyhow::Ok(cluster.configure_node(site, |config| config.raft.snapshot_entries = entries)?)
         })
     };
     let cluster = Fixture::found_of(directory, program, 1, nodes, nodes / 2 + 1).await?;

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
@@ -125,6 +126,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(output.status.success(), "{told} {report:#}");
     assert_eq!(report["success"], true);
+    assert!(told.contains("0 of 1 keys generated; searching batch "), "{told}");
     let steps: Vec<(&str, &str)> = report["steps"]
         .as_array()
         .unwrap()
@@ -246,6 +248,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     assert!(head.is_some(), "{:?}", parent.output());
     let said: Vec<String> = printed.by_ref().take_while(|line| !line.contains("everything lies in")).collect();
     assert_eq!(daemons(&place), 4);
+    no_thread_yields_to_other_programs(&place);
     let (example, commands): (Vec<&str>, Vec<&str>) =
         said.iter().filter_map(|line| line.strip_prefix("  ")).partition(|line| line.contains("cloud_ehr.py"));
     the_cloud_ehr_leads_to_a_login(example[0]);
@@ -289,6 +292,19 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(1) && told.contains("exited unexpectedly"), "the outage is told: {told}");
     assert_eq!(daemons(&place), 0);
+}
+
+/// A thread with a lower priority than its process would starve on a busy machine.
+fn no_thread_yields_to_other_programs(directory: &Path) {
+    let niceness = |task: &Path| {
+        let stat = fs::read_to_string(task.join("stat")).ok()?;
+        stat.rsplit_once(") ")?.1.split(' ').nth(16).map(str::to_owned)
+    };
+    for (process, line) in command_lines(directory) {
+        let tasks = fs::read_dir(format!("/proc/{process}/task")).unwrap().flatten();
+        let levels: BTreeSet<String> = tasks.filter_map(|task| niceness(&task.path())).collect();
+        assert_eq!(levels.len(), 1, "{line}: {levels:?}");
+    }
 }
 
 /// The example runs until it is stopped. `.ci/trials/gateway` follows its login in a browser.

@@ -9,6 +9,7 @@ mod consoles;
 mod error;
 mod gateway;
 mod keep;
+mod key_progress;
 mod outage;
 mod report;
 mod scenario;

@@ -17,6 +17,7 @@ use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded
 use super::application::{self, Registry};
 use super::audit;
 use super::error::QuickstartError;
+use super::key_progress::KeyProgress;
 use super::outage::{self, Recovery};
 use super::report::Recorder;
 
@@ -69,6 +70,10 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
         .step(
             "start the processes",
             async {
+                // The nodes share this machine with whatever else its user runs.
+                for node in &cluster.genesis().body().nodes {
+                    cluster.configure_node(node.id, |config| config.background.normal_priority = true)?;
+                }
                 cluster.start()?;
                 cluster.wait_ready(READY_DEADLINE).await
             },
@@ -252,7 +257,8 @@ async fn enrol(
     let (n, doctor) = (cluster.genesis().body().nodes.len(), holder("trial-doctor", "TRIAL Ishi", "TRIAL-0001"));
     let doctor = if cluster.desk(READY_DEADLINE).check_at_sites(KeySize::Rsa2048).is_ok() {
         let result = |_: &_| format!("RSA-2048, never whole: made by {n} nodes\nproof of origin verified");
-        recorder.step("generate the doctor's key at the sites", cluster.generate(&doctor), result).await?
+        let progress = KeyProgress::start();
+        recorder.step("generate the doctor's key at the sites", cluster.generate(&doctor, &progress), result).await?
     } else {
         let result = |_: &_| "RSA-2048, once whole: these t and n\ncannot generate RSA keys".to_owned();
         recorder.step("import the doctor's key", import(&doctor), result).await?

@@ -13,7 +13,7 @@ use warifu_desk::crl::crl_command;
 use warifu_desk::facts::Fallback;
 use warifu_desk::orders::{OrderError, RsaKeys, await_generated};
 use warifu_desk::rsa_keys::KeysInMemory;
-use warifu_desk::{Desk, Request, Silent, StopWait};
+use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
@@ -104,12 +104,16 @@ impl LocalCluster {
     }
 
     /// Has the nodes generate a holder's RSA-2048 key together, and waits until its proof of origin is verified.
-    pub async fn generate(&self, holder: &NewHolder) -> Result<CredentialId, LocalClusterError> {
+    pub async fn generate(
+        &self,
+        holder: &NewHolder,
+        progress: &dyn Progress,
+    ) -> Result<CredentialId, LocalClusterError> {
         let credential = CredentialId::new(rand::random());
         let enrolments = vec![Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() }];
         self.carry_out(Request::RsaAtSites { enrolments: enrolments.clone(), size: KeySize::Rsa2048 }, ORDER_DEADLINE)
             .await?;
-        await_generated(self.desk(ORDER_DEADLINE).sites().map_err(OrderError::from)?, &enrolments, &Silent).await?;
+        await_generated(self.desk(ORDER_DEADLINE).sites().map_err(OrderError::from)?, &enrolments, progress).await?;
         Ok(credential)
     }
 

@@ -38,6 +38,9 @@ pub enum LocalClusterError {
         #[source]
         source: warifu_node::keys::KeysError,
     },
+    /// A node's configuration.
+    #[error(transparent)]
+    NodeConfig(#[from] warifu_node::config::ConfigError),
     /// An officer's passphrase.
     #[error(transparent)]
     Passphrase(#[from] PassphraseError),

@@ -138,6 +138,15 @@ impl LocalCluster {
         Ok(())
     }
 
+    /// Changes a node's configuration file, for its next start.
+    pub fn configure_node(&self, id: NodeId, change: impl FnOnce(&mut NodeConfig)) -> Result<(), LocalClusterError> {
+        let path = self.node_directory(id).join(CONFIG_FILE);
+        let mut config = NodeConfig::from_toml(&files::read_text(&path, "configuration", CONFIG_BYTES_MAX)?)?;
+        change(&mut config);
+        files::remove(&path)?;
+        write_toml(&path, &config)
+    }
+
     /// Kills the coordinator at this index (SIGKILL). Does nothing if it is not running.
     pub fn kill_coordinator(&mut self, place: usize) {
         if let Some(process) = self.coordinators.get_mut(place).and_then(|coordinator| coordinator.process.take()) {
@@ -501,6 +510,8 @@ pub(super) fn write_toml<T: Serialize>(path: &Path, value: &T) -> Result<(), Loc
 }
 
 const CONFIG_FILE: &str = "config.toml";
+/// The largest configuration file that is read back.
+const CONFIG_BYTES_MAX: usize = 256 * 1024;
 const LOG_FILE: &str = "log";
 
 /// The consensus library writes a line for every message at `info`.

@@ -54,6 +54,7 @@ pub async fn await_generated(
         }
         let status = sites.client().generation().await.ok().flatten();
         let reasons = QueueNote::obstacles(status.as_ref());
+        let batches = status.as_ref().and_then(|status| status.batches);
         let is_retrying = status.is_some_and(|status| status.batches.is_some() && status.away.is_empty());
         let why = reasons.first().map(|reason| Text::new(reason.japanese(), format!("; {reason}")));
         if reasons.is_empty() {
@@ -63,10 +64,15 @@ pub async fn await_generated(
         }
         let (Text { ja, en }, made) = (why.unwrap_or_default(), done - abandoned.len());
         let text = text!("{total} 本中 {made} 本の鍵を生成しました。{ja}", "{made} of {total} keys generated{en}");
+        let search = batches.map(|batches| {
+            let batch = batches.max(1);
+            text!("（候補の探索 {batch} 回目）", "; searching batch {batch} of candidates")
+        });
+        let search = search.unwrap_or_default();
+        activity.update(&Text::new(format!("{}{}", text.ja, search.ja), format!("{}{}", text.en, search.en)));
         if text != reported {
             // The wait can take hours, and a log file shows no activity.
             progress.note(&text);
-            activity.update(&text);
             reported = text;
         }
         progress.count(done, total);
