@@ -1,4 +1,16 @@
 # shellcheck shell=bash
+
+# may_install WHAT: says what comes next. Where ASK_BEFORE_INSTALLING is set and CI is not, it needs the user's consent.
+may_install() {
+    local answer=
+    echo "This needs to install $1." >&2
+    [[ -n ${ASK_BEFORE_INSTALLING:-} && -z ${CI:-} ]] || return 0
+    [ ! -t 0 ] || read -rp "Go on? [y/N] " answer
+    [[ ${answer,,} != @(y|yes) ]] || return 0
+    echo "FAILED: nothing of that was installed; agree at a terminal or by CI=true, or run .ci/quick-tests, which needs none of it" >&2
+    exit 2
+}
+
 # install_missing WHAT=PACKAGE...: installs the Debian package of each program, or pattern of a path, that is not there.
 install_missing() {
     local one missing=() as_root=()
@@ -7,10 +19,11 @@ install_missing() {
     done
     [ ${#missing[@]} -gt 0 ] || return 0
     if ! command -v apt-get >/dev/null; then
-        echo "error: install what Debian calls ${missing[*]}; or run \`cargo test --workspace\`, which needs none of it" >&2
+        echo "error: install what Debian calls ${missing[*]}; or run .ci/quick-tests, which needs none of it" >&2
         return 1
     fi
     [ "$(id -u)" = 0 ] || as_root=(sudo)
+    may_install "Debian packages as root, which may start services: ${missing[*]}"
     "${as_root[@]}" apt-get update -q
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"
 }
@@ -23,6 +36,7 @@ install_cargo_tool() {
     local name="$1" oldest="$2" version="$3"
     PATH="$TOOLS/$name/bin:$PATH"
     is_installed() { { echo "$oldest" && "$name" --version | awk 'NR == 1 { sub(/^v/, "", $2); print $2 }'; } 2>/dev/null | sort -CV; }
+    is_installed || may_install "$name in $TOOLS"
     if ! is_installed && command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$TOOLS/$name" -c conda-forge "$name>=$oldest,<=$version" || echo "micromamba has no $name"
     fi

@@ -1,8 +1,7 @@
 # shellcheck shell=bash
 # The settings of the build that the gate and .ci/tests share.
 
-# The compiler's allocator then asks for huge pages, which saves a tenth of its time in a virtual machine.
-export MALLOC_CONF=thp:always,metadata_thp:always
+export TEST_PROFILE=clusters
 # AWS-LC then takes its seed from the kernel. Gathering CPU jitter in every process costs a twentieth of the tests' time.
 export AWS_LC_SYS_NO_JITTER_ENTROPY=1
 # Cargo keeps builds apart by this path, so a weakened copy always needs it: it shares the checkout's build directory.

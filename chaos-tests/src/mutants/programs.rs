@@ -38,7 +38,7 @@ impl Programs {
     pub(super) fn build(tree: &Tree, wanted: &BTreeSet<TestProgram>, with_simulator: bool) -> anyhow::Result<Self> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.current_dir(&tree.root).env("CARGO_TARGET_DIR", &tree.target).env("WARIFU_WEAKENED", "1");
-        cargo.args(["test", "--workspace", "--locked", "--no-default-features", "--no-run"]);
+        cargo.args(["test", "--profile=clusters", "--workspace", "--locked", "--no-default-features", "--no-run"]);
         cargo.arg("--message-format=json-render-diagnostics");
         if wanted.iter().any(|program| matches!(program, TestProgram::Library(_))) {
             cargo.arg("--lib");

@@ -30,7 +30,7 @@ const CRATES: &[&str] = &[
 ];
 
 /// For this machine's platform only: crates of others are not fetched by a build, and a test does not use the network.
-fn metadata() -> Metadata {
+pub(super) fn metadata() -> Metadata {
     let options = ["--locked", "--offline", "--filter-platform", &host()].map(str::to_owned);
     MetadataCommand::new().other_options(options).exec().expect("cargo metadata runs in this workspace")
 }

@@ -1,6 +1,7 @@
 //! Tests that need no cluster: document verification, the trial card, help pages, the manual and the architecture.
 
 mod architecture;
+mod builds;
 mod card_module;
 mod card_software;
 mod help;
