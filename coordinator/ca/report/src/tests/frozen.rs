@@ -1,17 +1,19 @@
-//! Signed reports. Release 0.3.0 verifies those of the first format with the verdicts given here.
+//! Signed reports. Release 0.3.0 gives those of the first format the verdicts below, and 0.4.0 those of both.
 //!
 //! A failure means that reports which are already signed no longer verify. Undo the change that caused it: nothing
-//! rewrites these files, and their hashes are fixed. Together they show every status, word and table of the first page.
+//! rewrites these files, and their hashes are fixed. Together they show every status, word and table of both pages.
 
 use std::path::Path;
 
+use warifu_pages::Text;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Genesis, Sha256};
 
+use crate::facts::{RefusalCount, RefusalOf, Supplement, Unread};
 use crate::page::v1::{DATA_END, DATA_START};
-use crate::{Verdict, verify};
+use crate::{SignedReport, Verdict, verify};
 
-/// The genesis of all reports but the released one.
+/// The genesis of the reports that are not of a real cluster.
 const GENESIS: &str = "fixtures/v1/genesis.toml";
 
 /// A checkout may have changed the file's line endings.
@@ -73,4 +75,35 @@ fn reports_of_the_second_format_verify() {
     must_verify("sample.html", hash, GENESIS, Verdict::Proved);
     let hash = "c3a004486e70ba5962563978678e7e9b6cb57e7e0bfe94ee0a8cbcaf491e86e3";
     must_verify("fixtures/v2/prepared.html", hash, "fixtures/v2/genesis.toml", Verdict::Incomplete);
+}
+
+#[test]
+fn the_report_that_the_fourth_release_signed_is_proved() {
+    let hash = "d4f8d5655d524ab51cbfca4474f93a09c7b568cb0dd4edafb35dbe3d92b961d0";
+    must_verify("fixtures/v2/released.html", hash, "fixtures/v2/released.toml", Verdict::Proved);
+}
+
+/// The stored reports of the second format lack the rare cases, so this takes them from those of the first. The hashes
+/// are of the pages that the code of release 0.4.0 renders.
+#[test]
+fn the_second_page_shows_rare_cases_as_released() {
+    const CODES: &str = "card-revoked card-pending card-x credential-x certificate-x session-x statement-x seq-x \
+        signing-time role-x crl-x terminal-x facility-x order-x approval other";
+    let mut pages = Vec::new();
+    for name in ["unsigned", "prepared", "attested"] {
+        let (mut signed, _) = SignedReport::read(read(&format!("fixtures/v1/{name}.html")).as_bytes()).expect(name);
+        "warifu-report-v2".clone_into(&mut signed.format);
+        let facts = &mut signed.report.facts;
+        let refusal = |code: &str| RefusalCount { of: RefusalOf::Call, code: code.to_owned(), count: 1 };
+        facts.activity.refusals.extend(CODES.split(' ').map(refusal));
+        let retired_logs = vec![Unread { node: None, reason: Text::new("理由", "a reason") }];
+        facts.supplement = Some(Supplement { retired_logs, ..Supplement::default() });
+        pages.push(Sha256::new(sha256(signed.to_html().as_bytes())).to_string());
+    }
+    let released = [
+        "0b591af46c8956da04da9a92092ddcc10d0f455c747aae0ce317fe57a21fbf9d",
+        "0c7efca7b60c1581d37e6adde897e0d7ce51e16139c7082976f277f47113a36a",
+        "4bd44926f54fa664abe57579c155ffa420e86ccf05dc9f3334ea3cc3fc8cf150",
+    ];
+    assert_eq!(pages, released);
 }

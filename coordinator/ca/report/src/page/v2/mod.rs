@@ -1,6 +1,6 @@
 //! The page of the format `warifu-report-v2`. Its length does not grow with the number of keys: the annex has the rest.
 //!
-//! A release freezes it like [`super::v1`], whose style, plot and small parts it uses.
+//! **This module is frozen**, under the rules of [`super::v1`], whose style, plot and small parts it uses.
 
 mod criteria;
 mod custody;
