@@ -77,7 +77,7 @@ impl DryRun {
         let refused = Self { is_refused: true, is_stop: false };
         let Ok((command, [])) = postcard::take_from_bytes::<Command>(command) else { return Ok(refused) };
         let is_stop = command.as_stop().is_some();
-        let entry = LogEntry::new(now, command).in_version(registry::log_version(state)?);
+        let entry = LogEntry::for_log(now, command, registry::log_version(state)?);
         let Ok(entry) = entry.encode() else { return Ok(refused) };
         let outcome = registry::apply(&mut Overlay::new(state), u64::MAX, &entry)?;
         Ok(Self { is_refused: outcome.verdict.outcome.is_err() && !outcome.ends_something, is_stop })

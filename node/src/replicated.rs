@@ -532,7 +532,7 @@ impl InspectEntries for Inspector {
             return Err(InspectRefusal::new("the command cannot be decoded"));
         };
         // The entries before it in this leader's log say that everybody reads this version.
-        let entry = LogEntry::new(clock::now().minus(ENTRY_LAG_MILLIS), command).in_version(self.current.log_version());
+        let entry = LogEntry::for_log(clock::now().minus(ENTRY_LAG_MILLIS), command, self.current.log_version());
         entry.encode().map_err(|error| InspectRefusal::new(error.to_string()))
     }
 }

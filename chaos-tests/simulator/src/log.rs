@@ -226,7 +226,7 @@ impl World {
         let kind = command.kind();
         let void = self.why_void(&command, at);
         let version = registry::log_version(&self.log.truth).expect("a map in memory does not fail");
-        let Ok(bytes) = LogEntry::new(at, command.clone()).in_version(version).encode() else { return };
+        let Ok(bytes) = LogEntry::for_log(at, command.clone(), version).encode() else { return };
         self.log.signatures.push(cost::signatures_in(&command));
         let verdict = self.commit_payload(Payload::Command(Arc::from(bytes)), kind, void);
         if let Some(Verdict { index, outcome: Ok(_), .. }) = &verdict {

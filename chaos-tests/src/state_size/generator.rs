@@ -162,7 +162,7 @@ impl<'a> Generator<'a> {
     fn entries(&self, commands: Vec<Command>) -> anyhow::Result<Feed> {
         let encoded = commands
             .into_iter()
-            .map(|command| Ok(Blob(LogEntry::new(self.now, command).in_version(log_entry_version()).encode()?)));
+            .map(|command| Ok(Blob(LogEntry::for_log(self.now, command, log_entry_version()).encode()?)));
         Ok(Feed::Entries(encoded.collect::<anyhow::Result<_>>()?))
     }
 

@@ -105,7 +105,7 @@ impl Trial {
     /// Brings a command into the log, which must take it.
     pub(crate) fn say(&mut self, command: Command) -> anyhow::Result<Applied> {
         let (kind, index) = (command.kind(), self.entries.len() as u64 + 1);
-        let entry = LogEntry::new(self.now, command).in_version(log_version(&self.state)?).encode()?;
+        let entry = LogEntry::for_log(self.now, command, log_version(&self.state)?).encode()?;
         self.latest.insert(kind, Moment { index, entry: entry.clone(), before: self.state.clone() });
         let verdict = apply_to(&mut self.state, index, &entry).verdict;
         self.entries.push(entry);

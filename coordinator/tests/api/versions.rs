@@ -30,7 +30,7 @@ async fn new_fields_go_only_to_callers_that_ask_for_them() {
     let first = status("1").await;
     assert_eq!(fields(&first), FIRST_STATUS);
     assert!(first.head.contains(&format!("{API_VERSION_HEADER}: 1")), "{}", first.head);
-    for (asked, given) in [("2", 2), ("3", 3), ("4000000000", newest)] {
+    for (asked, given) in [("2", 2), ("3", 3), ("4", 4), ("5", 5), ("4000000000", newest)] {
         let answer = status(asked).await;
         assert!(fields(&answer).contains(&"login_reasons".to_owned()), "{answer:?}");
         assert!(answer.head.contains(&format!("{API_VERSION_HEADER}: {given}")), "{}", answer.head);

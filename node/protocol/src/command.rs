@@ -67,6 +67,12 @@ impl LogEntry {
         Self { version: command.since(), at, command }
     }
 
+    /// Wraps a command as a leader does while the cluster uses version `in_use`.
+    #[must_use]
+    pub fn for_log(at: UnixMillis, command: Command, in_use: u16) -> Self {
+        Self { version: command.entry_version(in_use), at, command }
+    }
+
     /// The same in another version.
     #[must_use]
     pub fn in_version(self, version: u16) -> Self {

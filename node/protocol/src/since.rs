@@ -63,6 +63,8 @@ pub const LARGE_REPAIRS_SINCE: u16 = 4;
 pub const OPEN_ORDERS_COUNTED_SINCE: u16 = 4;
 
 /// Something that applying an entry does since a later version than the entry's kind exists.
+///
+/// A gate of version 5 on logins, orders or CRLs also needs an exception in [`Command::entry_version`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {
     /// A login ends the sessions that the same credential has at the same terminal.
@@ -118,6 +120,16 @@ impl FeatureGate {
 }
 
 impl Command {
+    /// Returns the version of the entry in which a leader logs this command, while the cluster uses version `in_use`.
+    ///
+    /// Auditors read [kept](Self::is_kept) entries, and release 0.4.0 refutes evidence with an entry of version 5. Those
+    /// that have the same effect in both versions therefore keep version 4. A command whose effect changes must get
+    /// version 5, so that an older node stops at it.
+    #[must_use]
+    pub fn entry_version(&self, in_use: u16) -> u16 {
+        if in_use == 5 && self.is_kept() && self.since() <= 4 { 4 } else { in_use }
+    }
+
     /// The version of log entries since which there is such a command.
     #[must_use]
     pub fn since(&self) -> u16 {
@@ -345,6 +357,7 @@ const fn in_frames(entries: u16) -> u8 {
         0 | 1 => 1,
         2 => 2,
         3 => 3,
-        _ => 4,
+        4 => 4,
+        _ => 5,
     }
 }

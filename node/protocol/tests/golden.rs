@@ -107,6 +107,12 @@ fn what_is_logged_signed_and_sent_is_frozen() {
     for [of, frozen, json] in &golden_lines() {
         let seen = match of.as_str() {
             "LogEntry" => hashes(json, signed_in_entry),
+            // As a leader writes it while the cluster uses version 5.
+            "LoggedUnder5" => hashes(json, |entry: LogEntry| {
+                let written = LogEntry::for_log(entry.at, entry.command.clone(), 5).encode().unwrap();
+                assert_eq!(LogEntry::decode(&written).as_ref(), Ok(&entry));
+                signed_in_entry(entry)
+            }),
             "AuditEntry" => hashes(json, signed_in_audit_entry),
             "SessionEnquiry" => hashes(json, |enquiry: SessionEnquiry| vec![enquiry.message()]),
             "SignedCall" => hashes(json, |SignedCall { grant, body, .. }| {
@@ -155,6 +161,22 @@ fn what_is_logged_signed_and_sent_is_frozen() {
 }
 
 #[test]
+fn the_samples_of_releases_never_change() {
+    const RELEASED_LINES: usize = 288;
+    let released = String::from_iter(golden_lines()[..RELEASED_LINES].iter().map(|line| line.join(" ") + "\n"));
+    let hash = "508bdbe6184463267b74813d6764172dc5b3b3cf16c9342d77268bf2a167fb64";
+    assert_eq!(hex::encode(sha256(released.as_bytes())), hash, "undo it; new samples go into a file of version 5");
+}
+
+#[test]
+fn records_that_version_4_knows_stay_readable_for_its_auditors() {
+    for LogEntry { command, .. } in golden::<LogEntry>().into_iter().filter(|entry| entry.version <= 4) {
+        let under_5 = if command.is_kept() { 4 } else { 5 };
+        assert_eq!([3, 4, 5].map(|in_use| command.entry_version(in_use)), [3, 4, under_5], "{}", command.kind());
+    }
+}
+
+#[test]
 fn every_kind_of_entry_order_and_message_has_a_sample() {
     assert_each_variant::<Command>(golden::<LogEntry>(), "/command");
     assert_each_variant::<OrderCommand>(orders(), "/body/order");
@@ -197,9 +219,10 @@ fn an_entry_has_the_oldest_version_that_knows_its_command_and_is_read_in_no_olde
         assert_eq!(u16::from(OrderCall::Propose(Box::new(entry.command.clone())).since()), entry.version);
         let bytes = postcard::to_stdvec(&entry).unwrap();
         assert_eq!((LogEntry::decode(&bytes), entry.encode()), (Ok(entry.clone()), Ok(bytes)));
-        if entry.version == 2 {
-            let earlier = entry.in_version(1);
-            assert_eq!(earlier.encode(), Err(LogEntryError::TooNew { needs: 2, version: 1 }));
+        if entry.version > 1 {
+            let needs = entry.version;
+            let earlier = entry.in_version(needs - 1);
+            assert_eq!(earlier.encode(), Err(LogEntryError::TooNew { needs, version: needs - 1 }));
             assert_eq!(LogEntry::decode(&postcard::to_stdvec(&earlier).unwrap()), Err(LogEntryError::Malformed));
         }
     }

@@ -120,7 +120,7 @@ impl OrderService {
         command: Command,
         run: impl FnOnce(BoxedTrial) -> F,
     ) -> OrderReply {
-        let entry = LogEntry::new(clock::now(), command.clone()).in_version(self.context.current.log_version());
+        let entry = LogEntry::for_log(clock::now(), command.clone(), self.context.current.log_version());
         let bytes = match entry.encode() {
             Ok(bytes) => bytes,
             Err(error) => {

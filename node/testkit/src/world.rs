@@ -181,7 +181,7 @@ impl World {
     /// An entry with this command, as a leader writes it now.
     pub fn entry(&self, command: Command) -> Vec<u8> {
         let version = log_version(&self.store).unwrap().min(LOG_ENTRY_VERSION);
-        LogEntry::new(self.now, command).in_version(version).encode().unwrap()
+        LogEntry::for_log(self.now, command, version).encode().unwrap()
     }
 
     pub fn apply(&mut self, command: Command) -> Verdict {

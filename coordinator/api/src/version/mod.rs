@@ -12,7 +12,8 @@
 //! that they know.
 //!
 //! A released Rust type gains a field or variant only if it is `#[non_exhaustive]`. Otherwise the addition gets a path
-//! or a type of its own.
+//! or a type of its own. This includes the types of `warifu_protocol` that callers meet, which `tests/released_types.rs`
+//! guards.
 //!
 //! ```
 //! use serde::{Deserialize, Serialize};
@@ -47,7 +48,7 @@ use http::HeaderValue;
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
 /// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
-pub const INTERFACE_VERSION: InterfaceVersion = InterfaceVersion::V4;
+pub const INTERFACE_VERSION: InterfaceVersion = InterfaceVersion::V5;
 
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -61,6 +62,8 @@ pub enum InterfaceVersion {
     V3,
     /// Responses may have more fields and values than in the third release.
     V4,
+    /// Responses may have more fields and values than in the fourth release.
+    V5,
 }
 
 impl InterfaceVersion {
@@ -73,7 +76,8 @@ impl InterfaceVersion {
             "1" => Some(Self::V1),
             "2" => Some(Self::V2),
             "3" => Some(Self::V3),
-            _ => Some(Self::V4),
+            "4" => Some(Self::V4),
+            _ => Some(Self::V5),
         }
     }
 
@@ -85,6 +89,7 @@ impl InterfaceVersion {
             Self::V2 => 2,
             Self::V3 => 3,
             Self::V4 => 4,
+            Self::V5 => 5,
         }
     }
 
@@ -96,6 +101,7 @@ impl InterfaceVersion {
             Self::V2 => 2,
             Self::V3 => 3,
             Self::V4 => 4,
+            Self::V5 => 5,
         }
     }
 }
@@ -112,8 +118,9 @@ mod tests {
             ("02", Some(InterfaceVersion::V2)),
             ("3", Some(InterfaceVersion::V3)),
             ("4", Some(InterfaceVersion::V4)),
-            ("5", Some(InterfaceVersion::V4)),
-            ("99999999999999999999999", Some(InterfaceVersion::V4)),
+            ("5", Some(InterfaceVersion::V5)),
+            ("6", Some(InterfaceVersion::V5)),
+            ("99999999999999999999999", Some(InterfaceVersion::V5)),
             ("0", None),
             ("", None),
             ("-1", None),
@@ -130,10 +137,16 @@ mod tests {
                 "{value:?}"
             );
         }
-        for (asked, given) in [(1, 1), (2, 2), (3, 3), (4, 3)] {
+        for (asked, given) in [(1, 1), (2, 2), (3, 3), (4, 3), (5, 3)] {
             assert_eq!(ApiVersion::asked_for(&HeaderValue::from(asked)).map(ApiVersion::number), Some(given));
         }
-        for version in [InterfaceVersion::V1, InterfaceVersion::V2, InterfaceVersion::V3, InterfaceVersion::V4] {
+        for version in [
+            InterfaceVersion::V1,
+            InterfaceVersion::V2,
+            InterfaceVersion::V3,
+            InterfaceVersion::V4,
+            InterfaceVersion::V5,
+        ] {
             assert_eq!(InterfaceVersion::asked_for(&HeaderValue::from(version.number())), Some(version));
         }
         assert_eq!(

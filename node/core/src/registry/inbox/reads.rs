@@ -152,7 +152,7 @@ fn current<S: StateStore>(
 
 /// Tries an order out that has all its signatures.
 fn try_out<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<InboxState, StateStoreError> {
-    let bytes = match LogEntry::new(now, Command::Order(order.clone())).in_version(log_version(state)?).encode() {
+    let bytes = match LogEntry::for_log(now, Command::Order(order.clone()), log_version(state)?).encode() {
         Ok(bytes) => bytes,
         Err(error) => return Ok(InboxState::Blocked { reason: error.to_string() }),
     };
