@@ -41,8 +41,24 @@ pub enum ReadError {
 /// Returns true if a file claims to be a report.
 #[must_use]
 pub fn is_report(bytes: &[u8]) -> bool {
+    claimed_format(bytes).is_some()
+}
+
+/// Returns true if `found` names a later version of the format `newest`, as `warifu-report-v3` does of
+/// `warifu-report-v2`.
+#[must_use]
+pub fn is_newer_format(found: &str, newest: &str) -> bool {
+    fn split(name: &str) -> Option<(&str, u32)> {
+        let (family, version) = name.rsplit_once("-v")?;
+        Some((family, version.parse().ok()?))
+    }
+    split(found).zip(split(newest)).is_some_and(|(found, newest)| found.0 == newest.0 && found.1 > newest.1)
+}
+
+fn claimed_format(bytes: &[u8]) -> Option<String> {
     let head: Vec<u8> = bytes.iter().take(HEAD_BYTES).copied().filter(|byte| *byte != 0).collect();
-    String::from_utf8_lossy(&head).contains("\"warifu-report-v")
+    let head = String::from_utf8_lossy(&head);
+    head.split('"').skip(1).find(|quoted| quoted.starts_with("warifu-report-v")).map(str::to_owned)
 }
 
 impl SignedReport {
@@ -66,8 +82,10 @@ impl SignedReport {
         if bytes.len() > REPORT_BYTES_MAX {
             return Err(ReadError::TooLarge);
         }
-        if !is_report(bytes) {
-            return Err(ReadError::NotAReport);
+        // A newer page may keep its data in another place, so only its head is read.
+        let format = claimed_format(bytes).ok_or(ReadError::NotAReport)?;
+        if is_newer_format(&format, v2::FORMAT) {
+            return Err(ReadError::UnknownFormat { format });
         }
         let text = text::decode(bytes).ok_or_else(|| malformed(text::NO_TEXT))?;
         if text.trim_start().starts_with('{') {
@@ -91,7 +109,7 @@ impl SignedReport {
         let found: Value = serde_json::from_str(json).map_err(malformed)?;
         let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
         if ![v1::FORMAT, v2::FORMAT].contains(&format) {
-            return Err(ReadError::UnknownFormat { format: format.chars().take(64).collect() });
+            return Err(malformed(format!("its data claim the format `{format:.64}`")));
         }
         // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.
         let signed: Self = serde_json::from_str(json).map_err(malformed)?;

@@ -33,7 +33,7 @@ pub use annex::ANNEX_HEADER;
 pub use answers::{ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Opinion, answers_template};
 pub use attestation::{Attestation, AttestationBody, ChainError};
 pub use criteria::{Criterion, Finding, Outcome, Part, Status};
-pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_report};
+pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_newer_format, is_report};
 pub use party::Party;
 pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, japan_time};

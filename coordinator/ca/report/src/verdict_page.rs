@@ -27,6 +27,10 @@ impl Verification {
                 "不明：矛盾はありませんが、判断に必要な記録が足りません。",
                 "Incomplete: nothing is wrong, but records are missing.",
             ),
+            Verdict::Unsupported => (
+                "未対応：ファイルの形式が新しいため、何も検査していません。",
+                "Unsupported: the file has a newer format, so nothing was checked.",
+            ),
             Verdict::Refuted => ("不一致：このファイルは証拠になりません。", "Refuted: this file is no evidence."),
         });
         let page = html! {
@@ -58,6 +62,7 @@ fn mark(verdict: Verdict, language: Language) -> &'static str {
     language.of_pair(match verdict {
         Verdict::Proved | Verdict::Absent => ("✓", "✓"),
         Verdict::Incomplete => ("△ 不足", "△ missing"),
+        Verdict::Unsupported => ("? 未対応", "? unsupported"),
         Verdict::Refuted => ("✗ 不合格", "✗ failed"),
     })
 }

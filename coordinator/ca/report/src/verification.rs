@@ -6,7 +6,7 @@ use warifu_protocol::{ClusterRecord, Genesis};
 
 use crate::answers::Opinion;
 use crate::attestation::AttestationBody;
-use crate::file::Form;
+use crate::file::{Form, ReadError};
 use crate::party::Party;
 use crate::report::SignedReport;
 use crate::time::japan_time;
@@ -20,6 +20,8 @@ pub enum Verdict {
     Absent,
     /// Something is missing, and nothing is wrong.
     Incomplete,
+    /// The file has a newer format than this program reads, so nothing was checked.
+    Unsupported,
     /// Something is wrong.
     Refuted,
 }
@@ -53,14 +55,34 @@ pub fn verify(bytes: &[u8], genesis: &Genesis) -> Verification {
 /// the signature was made while the officer was in office.
 #[must_use]
 pub fn verify_with_roster(bytes: &[u8], genesis: &Genesis, current: Option<&ClusterRecord>) -> Verification {
+    let read = SignedReport::read(bytes);
+    if let Err(ReadError::UnknownFormat { format }) = &read {
+        return Verification::unsupported(format);
+    }
     let mut verification = Verification { verdict: Verdict::Proved, checks: Vec::new() };
-    if let Err((name, reason)) = verification.run(bytes, genesis, current) {
+    if let Err((name, reason)) = verification.run(read, genesis, current) {
         verification.add(&name, Verdict::Refuted, reason);
     }
     verification
 }
 
 impl Verification {
+    /// Returns the result for a file of a [newer format](crate::is_newer_format).
+    #[must_use]
+    pub fn unsupported(format: &str) -> Self {
+        let check = Check {
+            name: "file".to_owned(),
+            verdict: Verdict::Unsupported,
+            reason: format!(
+                "its format {format:.40} is newer than this program; verify it with a newer version of Warifu"
+            ),
+            japanese: Some(format!(
+                "形式 {format:.40} は、このプログラムより新しいものです。新しいバージョンの Warifu で検証してください。"
+            )),
+        };
+        Self { verdict: check.verdict, checks: vec![check] }
+    }
+
     /// Returns the result for a terminal, one check on each line.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
@@ -69,6 +91,7 @@ impl Verification {
             let mark = match verdict {
                 Verdict::Proved | Verdict::Absent => "ok",
                 Verdict::Incomplete => "MISSING",
+                Verdict::Unsupported => "UNREAD",
                 Verdict::Refuted => "FAILED",
             };
             lines.push(printable::line(&format!("{mark:<8}{name}: {reason}")));
@@ -77,6 +100,7 @@ impl Verification {
             Verdict::Proved => "Verdict: PROVED",
             Verdict::Absent => "Verdict: ABSENT (this cluster did not make the signature)",
             Verdict::Incomplete => "Verdict: INCOMPLETE",
+            Verdict::Unsupported => "Verdict: UNSUPPORTED (nothing was checked)",
             Verdict::Refuted => "Verdict: REFUTED",
         }));
         lines
@@ -84,11 +108,11 @@ impl Verification {
 
     fn run(
         &mut self,
-        bytes: &[u8],
+        read: Result<(SignedReport, Form), ReadError>,
         genesis: &Genesis,
         current: Option<&ClusterRecord>,
     ) -> Result<(), (String, String)> {
-        let (signed, form) = SignedReport::read(bytes).map_err(|error| ("file".to_owned(), error_chain(&error)))?;
+        let (signed, form) = read.map_err(|error| ("file".to_owned(), error_chain(&error)))?;
         let report = &signed.report;
         let digest = report.digest();
         self.add(

@@ -54,8 +54,7 @@ async fn prove(State(app): State<Arc<App>>, form: Submission) -> Reply {
     let (auditor, document) = (app.auditor().ok_or_else(Failure::gone)?, form.file("document")?.bytes.clone());
     app.start(Tab::Audit, Text::new("署名の証拠", "Evidence for a signature"), move |job| async move {
         let bytes = evidence::prove_either(&auditor, &document, None, &job).await?;
-        Ok(verdict(evidence::verify_either(&bytes, &document, auditor.genesis(), Some(auditor.cluster())))
-            .download("signature.evidence", bytes))
+        Ok(verdict(auditor.verify_evidence(&bytes, &document)).download("signature.evidence", bytes))
     })
 }
 
@@ -83,6 +82,7 @@ fn verdict(verification: Verification) -> Done {
         Verdict::Proved => (Tone::Good, Text::new("確認済み", "Proved")),
         Verdict::Absent => (Tone::Bad, Text::new("このクラスターの署名ではありません", "Not made by this cluster")),
         Verdict::Incomplete => (Tone::Warning, Text::new("不完全", "Incomplete")),
+        Verdict::Unsupported => (Tone::Warning, Text::new("未対応の形式", "Unsupported format")),
         Verdict::Refuted => (Tone::Bad, Text::new("不一致", "Refuted")),
     };
     let (tone, text) = words(verification.verdict);

@@ -20,8 +20,8 @@ use warifu_protocol::generation::OriginProof;
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    Blob, Checkpoint, ClusterRecord, Consent, CredentialId, Genesis, LogId, Name, NodeId, NodeSigned, OfficerRole,
-    Order, Sha256, Threshold, UnixMillis,
+    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, Name, NodeId, OfficerRole, Order, Sha256, Threshold,
+    UnixMillis,
 };
 
 use super::copies::{ArchiveCopy, Copies};
@@ -34,11 +34,10 @@ use crate::progress::{Progress, Silent};
 
 /// A reader of audit logs. It holds a temporary key, and neither the officer's key nor the card.
 pub struct Auditor {
-    genesis: Genesis,
+    /// The genesis, the pin, and the roster with the sites' consents that satisfy it.
+    pub(super) trust: Trust,
     cluster: ClusterRecord,
     pub(super) revisions: Revisions,
-    /// The sites' consents to the replacements among those orders.
-    pub(super) consents: Vec<NodeSigned<Consent>>,
     /// For each retired store, a time by which the order that retired it was applied.
     retired_by: Vec<UnixMillis>,
     remote: Option<Remote>,
@@ -75,7 +74,7 @@ impl Auditor {
         let remote = Some(Remote::new(client, grant, key));
         let mut auditor = Self {
             remote,
-            consents: roster.consents().to_vec(),
+            trust: Trust { roster: roster.clone(), ..trust.clone() },
             ..Self::new(genesis, Revisions::follow(genesis, roster.orders().to_vec())?)
         };
         if matches!(officer.officer().role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
@@ -98,7 +97,7 @@ impl Auditor {
                 return outcome;
             }
             if let Some((remote, officer)) = self.remote().zip(officer) {
-                *remote.grant.lock() = officers_grant(&self.genesis, officer)?;
+                *remote.grant.lock() = officers_grant(&self.trust.genesis, officer)?;
             }
         }
     }
@@ -129,7 +128,7 @@ impl Auditor {
 
     /// Adds the logs of retired stores from copies of archives.
     pub async fn with_archives(self, copies: &[ArchiveCopy], progress: &dyn Progress) -> Result<Self, AuditError> {
-        let (mut copies, revisions) = Copies::open(&self.genesis, copies, progress).await?;
+        let (mut copies, revisions) = Copies::open(&self.trust.genesis, copies, progress).await?;
         if !self.revisions.records.starts_with(&revisions.records) {
             return Err(warifu_client::cluster::RosterError::Fork.into());
         }
@@ -166,9 +165,10 @@ impl Auditor {
         Ok(Self { copies: Some(Arc::new(copies)), ..Self::new(genesis, revisions) })
     }
 
-    /// Refuses a roster that the pin does not allow. Copies of archives bring their own.
-    pub fn check_pin(&self, trust: &Trust) -> Result<(), AuditError> {
-        Ok(trust.check_recorded(&self.revisions.orders)?)
+    /// Adopts a pin, and refuses a roster that it does not allow. Copies of archives bring their own.
+    pub fn with_pin(self, trust: Trust) -> Result<Self, AuditError> {
+        trust.check_recorded(&self.revisions.orders)?;
+        Ok(Self { trust, ..self })
     }
 
     fn new(genesis: &Genesis, revisions: Revisions) -> Self {
@@ -177,11 +177,10 @@ impl Auditor {
             retired_by.resize(record.retired.len(), order.body.not_after);
         }
         Self {
-            genesis: genesis.clone(),
+            trust: Trust::founded(genesis.clone()),
             cluster: revisions.latest().clone(),
             revisions,
             retired_by,
-            consents: Vec::new(),
             remote: None,
             copies: None,
         }
@@ -189,7 +188,7 @@ impl Auditor {
 
     #[must_use]
     pub const fn genesis(&self) -> &Genesis {
-        &self.genesis
+        &self.trust.genesis
     }
 
     /// Returns the latest roster that is known.

@@ -146,6 +146,21 @@ fn a_file_that_shows_anything_but_its_signed_data_is_refuted() {
 }
 
 #[test]
+fn only_a_newer_format_is_unsupported() {
+    let signed = fully_signed(facts());
+    let other_layout = r#"<meta name="generator" content="warifu-report-v2">"#.to_owned();
+    for file in [signed.to_html(), signed.to_json(), other_layout] {
+        let renamed = |version| file.replace("warifu-report-v2", &format!("warifu-report-v{version}"));
+        for version in ["3", "10"] {
+            assert_eq!(verify(renamed(version).as_bytes(), &genesis()).verdict, Verdict::Unsupported);
+        }
+        for version in ["0", "1", "x", ""] {
+            assert_eq!(refuted_by(renamed(version)), "file");
+        }
+    }
+}
+
+#[test]
 fn a_file_survives_the_line_endings_and_encodings_of_windows() {
     let signed = fully_signed(facts());
     for file in [signed.to_html(), signed.to_json()] {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_desk::audit::evidence::{prove_either, verify_either};
+use warifu_desk::audit::evidence::prove_either;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::DocumentKind;
 
@@ -52,7 +52,7 @@ pub(super) async fn run(args: &ProveArgs, console: Console) -> Result<Exit, Comm
     let evidence =
         prove_either(&auditor, &document, args.prescription.then_some(DocumentKind::Prescription), &console).await?;
     files::write_new(&args.out, &evidence, MODE_SECRET)?;
-    let verification = verify_either(&evidence, &document, auditor.genesis(), Some(auditor.cluster()));
+    let verification = auditor.verify_evidence(&evidence, &document);
     args.page.write(&verification, &[(&args.out, &evidence), (&args.document, &document)])?;
     let exit = show(&verification, console);
     console.print(format!("The evidence is in {}", args.out.display()));

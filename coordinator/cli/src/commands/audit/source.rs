@@ -65,8 +65,7 @@ impl AuditSource {
             let copies = self.copies()?;
             let key = self.officer.as_deref().map(|path| self.passphrase.open_key(path)).transpose()?;
             let auditor = Auditor::of_archives(&trust.genesis, &copies, &console).await?;
-            auditor.check_pin(&trust)?;
-            return Ok((auditor, key));
+            return Ok((auditor.with_pin(trust)?, key));
         }
         let Some(path) = &self.officer else {
             let reason =

@@ -23,7 +23,7 @@ pub(super) const AFTER_HELP: &str = "The command needs no cluster and trusts onl
     0  Proved\n  \
     1  Refuted, or a file cannot be read\n  \
     2  Usage error\n  \
-    3  Incomplete: nothing is wrong, but something is missing\n  \
+    3  Incomplete (something is missing) or unsupported (the file has a newer format)\n  \
     4  Absent: the file proves that the cluster did not make the signature\n\n\
     Examples:\n  \
     warifu audit verify signed.evidence --document signed.xml --genesis genesis.toml\n  \
@@ -120,7 +120,7 @@ pub(super) fn show(verification: &Verification, console: Console) -> Exit {
     match verification.verdict {
         Verdict::Proved => Exit::Done,
         Verdict::Absent => Exit::Absent,
-        Verdict::Incomplete => Exit::Unknown,
+        Verdict::Incomplete | Verdict::Unsupported => Exit::Unknown,
         Verdict::Refuted => Exit::Refused,
     }
 }

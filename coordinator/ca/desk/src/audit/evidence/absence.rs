@@ -32,7 +32,7 @@ pub struct Absence {
 impl Absence {
     /// Returns `None` for a file of another format.
     pub fn parse(bytes: &[u8]) -> Option<Result<Self, String>> {
-        parse::<serde::de::IgnoredAny>(bytes, FORMAT).is_ok().then(|| parse(bytes, FORMAT))
+        parse::<serde::de::IgnoredAny>(bytes, &[FORMAT]).is_ok().then(|| parse(bytes, &[FORMAT]))
     }
 
     fn run(
@@ -78,9 +78,7 @@ impl Absence {
             }),
         ));
         if cluster.retired.iter().any(|old| cluster.node(old.id).is_some()) {
-            checks.push(check("roster", Ok(text!(
-"拠点の鍵が交換されています。名簿のピンで確かめない限り、この証明は、交換を承認したセキュリティ責任者も信頼しています。",
-"sites have got new keys; without a roster pin, this proof also trusts the security officers who approved them"))));
+            checks.push(unpinned_caveat());
         }
         let weighed = Weighed::of(&revisions, &self.testimonies, 0, document.signed_at);
         if !weighed.is_absent() {
@@ -111,6 +109,15 @@ impl Absence {
 pub fn verify_either(file: &[u8], document: &[u8], genesis: &Genesis, current: Option<&ClusterRecord>) -> Verification {
     let Some(absence) = Absence::parse(file) else { return super::verify::verify(file, document, genesis) };
     conclude(|checks| absence.map_err(|reason| ("file", Flaw::False(reason)))?.run(document, genesis, current, checks))
+}
+
+/// Returns the caveat that a roster pin lifts.
+pub(in crate::audit) fn unpinned_caveat() -> Check {
+    let caveat = text!(
+        "拠点の鍵が交換されています。名簿のピンで確かめない限り、この証明は、交換を承認したセキュリティ責任者も信頼しています。",
+        "sites have got new keys; without a roster pin, this proof also trusts the security officers who approved them"
+    );
+    check("roster", Ok(caveat))
 }
 
 pub(super) fn origin(who: &str, key: Option<&Option<KnownKey>>) -> Text {

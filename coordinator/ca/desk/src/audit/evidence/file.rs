@@ -1,11 +1,19 @@
 //! The evidence file.
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use warifu_protocol::generation::OriginProof;
-use warifu_protocol::{Blob, ClusterId, Order, Sha256, text};
+use warifu_protocol::{Blob, ClusterId, LogEntry, Order, Sha256, text};
+use warifu_report::{Verification, is_newer_format};
 
-/// The value of [`Evidence::format`].
+use super::absence;
+
+/// The format that release 0.4.0 verifies. It is frozen.
 pub(super) const FORMAT: &str = "warifu-evidence-v1";
+/// The newest log version of the records and orders in that format.
+pub(super) const FIRST_FORMAT_LOG_VERSION: u16 = 4;
+/// The format of evidence that release 0.4.0 cannot read.
+pub(super) const SECOND_FORMAT: &str = "warifu-evidence-v2";
 /// Largest file that is read. Evidence has some 20 kB beside its CRLs, and the largest CRL takes 43 MiB.
 pub const EVIDENCE_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// The most logs, entries of one log, and CRLs in a file. Real evidence has a few of each; the limit bounds the work
@@ -16,7 +24,7 @@ const ITEMS_MAX: usize = 64;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
-    /// Always `warifu-evidence-v1`.
+    /// The oldest format that has this content.
     pub format: String,
     pub cluster: ClusterId,
     /// The orders that changed the roster, the policy or the trust anchors, from the genesis on.
@@ -24,7 +32,7 @@ pub struct Evidence {
     pub logs: Vec<LogExcerpt>,
     /// The CRLs that the card was checked against, in DER.
     pub crls: Vec<Blob>,
-    /// The proof that the nodes generated the RSA key. Other keys have none, and their evidence has the released form.
+    /// The proof that the nodes generated the RSA key. Other keys have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<OriginProof>,
 }
@@ -69,19 +77,53 @@ impl Evidence {
         bytes
     }
 
+    /// Returns the oldest format that has this content, so that older verifiers accept all that they can read.
+    pub(super) fn oldest_format(&self) -> &'static str {
+        // Every field is named, so that a new one cannot be forgotten here.
+        let Self { format: _, cluster: _, cluster_orders, logs, crls: _, origin } = self;
+        let records = logs.iter().flat_map(|log| &log.entries).filter_map(|entry| entry.record.as_ref());
+        let orders = cluster_orders.iter().chain(origin.iter().map(|proof| &proof.order));
+        let mut versions = records
+            .filter_map(|record| LogEntry::version_of(record.as_slice()).ok())
+            .chain(orders.map(|order| order.body.command.since()));
+        if versions.all(|version| version <= FIRST_FORMAT_LOG_VERSION) { FORMAT } else { SECOND_FORMAT }
+    }
+
     /// Parses a file, or returns the reason why it is not evidence.
     pub(in crate::audit) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let evidence: Self = parse(bytes, FORMAT)?;
+        let evidence: Self = parse(bytes, &[FORMAT, SECOND_FORMAT])?;
         let mut counts = evidence.logs.iter().map(|log| log.entries.len());
         if evidence.logs.len().max(evidence.crls.len()) > ITEMS_MAX || counts.any(|count| count > ITEMS_MAX) {
             return Err(format!("the file has more than {ITEMS_MAX} logs, entries of one log or CRLs"));
+        }
+        let needed = evidence.oldest_format();
+        if evidence.format != needed {
+            return Err(format!("the file claims the format {}, but its content is of {needed}", evidence.format));
         }
         Ok(evidence)
     }
 }
 
-/// Parses a JSON file of this format.
-pub(super) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8], expected: &str) -> Result<T, String> {
+/// Returns the verdict on evidence or a proof of absence that is newer than this program.
+pub(super) fn unsupported(bytes: &[u8]) -> Option<Verification> {
+    let Versioned { format } = from_json(bytes).ok()?;
+    let is_newer = [SECOND_FORMAT, absence::FORMAT].iter().any(|newest| is_newer_format(&format, newest));
+    is_newer.then(|| Verification::unsupported(&format))
+}
+
+/// Parses a JSON file of one of these formats.
+pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8], known: &[&str]) -> Result<T, String> {
+    let Versioned { format } = from_json(bytes)?;
+    if !known.contains(&format.as_str()) {
+        return Err(format!(
+            "the file has the format \"{format:.40}\", but this program reads {}",
+            known.join(" and ")
+        ));
+    }
+    from_json(bytes)
+}
+
+fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     if bytes.len() > EVIDENCE_BYTES_MAX {
         return Err(format!("the file is larger than {} MiB", EVIDENCE_BYTES_MAX >> 20));
     }
@@ -93,9 +135,5 @@ pub(super) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8], expected: &str
             format!("the file is not evidence: {:.200}", error.to_string())
         }
     };
-    let Versioned { format } = serde_json::from_str(&text).map_err(malformed)?;
-    if format != expected {
-        return Err(format!("the file has the format \"{format:.40}\", but this program reads {expected}"));
-    }
     serde_json::from_str(&text).map_err(malformed)
 }

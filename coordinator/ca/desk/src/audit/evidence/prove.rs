@@ -21,7 +21,7 @@ use super::absence::{self, Absence};
 use super::card::{BindingOrder, hash_of};
 use super::checks::{INSTALLATIONS, installed_by};
 use super::document::SignedDocument;
-use super::file::{Evidence, FORMAT, LogExcerpt, ProvedEntry};
+use super::file::{Evidence, LogExcerpt, ProvedEntry};
 use super::flaw::Flaw;
 use super::logs::VerifiedLog;
 use super::testimonies::Weighed;
@@ -152,7 +152,7 @@ pub async fn prove_either(
         format: absence::FORMAT.to_owned(),
         cluster: auditor.cluster().cluster,
         cluster_orders: auditor.roster_orders().to_vec(),
-        consents: auditor.consents.clone(),
+        consents: auditor.trust.roster.consents().to_vec(),
         testimonies,
     })
     .to_vec())
@@ -185,14 +185,15 @@ impl Collector<'_> {
                 "no site gave a proof of origin, so the evidence shows the key as dealt or imported"
             ));
         }
-        Ok(Evidence {
-            format: FORMAT.to_owned(),
+        let evidence = Evidence {
+            format: String::new(),
             cluster: self.auditor.cluster().cluster,
             cluster_orders: self.auditor.roster_orders().to_vec(),
             logs: self.excerpts(&shares, &records).await?,
             crls,
             origin,
-        })
+        };
+        Ok(Evidence { format: evidence.oldest_format().to_owned(), ..evidence })
     }
 
     /// Returns each log's first partial signature of the document.

@@ -6,7 +6,7 @@ use warifu_report::{Check, Verdict, Verification};
 
 use super::checks::Case;
 use super::document::SignedDocument;
-use super::file::Evidence;
+use super::file::{Evidence, unsupported};
 use super::flaw::{Finding, Flaw, require, short, time};
 use super::logs::VerifiedLog;
 use crate::audit::revisions::Revisions;
@@ -16,7 +16,7 @@ use crate::audit::revisions::Revisions;
 /// Every input gets a verdict. If the file, the document or the logs fail their check, the later checks are left out.
 #[must_use]
 pub fn verify(evidence: &[u8], document: &[u8], genesis: &Genesis) -> Verification {
-    conclude(|checks| run(evidence, document, genesis, checks))
+    unsupported(evidence).unwrap_or_else(|| conclude(|checks| run(evidence, document, genesis, checks)))
 }
 
 /// Runs checks, of which the last may end the run.

@@ -4,6 +4,7 @@ use std::panic::AssertUnwindSafe;
 
 use proptest::prelude::*;
 use proptest::sample::Index;
+use warifu_client::cluster::Trust;
 use warifu_protocol::audit_query::{ExaminedLog, Presence, Testimony};
 use warifu_protocol::{LogId, Order, OrderCommand, StoreId, chain_hash};
 use warifu_testkit::{DAY, NOW, identity, node, node_entry_of};
@@ -12,8 +13,9 @@ use super::super::absence::FORMAT;
 use super::super::document::SignedDocument;
 use super::super::verify::follow;
 use super::super::{Absence, Verdict, verify_either};
-use super::changes::{change, fields};
+use super::changes::{change, fields, verdict_after_change};
 use super::story::Story;
+use crate::audit::add_pin_check;
 
 /// Returns the testimonies of all sites but number 2, which cosigns. Site 1 signs an edited one.
 fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testimony)) -> Absence {
@@ -107,6 +109,21 @@ fn a_lost_store_counts_only_near_its_time() {
 }
 
 #[test]
+fn only_a_pin_that_holds_lifts_the_caveat_about_officers() {
+    let mut story = Story::new();
+    let orders = [replacement(&mut story, 2)];
+    let file = serde_json::to_vec(&absence(&story, &orders, |_| {})).unwrap();
+    let pin_after = |orders| Some(chain_hash(story.world.cluster(), orders));
+    for (pin, has_caveat) in [(None, true), (pin_after(&[]), true), (pin_after(&orders), false)] {
+        let trust = Trust { pin, ..Trust::founded(story.world.genesis.clone()) };
+        let mut verification = verify_either(&file, &story.document(), &trust.genesis, None);
+        add_pin_check(&mut verification, &file, &trust);
+        let lines = verification.lines();
+        assert_eq!(lines.concat().contains("without a roster pin"), has_caveat, "{lines:#?}");
+    }
+}
+
+#[test]
 fn a_key_that_a_newer_roster_has_retired_does_not_testify() {
     let mut story = Story::new();
     let (orders, file) = ([replacement(&mut story, 3)], serde_json::to_vec(&absence(&story, &[], |_| {})).unwrap());
@@ -125,7 +142,7 @@ fn a_proof_with_any_one_field_changed_is_refuted() {
         for pointer in fields(&whole, "").iter().filter(|pointer| !pointer.contains("/keys/")) {
             let mut changed = whole.clone();
             change(changed.pointer_mut(pointer).unwrap(), place, digit);
-            prop_assert_eq!(verdict(&story, &changed), Verdict::Refuted, "{}", pointer);
+            prop_assert_eq!(verdict(&story, &changed), verdict_after_change(&changed), "{}", pointer);
         }
     });
 }

@@ -35,6 +35,14 @@ pub(super) fn change(value: &mut Value, place: Index, digit: u8) {
     };
 }
 
+/// Returns "refuted", unless the changed digit has made the name of a future format.
+pub(super) fn verdict_after_change(file: &Value) -> Verdict {
+    match file["format"].as_str().unwrap().as_bytes().split_last() {
+        Some((b'3'..=b'9', b"warifu-evidence-v") | (b'2'..=b'9', b"warifu-absence-v")) => Verdict::Unsupported,
+        _ => Verdict::Refuted,
+    }
+}
+
 #[test]
 fn evidence_with_any_one_field_changed_is_refuted() {
     let mut story = Story::new();
@@ -47,7 +55,7 @@ fn evidence_with_any_one_field_changed_is_refuted() {
         for pointer in &pointers {
             let mut changed = whole.clone();
             change(changed.pointer_mut(pointer).unwrap(), place, digit);
-            prop_assert_eq!(verdict(&changed), Verdict::Refuted, "{}", pointer);
+            prop_assert_eq!(verdict(&changed), verdict_after_change(&changed), "{}", pointer);
         }
     });
 }

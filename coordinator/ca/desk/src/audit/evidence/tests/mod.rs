@@ -3,6 +3,7 @@
 
 mod absence;
 mod changes;
+mod formats;
 mod story;
 mod verdicts;
 

@@ -5,8 +5,8 @@ use warifu_document::{Embedding, canonical_digest, sample};
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Blob, Command, CredentialId, DocumentKind, Epoch, LogEntry, Login, NonceId, Order,
-    OrderCommand, Request, SessionOpening, Sha256, SignedRequest, Statement, StoreId, SubjectFields,
+    AuditEntry, AuditEvent, Blob, Command, CredentialId, DocumentKind, Epoch, LOG_ENTRY_VERSION, LogEntry, Login,
+    NonceId, Order, OrderCommand, Request, SessionOpening, Sha256, SignedRequest, Statement, StoreId, SubjectFields,
 };
 use warifu_testkit::{
     Card, DESK, HOUR, NOW, Signer, World, identity, name, node, node_entry_of, session_key, signing_params,
@@ -155,8 +155,12 @@ impl Story {
 }
 
 pub(super) fn applied(index: u64, command: Command) -> (AuditEvent, Option<Blob>) {
-    let kind = command.kind().to_owned();
-    let record = LogEntry::new(NOW, command).encode().unwrap();
+    recorded(index, &LogEntry::for_log(NOW, command, LOG_ENTRY_VERSION))
+}
+
+pub(super) fn recorded(index: u64, entry: &LogEntry) -> (AuditEvent, Option<Blob>) {
+    let kind = entry.command.kind().to_owned();
+    let record = entry.encode().unwrap();
     (AuditEvent::EntryApplied { index, entry: Sha256::new(sha256(&record)), kind, refusal: None }, Some(Blob(record)))
 }
 

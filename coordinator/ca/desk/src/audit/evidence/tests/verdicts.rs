@@ -220,7 +220,7 @@ fn another_document_or_cluster_and_files_that_are_not_evidence_are_refuted_by_th
     refuted(&file, &file, genesis, "document", "");
     refuted(&file, &document, &other_genesis, "cluster", "but the genesis is of cluster");
     refuted(&document, &document, genesis, "file", "not evidence");
-    refuted(br#"{"format":"warifu-evidence-v2","more":1}"#, &document, genesis, "file", "warifu-evidence-v2");
+    refuted(br#"{"format":"warifu-evidence-v0","more":1}"#, &document, genesis, "file", "warifu-evidence-v0");
     refuted(&vec![0; EVIDENCE_BYTES_MAX + 1], &document, genesis, "file", "larger than 128 MiB");
     for length in (0..file.len() - 1).step_by(97) {
         refuted(&file[..length], &document, genesis, "file", "");

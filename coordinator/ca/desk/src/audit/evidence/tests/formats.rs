@@ -1,0 +1,88 @@
+//! The names of formats: a released name never gets content that its verifier cannot read.
+
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use warifu_protocol::audit_query::{ExaminedLog, KnownKey, Presence, Sought, Testimony};
+use warifu_protocol::wire::ObjectRef;
+use warifu_protocol::{Command, LogEntry, Origin};
+use warifu_testkit::{NOW, golden};
+
+use super::super::file::{FIRST_FORMAT_LOG_VERSION, FORMAT, SECOND_FORMAT};
+use super::super::{Absence, Evidence, LogExcerpt, ProvedEntry, Verdict, verify_either};
+use super::story::{Story, recorded};
+use super::verified;
+use crate::receipts::ReceiptsFile;
+
+const ADVICE: &str = "release 0.4.0 cannot read this: give files that have it a new format name, then adapt this test";
+
+#[test]
+fn only_a_newer_format_is_unsupported() {
+    let story = Story::new();
+    for (format, verdict) in [
+        ("warifu-evidence-v3", Verdict::Unsupported),
+        ("warifu-evidence-v10", Verdict::Unsupported),
+        ("warifu-absence-v2", Verdict::Unsupported),
+        ("warifu-evidence-v2", Verdict::Refuted),
+        ("warifu-absence-v1", Verdict::Refuted),
+        ("warifu-evidence-vx", Verdict::Refuted),
+        ("another-v3", Verdict::Refuted),
+    ] {
+        let file = json!({ "more": 1, "format": format }).to_string();
+        let verification = verify_either(file.as_bytes(), &story.document(), &story.world.genesis, None);
+        assert_eq!(verification.verdict, verdict, "{format}");
+    }
+}
+
+#[test]
+fn evidence_has_the_second_name_exactly_if_a_record_needs_it() {
+    let mut story = Story::new();
+    for (version, right, wrong) in [(4, FORMAT, SECOND_FORMAT), (5, SECOND_FORMAT, FORMAT)] {
+        let mut evidence = story.evidence();
+        let record = LogEntry::new(NOW, Command::Order(story.terminal.clone())).in_version(version);
+        evidence.logs[1] = story.excerpt(3, vec![recorded(10, &record), (story.share(), None)]);
+        assert_eq!(evidence.oldest_format(), right);
+        for (format, verdict) in [(right, Verdict::Proved), (wrong, Verdict::Refuted)] {
+            let named = Evidence { format: format.to_owned(), ..evidence.clone() };
+            assert_eq!(verified(&story, &named).verdict, verdict, "version {version} in {format}");
+        }
+    }
+}
+
+/// Returns a type's fields or variants, which serde lists when it meets another one.
+fn members<T: DeserializeOwned>() -> String {
+    let error = serde_json::from_value::<T>(json!({ "surprise": null })).err().unwrap().to_string();
+    Vec::from_iter(error.split('`').skip(3).step_by(2)).join(" ")
+}
+
+#[test]
+fn released_formats_gain_no_field_or_value() {
+    for (found, released) in [
+        (members::<Evidence>(), "format cluster cluster_orders logs crls origin"),
+        (members::<LogExcerpt>(), "checkpoint entries"),
+        (members::<ProvedEntry>(), "position entry proof record"),
+        (members::<Absence>(), "format cluster cluster_orders consents testimonies"),
+        (members::<Testimony>(), "chain at margin_millis sought keys logs"),
+        (members::<Sought>(), "rendered signed_at digest key"),
+        (members::<KnownKey>(), "credential holder origin since"),
+        (members::<Origin>(), "generated imported dealt"),
+        (members::<ExaminedLog>(), "log checkpoint erased findings"),
+        (members::<Presence>(), "logged absent too-early unread unconfirmed unwitnessed damaged erased copy-ends"),
+        (members::<ReceiptsFile>(), "stop receipts gone"),
+    ] {
+        assert_eq!(found, released, "{ADVICE}");
+    }
+}
+
+/// Proofs of absence and reports quote every order that has changed the cluster.
+#[test]
+fn released_formats_gain_no_kind_of_cluster_order() {
+    let changes_cluster = |entry: &LogEntry| {
+        let Command::Order(order) = &entry.command else { return false };
+        matches!(
+            order.body.command.versioned_object(),
+            Some(ObjectRef::Roster | ObjectRef::Policy | ObjectRef::Anchors)
+        )
+    };
+    let newest = golden().into_iter().filter(changes_cluster).map(|entry| entry.command.since()).max();
+    assert!(newest.unwrap() <= FIRST_FORMAT_LOG_VERSION, "{ADVICE}");
+}
