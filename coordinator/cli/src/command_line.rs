@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use warifu_client::error::chain;
 use warifu_protocol::printable;
 
@@ -33,6 +33,7 @@ use crate::commands::trial_ca::{self, TrialCaCommand};
 use crate::commands::verify::{self, VerifyArgs};
 use crate::console::{Console, output_error};
 use crate::error::{CommandError, Exit};
+use crate::help::group_commands;
 use crate::hints::Hint as _;
 
 /// Threshold remote signing of e-prescriptions for HPKI, Japan's health-care PKI
@@ -157,12 +158,15 @@ struct Daemon {
 /// Returns the definition of the command line, for completions and tests.
 #[must_use]
 pub fn command() -> clap::Command {
-    Arguments::command()
+    group_commands(Arguments::command())
 }
 
 /// Runs `warifu`. The first argument is the program name.
 pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let arguments = match Arguments::try_parse_from(arguments) {
+    let parsed = command().try_get_matches_from(arguments).and_then(|mut matches| {
+        Arguments::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command()))
+    });
+    let arguments = match parsed {
         Ok(arguments) => arguments,
         Err(error) => {
             // A failure to write the error cannot be reported.

@@ -6,6 +6,7 @@ mod command_line;
 mod commands;
 mod console;
 mod error;
+mod help;
 mod hints;
 mod invitations;
 #[cfg(feature = "embedded")]

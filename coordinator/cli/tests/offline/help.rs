@@ -26,6 +26,18 @@ fn every_help_page_matches_its_snapshot() {
     assert_eq!(files, snapshots.into_iter().map(|(name, _)| name.into()).collect(), "a snapshot has no command");
 }
 
+#[test]
+fn every_command_is_in_one_group() {
+    let program = warifu::command();
+    let visible = program.get_subcommands().filter(|command| !command.is_hide_set());
+    let mut names = Vec::from_iter(visible.map(|command| command.get_name()));
+    let top = page(&[]);
+    let mut listed = Vec::from_iter(subcommands(&top));
+    names.sort_unstable();
+    listed.sort_unstable();
+    assert_eq!(listed, names, "the groups are in src/help.rs");
+}
+
 /// The pages of a command and of all commands under it.
 fn pages(command: &[&str]) -> String {
     let own = page(command);
@@ -43,6 +55,7 @@ fn page(command: &[&str]) -> String {
 }
 
 fn subcommands(page: &str) -> impl Iterator<Item = &str> {
-    let section = page.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    section.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !["", "help"].contains(name))
+    let lists = page.split("\n\n").filter(|part| part.starts_with("Commands:") || part.starts_with("Commands for "));
+    let lines = lists.flat_map(str::lines);
+    lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !["", "help"].contains(name))
 }
