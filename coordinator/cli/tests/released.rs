@@ -16,6 +16,7 @@ use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 const FIRST: &str = "d61ce2c";
 const SECOND: &str = "49a755f";
 const THIRD: &str = "87c1f2b";
+const FOURTH: &str = "51cd4c6";
 const TODAY: &str = env!("CARGO_BIN_EXE_warifu");
 
 /// The stored clusters have their ports in their configurations. A program that one test has just written also cannot
@@ -56,7 +57,10 @@ fn must_open(commit: &str, released: &Released<'_>) {
         make_executable(&path);
     };
     let site = |id: u8| {
-        format!("*node-{id}*) exec {} {NODE_COMMAND} \"$@\";;", program(released.sites.contains(&id)).display())
+        format!(
+            "*node-{id}*|*site-{id}*) exec {} {NODE_COMMAND} \"$@\";;",
+            program(released.sites.contains(&id)).display()
+        )
     };
     let sites: String = (1..=5).map(site).collect();
     script("warifu-node", format!("case \"$*\" in {sites} *) echo \"no site is named in: $*\"; exit 2;; esac"));
@@ -66,6 +70,7 @@ fn must_open(commit: &str, released: &Released<'_>) {
     let is_mixed = !released.sites.is_empty() || released.coordinator;
     let switch = |is_on| if is_on { "1" } else { "" };
     open.env("MIXED", switch(is_mixed)).env("AUDIT", switch(!is_mixed && !released.client));
+    open.env("CURRENT", TODAY);
     let output = open.env("BIN", directory.path()).env("WARIFU", program(released.client)).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -94,9 +99,15 @@ fn todays_programs_go_on_with_all_that_the_third_release_stored() {
 }
 
 #[test]
+#[ignore = "needs bash, xz, curl and libfaketime"]
+fn todays_programs_go_on_with_all_that_the_fourth_release_stored() {
+    must_open(FOURTH, &Released::default());
+}
+
+#[test]
 #[ignore = "needs WARIFU_RELEASED"]
 fn the_released_commands_work_with_todays_sites_and_coordinator() {
-    for commit in [FIRST, SECOND, THIRD] {
+    for commit in [FIRST, SECOND, THIRD, FOURTH] {
         must_open(commit, &Released { client: true, ..Released::default() });
     }
 }
@@ -124,4 +135,12 @@ fn sites_and_coordinators_of_the_third_release_work_beside_todays() {
     must_open(THIRD, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
     must_open(THIRD, &Released { sites: &[2, 4], coordinator: false, client: true });
     must_open(THIRD, &Released { sites: &[], coordinator: true, client: true });
+}
+
+/// The first cluster stays at version 4. The second uses version 5, under a coordinator that does not know it.
+#[test]
+#[ignore = "needs WARIFU_RELEASED"]
+fn sites_and_coordinators_of_the_fourth_release_work_beside_todays() {
+    must_open(FOURTH, &Released { sites: &[2, 4], coordinator: false, client: false });
+    must_open(FOURTH, &Released { sites: &[], coordinator: true, client: false });
 }

@@ -169,7 +169,7 @@ async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
         doctor.facility
     );
     let sign = format!("terminal sign in.xml --session session.json --kind prescription --out out.xml {as_clinic}");
-    for commit in ["d61ce2c", "49a755f", "87c1f2b"] {
+    for commit in ["d61ce2c", "49a755f", "87c1f2b", "51cd4c6"] {
         let (directory, today) = (tempfile::tempdir()?, desk.command(&[]));
         let program = crate::released::unpack(commit, &directory);
         let mut lines = vec![

@@ -111,12 +111,22 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs WARIFU_RELEASED and some minutes"]
 async fn no_document_fails_in_a_rolling_upgrade_from_the_last_release() -> anyhow::Result<()> {
+    upgrade_under_load("51cd4c6").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
+async fn no_document_fails_in_a_rolling_upgrade_from_the_third_release() -> anyhow::Result<()> {
+    upgrade_under_load("87c1f2b").await
+}
+
+async fn upgrade_under_load(release: &str) -> anyhow::Result<()> {
     const MORE: usize = 20;
 
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(5, 3)?;
     let (installed, today) = (directory.path().join("installed"), options.program.clone());
-    symlink(crate::released::unpack("87c1f2b", &directory), &installed)?;
+    symlink(crate::released::unpack(release, &directory), &installed)?;
     let policy = Policy { session_signatures_max: SIGNATURES, ..Policy::default() };
     let options = LocalClusterOptions { policy, program: installed.clone(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
@@ -160,7 +170,7 @@ async fn no_document_fails_in_a_rolling_upgrade_from_the_last_release() -> anyho
         Ok(desk.credential(doctor.credential).await.is_ok_and(|view| view.epoch > epoch))
     })
     .await?;
-    // Only the new log format has orders for keys that the sites generate.
+    // Orders for keys that the sites generate need log version 4.
     by_both(&run, 0, ENROL)?;
     load.sign_on(MORE).await?;
     asked.extend(load.end().await);

@@ -69,6 +69,16 @@ as() {
 
 unpack() { tar -xJf "$here/cluster-$1.tar.xz" || exit 2; }
 
+# set_clock SECONDS: sessions, orders and certificates expire, so the programs' clock starts ten minutes after the
+# cluster was stored.
+set_clock() {
+    local faketime
+    faketime="$(compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' | head -n 1)" || give_up "libfaketime is not installed"
+    unset LD_PRELOAD "${!FAKETIME@}"
+    FAKETIME="$(printf %+d $(($1 - $(date +%s))))"
+    export LD_PRELOAD="$faketime" FAKETIME FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1
+}
+
 # serve NAME COMMAND...: runs a daemon until the script ends.
 serve() {
     "${@:2}" >"$1.log" 2>&1 &
@@ -143,6 +153,26 @@ archives() {
     truncate -s -1 copy/*/000000000000.segment
     "$warifu" audit check copy --genesis q/genesis.toml >output 2>&1 && fail "a damaged copy passes the check"
     grep -q '000000000000.segment is damaged' output || fail "the damaged segment is not named: $(cat output)"
+}
+
+# The next four functions are for the third release and later ones, whose scripts export WARIFU_API and the like.
+csr() { rm -f new.csr && "$warifu" credential csr "$1" --out new.csr; }
+
+all_are_ready() { prints ready "$warifu" status && [ "$(grep -cE '[|┆] ready' printed)" = 5 ]; }
+
+# sign_at agent|gateway HOLDER ID: writes the document to ID.xml.
+sign_at() {
+    prints '"xml"' "$1" /v1/sign -d "{\"holder\":\"$2\",\"id\":\"$3\",\"csv\":\"$(base64 -w0 <q/agent/prescription.csv)\"}" &&
+        sed 's/.*"xml":"\([^"]*\)".*/\1/' printed | base64 -d >"$3.xml"
+}
+
+# goes_on_at agent|gateway HOLDER: the stored id gives the stored bytes, and the stored session signs a new document.
+goes_on_at() {
+    soon "the stored id at the $1" sign_at "$1" "$2" visit-old
+    run "the stored document of the $1" cmp visit-old.xml "q/signed/by-$1.xml"
+    soon "signing at the $1" sign_at "$1" "$2" visit-new
+    verifies visit-new.xml
+    rm -f visit-*.xml
 }
 
 # conclude DETAIL: ends the script, and reports success if nothing failed.

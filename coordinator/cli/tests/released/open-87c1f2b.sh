@@ -7,11 +7,7 @@
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
 
-# Sessions, orders and certificates expire, so the programs' clock starts ten minutes after the cluster was stored.
-faketime="$(compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' | head -n 1)" || give_up "libfaketime is not installed"
-unset LD_PRELOAD "${!FAKETIME@}"
-FAKETIME="$(printf %+d $((1798361860 - $(date +%s))))"
-export LD_PRELOAD="$faketime" FAKETIME FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1
+set_clock 1798361860
 
 export WARIFU_API=https://127.0.0.1:24688 WARIFU_CA=q/clients/ca.pem WARIFU_GENESIS=q/genesis.toml
 export WARIFU_CERT=q/clients/ca-desk.pem WARIFU_KEY=q/clients/ca-desk.key
@@ -26,7 +22,6 @@ admin() { "$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" "${@:2}"
 call() { curl -sS --noproxy '*' --max-time 60 --cacert q/gateway/ca.pem "$@"; }
 agent() { call -H "Authorization: Bearer $(cat q/agent/ehr.token)" "http://127.0.0.1:24690$1" "${@:2}"; }
 gateway() { call -H "Authorization: Bearer $(cat q/gateway/ehr.token)" "https://127.0.0.1:24691$1" "${@:2}"; }
-csr() { rm -f new.csr && "$warifu" credential csr "$1" --out new.csr; }
 
 reads_files() {
     local site
@@ -51,8 +46,6 @@ restores_backup() {
     run "the shares' backup" prints '"shares": *9\b' \
         "$bin/warifu-node" restore --config "$spare/config.toml" --from q/backup/site-2/shares-*.warifu
 }
-
-all_are_ready() { prints ready "$warifu" status && [ "$(grep -cE '[|┆] ready' printed)" = 5 ]; }
 
 # signs_in_new_session NAME: with a refreshed RSA-3072 key.
 signs_in_new_session() {
@@ -87,21 +80,6 @@ count_signatures() {
 prove() {
     rm -f new.evidence
     "$warifu" audit prove "$1" --out new.evidence "${auditor[@]}" && "$warifu" audit verify new.evidence --document "$1"
-}
-
-# sign_at agent|gateway HOLDER ID: writes the document to ID.xml.
-sign_at() {
-    prints '"xml"' "$1" /v1/sign -d "{\"holder\":\"$2\",\"id\":\"$3\",\"csv\":\"$(base64 -w0 <q/agent/prescription.csv)\"}" &&
-        sed 's/.*"xml":"\([^"]*\)".*/\1/' printed | base64 -d >"$3.xml"
-}
-
-# goes_on_at agent|gateway HOLDER: the stored id gives the stored bytes, and the stored session signs a new document.
-goes_on_at() {
-    soon "the stored id at the $1" sign_at "$1" "$2" visit-old
-    run "the stored document of the $1" cmp visit-old.xml "q/signed/by-$1.xml"
-    soon "signing at the $1" sign_at "$1" "$2" visit-new
-    verifies visit-new.xml
-    rm -f visit-*.xml
 }
 
 log_in_by_browser() {

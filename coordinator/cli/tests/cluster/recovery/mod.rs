@@ -133,7 +133,7 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
     holders.push(run.holder("frost", DOCTOR).await?);
     run.sign_as(&holders[2], "before").await?;
     let mut agents = Vec::new();
-    for commit in ["49a755f", "87c1f2b"] {
+    for commit in ["49a755f", "87c1f2b", "51cd4c6"] {
         let (directory, config) = (tempfile::tempdir()?, configure(&run, commit, &run.clinic, &[(&holders[0], true)])?);
         let mut settings: toml::Table = toml::from_str(&fs::read_to_string(&config)?)?;
         settings.retain(|name, _| !["cards", "gateways", "holders_by_card", "log"].contains(&name));
