@@ -58,7 +58,7 @@ impl Offer {
 }
 
 impl ShownOrder {
-    fn of(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> Vec<Self> {
+    pub(crate) fn of(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> Vec<Self> {
         let (mut shown, reader) =
             (Vec::with_capacity(orders.len()), japanese::Reader::new(&desk.cluster, lookup, orders));
         for order in orders {

@@ -11,7 +11,7 @@ use http::header::{COOKIE, HOST, LOCATION, ORIGIN, SET_COOKIE};
 use http::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use tower::ServiceExt as _;
-use warifu_api::{ConsentRuleAnswer, InboxChanged, Proxy, RosterAnswer, paths};
+use warifu_api::{ConsentRuleAnswer, InboxChanged, Proxy, RosterAnswer, SessionAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
@@ -19,6 +19,7 @@ use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
 use warifu_desk::facts::Fallback;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow, HolderRow};
+use warifu_protocol::wire::SessionView;
 use warifu_protocol::{
     Blob, InboxCommand, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, ObjectVersion, OfficerRole,
     OfficerSignature, OrderCommand, Posting, Sha256,
@@ -49,6 +50,8 @@ pub(super) struct Script {
     pub(super) inbox_reads: usize,
     /// The answer to every lookup.
     pub(super) holder: Option<HolderRow>,
+    /// The answer to every question about a session.
+    pub(super) session: Option<SessionView>,
 }
 
 /// The console of the operator `desk-1`.
@@ -225,7 +228,12 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
             _ => DirectoryAnswer::Found(vec![Vec::from_iter(script.lock().holder.clone())]),
         })
     };
+    let session = async |State(script): Shared| {
+        let known = script.lock().session.clone();
+        known.map(|session| Json(SessionAnswer { session })).ok_or(StatusCode::NOT_FOUND)
+    };
     let routes = Router::new()
+        .route(paths::SESSION, get(session))
         .route(paths::DIRECTORY, post(look_up))
         .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
         .route(paths::CONSENT_RULE, get(async || Json(ConsentRuleAnswer { rule: None })))

@@ -5,5 +5,6 @@ mod fixture;
 mod guards;
 mod japanese;
 mod long_lists;
+mod order_texts;
 
 pub(crate) use japanese::japanese_text;
