@@ -345,25 +345,6 @@ impl OrderBody {
     pub fn digest(&self) -> Sha256 {
         Sha256::new(sha256(&self.message()))
     }
-
-    /// The order in words, one fact a line: what an officer reads before the key is used.
-    #[must_use]
-    pub fn describe(&self) -> Vec<String> {
-        let (mut lines, (version, id)) = ((self.command.spec().words)(), self.references());
-        lines.extend(version.into_iter().chain([format!("valid until {}", self.not_after), id]));
-        lines
-    }
-
-    /// Returns the lines of [`Self::describe`] that give the version that the order was written for, and its identifier.
-    #[must_use]
-    pub fn references(&self) -> (Option<String>, String) {
-        let version = match self.dealing_roster() {
-            Some(roster) => Some(format!("written for the nodes of roster version {roster}")),
-            None if self.command.spec().stops.is_some() => None,
-            None => Some(format!("written for object version {}", self.object_version.0)),
-        };
-        (version, format!("order {} in cluster {}", self.id, self.cluster))
-    }
 }
 
 impl OrderCommand {

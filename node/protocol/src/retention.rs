@@ -143,26 +143,6 @@ impl RetentionOrder {
             Self::EraseCards { .. } | Self::EraseLog { .. } => CommandClass::Destroy,
         }
     }
-
-    pub(crate) fn words(self) -> Vec<String> {
-        match self {
-            Self::Set { rule } => vec![
-                format!("SET THE RETENTION RULE: keep the audit log for {} year(s)", rule.log_years),
-                match rule.card_years {
-                    0 => "  DO NOT KEEP cards' certificates: evidence for later signatures is incomplete".to_owned(),
-                    years => format!("  keep cards' certificates for {years} year(s)"),
-                },
-            ],
-            Self::EraseCards { through } => vec![
-                format!("ERASE CARDS' CERTIFICATES through {through}: every node destroys these archive keys"),
-                "  this cannot be undone; evidence for the signatures concerned becomes incomplete".to_owned(),
-            ],
-            Self::EraseLog { through } => vec![
-                format!("ERASE THE AUDIT LOG through {through}: every node deletes these segments"),
-                "  this cannot be undone; the signatures concerned can no longer be found or proved".to_owned(),
-            ],
-        }
-    }
 }
 
 /// An applied order to erase cards' certificates.

@@ -9,6 +9,7 @@ use warifu_desk::inbox::{Inbox, Item, Submission};
 use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review};
 use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
 use warifu_pages::{Language, Text};
+use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
 
 use crate::app::App;
@@ -22,6 +23,7 @@ use crate::{japanese, words};
 /// One order in words. All but `holder` and `review.holders` is derived on this machine from the bytes to be signed.
 pub(crate) struct ShownOrder {
     pub(crate) kind: &'static str,
+    pub(crate) caution: Option<Text>,
     pub(crate) review: Review,
     pub(crate) japanese: japanese::Reading,
     pub(crate) rules: Vec<ApprovalRule>,
@@ -72,7 +74,16 @@ impl ShownOrder {
             }
             let sites = if command.class().needs_consent() { desk.cluster.threshold.0 } else { 0 };
             let rules = desk.cluster.policy.rules_for(command.class());
-            shown.push(Self { kind: command.kind(), review, japanese: reader.read(order), rules, sites, holder });
+            let caution = Description::of(command, &NoSources).caution;
+            shown.push(Self {
+                kind: command.kind(),
+                caution,
+                review,
+                japanese: reader.read(order),
+                rules,
+                sites,
+                holder,
+            });
         }
         shown
     }
@@ -91,8 +102,12 @@ pub(crate) async fn holders_of(desk: &Desk, credentials: &[CredentialId]) -> BTr
 /// Renders every order in full, after a summary by kind, so that none can hide in a long batch.
 pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Markup {
     let mut kinds = BTreeMap::<(&str, String), usize>::new();
+    let mut cautions = BTreeMap::new();
     for order in orders {
         *kinds.entry((order.kind, words::needs(page.language, &order.rules, order.sites))).or_default() += 1;
+        if let Some(caution) = &order.caution {
+            cautions.insert((order.kind, &caution.en), caution);
+        }
     }
     let totals = kinds.iter().map(|((kind, needs), count)| {
         vec![html! { strong { (page.say(&words::kind(kind))) } }, html! { (count) }, html! { (needs) }]
@@ -101,7 +116,7 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
         h2 #orders { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
         (table(&page.t(["指示", "件数", "必要な承認"], ["Order", "Count", "Needs"]), totals))
         @if is_to_sign {
-            @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }
+            @for caution in cautions.values() { (banner(Tone::Warning, &page.say(caution))) }
             @if orders.len() > ORDERS_ON_A_SCREEN { p { a href="#approve" { (page.t("承認欄へ移動", "Go to the approval")) } } }
         }
         div.card.signed {

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use warifu_application::Licence;
 use warifu_core::officer_reserve::Shortage;
 use warifu_desk::directory::{CardState, CardStatus};
-pub(crate) use warifu_pages::glossary::{KINDS, card, kind, needs, role, state};
+pub(crate) use warifu_pages::glossary::{card, kind, kinds, needs, role, state};
 use warifu_pages::{Language, Localize as _, Text};
 use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
@@ -14,10 +14,13 @@ use crate::widgets::{Tone, badge, day, joined};
 
 /// Names the roles of a holder's certificate.
 pub(crate) fn licences(language: Language, certificate: &Certificate) -> String {
-    joined(certificate.hc_roles().unwrap_or_default().iter().map(|role| {
-        let licence = Licence::ALL.into_iter().find(|licence| licence.role() == role);
-        language.pick(licence.map_or(role.as_str(), |licence| licence.texts().0), role.as_str())
-    }))
+    joined(certificate.hc_roles().unwrap_or_default().iter().map(|role| licence(language, role)))
+}
+
+/// Names one hcRole. An unknown role is shown as it is.
+pub(crate) fn licence(language: Language, role: &str) -> &str {
+    let licence = Licence::ALL.into_iter().find(|licence| licence.role() == role);
+    language.pick(licence.map_or(role, |licence| licence.texts().0), role)
 }
 
 pub(crate) fn shortage(shortage: Shortage) -> Text {
@@ -31,7 +34,7 @@ pub(crate) fn shortage(shortage: Shortage) -> Text {
         "{role}に予備がいません（{present} 名、必要な承認は {needed} 名）。鍵を 1 本失うと、{consequence}。\
          {role}を追加してください。"
     );
-    Text::new(japanese, shortage.to_string())
+    Text { ja: japanese, en: shortage.to_string() }
 }
 
 pub(crate) fn state_badge(language: Language, of: CredentialState) -> Markup {
@@ -57,33 +60,4 @@ pub(crate) fn card_validity(language: Language, status: Option<&CardStatus>, now
         (badge(tone, &state.localize(language)))
         @if let Some(ends) = status.and_then(|status| status.ends) { div.quiet { (language.pick("期限 ", "until ")) (day(ends)) } }
     }
-}
-
-/// Returns the consequence of an order that an officer must not overlook.
-pub(crate) fn caution(kind: &str) -> Option<Text> {
-    let (japanese, english) = match kind {
-        "credential-revoked" => ("失効は取り消せません。", "A revocation cannot be undone."),
-        "credential-destroyed" => (
-            "廃棄した鍵は、バックアップからも復元できません。",
-            "A destroyed key cannot be recovered, even from a backup.",
-        ),
-        "authenticator-bound" | "authenticator-pending" | "authenticator-resumed" => (
-            "このカードと PIN を持つ人は誰でも、加入者として署名できます。本人のカードであることを確認してください。",
-            "Anyone with this card and its PIN can sign as the holder. Make sure that it is the holder's own.",
-        ),
-        "roster-updated" => (
-            "新しい公開鍵は、電話や対面で本人に確認してください。",
-            "Confirm each new public key with its owner, by telephone or in person.",
-        ),
-        "policy-updated" | "anchors-updated" | "minority-threshold-set" | "store-replaced" => (
-            "クラスター全体の安全性に関わる変更です。変更点をすべて確認してください。",
-            "This order affects the security of the whole cluster. Check every change.",
-        ),
-        "cards-erased" | "log-erased" => ("消去は取り消せません。", "An erasure cannot be undone."),
-        "credential-annotated" | "credentials-annotated" => {
-            ("メモは後から削除できません。", "A note cannot be removed.")
-        }
-        _ => return None,
-    };
-    Some(Text::new(japanese, english))
 }

@@ -278,7 +278,7 @@ fn japanese_texts_use_the_glossary() {
     let is_exempt = |path: &Path| {
         ["page/v1", "columns.rs", "batch/columns.rs", "glossary.rs"].iter().any(|start| path.starts_with(start))
     };
-    for (path, code) in CRATES.iter().copied().flat_map(product_code).filter(|(path, _)| !is_exempt(path)) {
+    for (path, code) in bilingual_code().filter(|(path, _)| !is_exempt(path)) {
         // This is the official name of a My Number Card's certificate.
         let code = code.replace("利用者証明", "");
         for (term, japanese, others) in warifu_pages::glossary::TERMS {
@@ -292,7 +292,7 @@ fn japanese_texts_use_the_glossary() {
 #[test]
 fn no_english_stands_in_the_place_of_japanese() {
     let mut checked = 0;
-    for (path, code) in CRATES.iter().copied().flat_map(product_code) {
+    for (path, code) in bilingual_code() {
         let pairs = ["text!(", "Text::new(", ".t(", ".pick("].into_iter().flat_map(|call| code.split(call).skip(1));
         let enums = code.split("messages! {").skip(1).filter_map(|rest| rest.split("\n}").next());
         for rest in pairs.chain(enums.flat_map(|variants| variants.split("=>").skip(1))) {
@@ -304,6 +304,11 @@ fn no_english_stands_in_the_place_of_japanese() {
         }
     }
     assert!(checked > 500, "only {checked} texts were found");
+}
+
+/// The sources that may have Japanese texts. Those of orders are in the protocol crate.
+fn bilingual_code() -> impl Iterator<Item = (PathBuf, String)> {
+    CRATES.iter().copied().chain(["../node/protocol"]).flat_map(product_code)
 }
 
 /// The source files of a crate under `coordinator`, without tests and comments; paths are relative to its `src`.

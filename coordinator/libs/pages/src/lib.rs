@@ -19,5 +19,5 @@ pub mod notes;
 mod problems;
 
 pub use explain::{Explain, chain};
-pub use language::{Language, Text, grouped};
+pub use language::{Language, Text, grouped, negotiate_language, text};
 pub use messages::{Detail, Localize};

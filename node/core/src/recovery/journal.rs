@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use warifu_pki::CrlNumber;
 use warifu_protocol::wire::CrlPlace;
-use warifu_protocol::{Consent, NodeSigned, Order, OrderCommand, Sha256, StopCommand, StopId, UnixMillis};
+use warifu_protocol::{
+    Consent, NodeSigned, Order, OrderCommand, RecoveryFate, Sha256, StopCommand, StopId, UnixMillis,
+};
 
 use crate::registry::{CrlTally, Registry as _, StateStore, StateStoreError, crl_number, crl_tally, crls_after};
 
@@ -66,69 +68,17 @@ pub struct LostOrder {
     pub summary: String,
 }
 
-/// What a recovery does with an order from after its point.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fate {
-    Applied,
-    Lost,
-    /// The roster chain has it.
-    Chained,
-    /// The recovery makes it needless.
-    Superseded,
-}
-
-pub(super) const fn fate(command: &OrderCommand) -> Fate {
-    use OrderCommand as C;
-    match command {
-        C::Suspend { .. }
-        | C::Revoke { .. }
-        | C::Destroy { .. }
-        | C::SuspendBinding { .. }
-        | C::UnbindAuthenticator { .. }
-        | C::RetireTerminal { .. }
-        | C::EndFacility { .. }
-        | C::Retention(_) => Fate::Applied,
-        C::Enrol { .. }
-        | C::Import { .. }
-        | C::DealKeys { .. }
-        | C::NewRsaKeys { .. }
-        | C::DealNewKeys { .. }
-        | C::GenerateRsaKeys { .. }
-        | C::InstallCertificate { .. }
-        | C::BindAuthenticator { .. }
-        | C::BindWithNotice { .. }
-        | C::Resume { .. }
-        | C::ResumeBinding { .. }
-        | C::EnrolFacility { .. }
-        | C::EnrolTerminal { .. }
-        | C::Rename { .. }
-        | C::Annotate { .. }
-        | C::AnnotateAll { .. }
-        | C::RecordNames { .. } => Fate::Lost,
-        C::UpdatePolicy { .. }
-        | C::UpdateAnchors { .. }
-        | C::UpdateRoster { .. }
-        | C::ReplaceStore { .. }
-        | C::SetMinorityThreshold { .. } => Fate::Chained,
-        C::CloseSession { .. }
-        | C::Refresh { .. }
-        | C::RefreshAll { .. }
-        | C::UpdateCrl { .. }
-        | C::UpdateCrls { .. } => Fate::Superseded,
-    }
-}
-
 impl JournalEntry {
     /// Returns true if journals record orders of this kind.
     #[must_use]
-    pub const fn records(command: &OrderCommand) -> bool {
-        matches!(fate(command), Fate::Applied | Fate::Lost)
+    pub fn records(command: &OrderCommand) -> bool {
+        matches!(command.spec().recovery, RecoveryFate::Applied | RecoveryFate::Lost)
     }
 
     /// Returns true if a recovery applies orders of this kind again.
     #[must_use]
-    pub const fn outlasts_recovery(command: &OrderCommand) -> bool {
-        matches!(fate(command), Fate::Applied | Fate::Chained)
+    pub fn outlasts_recovery(command: &OrderCommand) -> bool {
+        matches!(command.spec().recovery, RecoveryFate::Applied | RecoveryFate::Chained)
     }
 
     /// Returns the entry for such an order. Only a restriction is kept whole, so no card's certificate gets into a journal.
@@ -143,7 +93,7 @@ impl JournalEntry {
         } else {
             format!("{}: {}", command.kind(), holders.join(", "))
         };
-        Ok(match index.filter(|_| fate(command) != Fate::Applied) {
+        Ok(match index.filter(|_| command.spec().recovery != RecoveryFate::Applied) {
             Some(index) => {
                 Self::Other(LostOrder { digest: order.body.digest(), not_after: order.body.not_after, index, summary })
             }

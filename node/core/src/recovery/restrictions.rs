@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{ClusterRecord, NodeId, Order, OrderCommand, OrderId};
+use warifu_protocol::{ClusterRecord, NodeId, Order, OrderCommand, OrderId, RecoveryFate};
 
-use super::journal::{Fate, fate};
 use super::{PlanBody, PointSummary, RecoveryError, Restriction};
 
 /// The orders that a recovery applies again.
@@ -25,7 +24,8 @@ impl Restrictions {
             order.body.cluster == roster.cluster && roster.check_approvals(order, order.body.command.class()).is_ok()
         };
         let is_valid = |order: &Order| {
-            fate(&order.body.command) == Fate::Applied && rosters.iter().rev().any(|roster| approves(roster, order))
+            order.body.command.spec().recovery == RecoveryFate::Applied
+                && rosters.iter().rev().any(|roster| approves(roster, order))
         };
         let (mut all, mut offered) = (Self::default(), BTreeMap::<_, BTreeMap<NodeId, &Restriction>>::new());
         for offer in &body.offers {

@@ -1,5 +1,6 @@
 //! The names of the kinds of audit events.
 
+use crate::description::order_kinds;
 use crate::{AuditEvent, CallRefusal, Refusal, StopKind};
 
 /// The kind of a node's partial signature of a document.
@@ -60,26 +61,21 @@ pub const fn refusal_of(event: &AuditEvent) -> Option<&Refusal> {
 /// Returns true if an event of this version can have this kind.
 #[must_use]
 pub fn is_kind(name: &str) -> bool {
-    KINDS.split(' ').any(|kind| kind == name)
+    KINDS.split(' ').any(|kind| kind == name) || order_kinds().iter().any(|(kind, _)| *kind == name)
 }
 
+/// The kinds that are not those of orders.
 const KINDS: &str = "\
-    alarm anchors-updated archive-keys-destroyed authenticator-bound authenticator-pending authenticator-resumed \
-    authenticator-suspended authenticator-unbound backed-up backup-lost backup-point backup-stored call-refused \
-    cards-erased ceremony-abort ceremony-accused ceremony-confirm ceremony-overdue ceremony-round1 \
-    ceremony-round2-hash certificate-installed certificate-listed checkpoint-witnessed cluster-recovered \
-    command-refused confirmed consent-demanded consented credential-annotated credential-destroyed \
-    credential-renamed credential-resumed credential-revoked credential-suspended credentials-annotated \
-    crl-announced crl-chunk crl-set-announced csr dealing-ordered dealing-overdue destruction-receipt enrol \
-    enrol-at-sites epoch-received epoch-retired facility-ended facility-enrolled hold-ended import-aborted \
-    import-confirmed import-ordered inbox-declined inbox-endorsed inbox-objected inbox-posted kek-destroyed \
-    kek-rotating key-dealt key-test key-tested keys-ready log-broken log-erased login malformed \
-    minority-threshold-set names-recorded new-keys-dealt new-keys-ordered node-started one-time-key policy-updated \
-    queried receipt recovery-drilled refresh-of-all-ordered refresh-ordered refresh-started repair-aborted \
-    repair-accused repair-committed repair-confirmed repair-started replacement-consented restored retention-set \
-    roster-updated rsa-generation-aborted rsa-generation-confirmed rsa-generation-joined rsa-generation-overdue \
-    rsa-generation-started rsa-refresh-aborted rsa-refresh-confirmed rsa-refresh-foreign-key rsa-refresh-keys \
-    rsa-refresh-overdue rsa-refresh-pieces rsa-refresh-receipt rsa-refresh-started segments-removed session-closed \
-    session-closed-by-card session-closed-by-order session-opened session-receipt share-damaged shares-deleted \
-    shares-found shares-lost signature signature-deferred signature-refused snapshot-accepted snapshot-forged \
-    started stop-held stopped store-replaced terminal-enrolled terminal-retired";
+    alarm archive-keys-destroyed backed-up backup-lost backup-point backup-stored call-refused ceremony-abort \
+    ceremony-accused ceremony-confirm ceremony-overdue ceremony-round1 ceremony-round2-hash certificate-listed \
+    checkpoint-witnessed cluster-recovered command-refused confirmed consent-demanded consented crl-chunk csr \
+    dealing-overdue destruction-receipt epoch-received epoch-retired hold-ended import-aborted import-confirmed \
+    inbox-declined inbox-endorsed inbox-objected inbox-posted kek-destroyed kek-rotating key-dealt key-test \
+    key-tested keys-ready log-broken login malformed node-started one-time-key queried receipt recovery-drilled \
+    refresh-started repair-aborted repair-accused repair-committed repair-confirmed repair-started \
+    replacement-consented restored rsa-generation-aborted rsa-generation-confirmed rsa-generation-joined \
+    rsa-generation-overdue rsa-generation-started rsa-refresh-aborted rsa-refresh-confirmed rsa-refresh-foreign-key \
+    rsa-refresh-keys rsa-refresh-overdue rsa-refresh-pieces rsa-refresh-receipt rsa-refresh-started segments-removed \
+    session-closed session-closed-by-card session-opened session-receipt share-damaged shares-deleted shares-found \
+    shares-lost signature signature-deferred signature-refused snapshot-accepted snapshot-forged started stop-held \
+    stopped";

@@ -167,7 +167,7 @@ pub(super) fn show(page: &Page, content: &Markup) -> axum::response::Response {
 
 pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>) -> Markup {
     let query = &page.query;
-    let kinds = words::KINDS.iter().map(|(kind, japanese, english)| ((*kind).to_owned(), page.t(*japanese, *english)));
+    let kinds = words::kinds().map(|(kind, title)| ((*kind).to_owned(), title.get(page.language)));
     html! {
         form.card.actions.grid role="search" action="/audit" {
             (input(page.t("加入者の ID", "Holder's identifier"), "text", "holder", query))

@@ -10,8 +10,8 @@ use axum::routing::post;
 use http::header::{CONNECTION, CONTENT_TYPE, REFERER, SET_COOKIE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use warifu_client::clock::now;
-use warifu_pages::Language;
 use warifu_pages::loopback::{protect_page, protect_response};
+use warifu_pages::{Language, negotiate_language};
 
 use super::{
     applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
@@ -114,7 +114,7 @@ async fn admit(app: &App, mut request: Request, next: Next) -> Response {
 
 /// Returns the language of the query, or else the one that was chosen before, or else the browser's.
 fn language(chosen: Option<&str>, headers: &HeaderMap) -> Language {
-    Language::negotiate(chosen.or_else(|| cookies(headers, LANGUAGE_COOKIE).next()), headers)
+    negotiate_language(chosen.or_else(|| cookies(headers, LANGUAGE_COOKIE).next()), headers)
 }
 
 /// Returns the path and the query of the page that a form was on.

@@ -2,8 +2,12 @@
 
 use warifu_desk::orders::{HolderLookup, OrderFile};
 use warifu_desk::roster::{Change, members};
+use warifu_pages::Language;
+use warifu_protocol::description::{Description, KnownHolder, Sources};
+use warifu_protocol::directory::HolderRow;
 use warifu_protocol::{
-    Command, Enrolment, InboxEntry, InboxState, LogEntry, NamedHolder, OfficerEntry, Order, OrderCommand, SubjectFields,
+    Command, CredentialId, Enrolment, InboxEntry, InboxState, LogEntry, NamedHolder, OfficerEntry, Order, OrderCommand,
+    SubjectFields,
 };
 use warifu_testkit::{assert_each_variant, golden, name};
 
@@ -129,4 +133,18 @@ async fn a_form_is_refused_by_its_field_and_not_as_a_list() {
     assert!(!text.contains("ファイル") && !text.contains("csv"), "{text}");
     let text = japanese_text(&fixture.post("/officers?lang=ja", &[("old", "operator-1"), ("id", "山田")]).await.body);
     assert!(text.contains("ID「山田」") && text.contains("半角の英小文字"), "{text}");
+}
+
+#[test]
+fn a_holder_for_whom_the_sites_have_signed_is_shown_by_name() {
+    struct Signed(HolderRow);
+    impl Sources for Signed {
+        fn holder(&self, _: CredentialId) -> Option<KnownHolder<'_>> {
+            Some(KnownHolder::Signed(&self.0))
+        }
+    }
+    let row = crate::pages::sample_row(1);
+    let refresh = OrderCommand::Refresh { credentials: vec![row.credential] };
+    let lines = Description::of(&refresh, &Signed(row)).lines(Language::Japanese);
+    assert_eq!(lines[1..], ["・dr-1（Hanako <Takahashi>）"]);
 }

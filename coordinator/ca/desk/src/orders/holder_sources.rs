@@ -131,11 +131,8 @@ fn order_claims(command: &OrderCommand) -> Vec<Identification> {
         holder_claim(one.credential, NamedHolder { holder: one.holder.clone(), subject: Some(one.subject.clone()) })
     };
     match command {
-        OrderCommand::Enrol { enrolments }
-        | OrderCommand::NewRsaKeys { enrolments, .. }
-        | OrderCommand::GenerateRsaKeys { enrolments, .. } => enrolments.iter().map(enrolled).collect(),
-        OrderCommand::DealKeys { keys } => keys.iter().map(|key| enrolled(&key.enrolment)).collect(),
-        OrderCommand::Import { import } => vec![enrolled(&import.enrolment)],
+        // Only its dealer has signed this order.
+        OrderCommand::DealNewKeys { .. } => Vec::new(),
         OrderCommand::EnrolTerminal { terminal, facility, .. } => {
             let summary = format!("at facility {facility}");
             vec![Identification {
@@ -146,7 +143,7 @@ fn order_claims(command: &OrderCommand) -> Vec<Identification> {
                 is_invalid: false,
             }]
         }
-        _ => Vec::new(),
+        other => other.enrolments().into_iter().map(enrolled).collect(),
     }
 }
 

@@ -17,7 +17,7 @@ use warifu_client::card::{CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
-use warifu_pages::{Language, Localize as _, Text, messages, text};
+use warifu_pages::{Language, Localize as _, Text, messages, negotiate_language, text};
 use warifu_protocol::{Blob, Sha256};
 use zeroize::Zeroizing;
 
@@ -81,7 +81,7 @@ pub(crate) fn link(app: &App, language: Language) -> Markup {
 
 /// Shows the empty form.
 pub(crate) async fn ask(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
-    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let language = negotiate_language(query.lang.as_deref(), &headers);
     match registrar(&app, language) {
         Ok(_) => form(&app, language, &Fields::default(), None).into_response(),
         Err(text) => (StatusCode::NOT_FOUND, notice(language, &text)).into_response(),
@@ -90,7 +90,7 @@ pub(crate) async fn ask(State(app): State<Arc<App>>, Query(query): Query<PageQue
 
 /// Signs and sends an application. Each PIN is tried once.
 pub(crate) async fn send(State(app): State<Arc<App>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
-    let language = Language::negotiate(fields.lang.as_deref(), &headers);
+    let language = negotiate_language(fields.lang.as_deref(), &headers);
     let outcome = match app.forms.take(&fields.form) {
         true => apply(&app, language, &fields).await,
         false => Err(Texts::of(language).form_used.to_owned()),
@@ -171,7 +171,7 @@ pub(crate) async fn standing(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Markup {
-    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let language = negotiate_language(query.lang.as_deref(), &headers);
     let ask = async { registrar(&app, language)?.standing(id).await.map_err(|error| failure(language, &error)) };
     let standing = match ask.await {
         Ok(standing) => standing,

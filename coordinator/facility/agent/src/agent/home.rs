@@ -6,7 +6,7 @@ use axum::extract::{Query, State};
 use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_client::clock::now;
-use warifu_pages::Language;
+use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
@@ -21,7 +21,7 @@ use crate::shared::page_texts::Texts;
 use crate::shared::result_cache::Metadata;
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
-    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let language = negotiate_language(query.lang.as_deref(), &headers);
     // The CA may have ended a session. The page does not wait for the answer: a later refresh shows it.
     let own = Arc::clone(&app);
     tokio::spawn(async move { own.agent.check_next_session().await });

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::{CardChoice, PinEntry, PinState};
 use warifu_client::clock::now;
-use warifu_pages::Language;
+use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::{AuthenticatorKind, Name, UnixMillis};
 use zeroize::Zeroizing;
@@ -51,7 +51,7 @@ pub(crate) async fn ask_for_pin(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Response {
-    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let language = negotiate_language(query.lang.as_deref(), &headers);
     let holder = match query.holder {
         None if app.agent.config.holders_by_card => app.agent.holder_of_card().await,
         name => name.unwrap_or_default().parse().map_err(|_| ErrorBody::new(Code::HolderUnknown)),
@@ -193,7 +193,7 @@ pub(crate) struct PageForm {
 
 /// Tries the PIN once.
 pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
-    let language = Language::negotiate(form.lang.as_deref(), &headers);
+    let language = negotiate_language(form.lang.as_deref(), &headers);
     let texts = Texts::of(language);
     let back = form.back.as_deref().filter(|url| app.guard.may_return_to(url));
     let again = async |text: String| {
@@ -236,7 +236,7 @@ fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -
 
 /// Ends a holder's session.
 pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
-    let language = Language::negotiate(form.lang.as_deref(), &headers);
+    let language = negotiate_language(form.lang.as_deref(), &headers);
     // A page from before a sleep or a restart must still log out. The guard has checked its origin, if it gave one.
     if !app.forms.take(&form.form) && !headers.contains_key(ORIGIN) {
         return (StatusCode::FORBIDDEN, notice(language, Texts::of(language).not_logged_out)).into_response();

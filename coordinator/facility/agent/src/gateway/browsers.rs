@@ -14,7 +14,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use warifu_client::clock::now;
-use warifu_pages::Language;
+use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::{Name, Sha256};
 
 use super::logins::Finished;
@@ -37,7 +37,7 @@ pub(super) fn routes() -> Router<Arc<Gateway>> {
 
 /// Shows an administrator that this browser reaches the gateway and trusts its certificate.
 async fn home(headers: HeaderMap) -> Markup {
-    let language = Language::negotiate(None, &headers);
+    let language = negotiate_language(None, &headers);
     let text = language.of_pair((
         "ゲートウェイに接続できました。ログインは、業務ソフトから開始してください。",
         "You have reached the gateway. Begin the login in your application.",
@@ -102,7 +102,7 @@ async fn finish(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
     let step = || {
         let FinishQuery { ticket, code, lang } = query(&uri)?;
         let finished = gateway.logins.lock().finish(ticket, Nonce::of_cookie(&headers, COOKIE), code, now())?;
-        Ok((finished, ticket, Language::negotiate(lang.as_deref(), &headers)))
+        Ok((finished, ticket, negotiate_language(lang.as_deref(), &headers)))
     };
     let (Finished { link, back, signed }, ticket, language) = match step() {
         Ok(finished) => finished,
@@ -149,7 +149,7 @@ async fn cancel(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
     if let Some(back) = back.unwrap_or_else(|| way_back(&gateway, &headers, None)) {
         return Redirect::to(&with_error(&back, code)).into_response();
     }
-    let language = Language::negotiate(None, &headers);
+    let language = negotiate_language(None, &headers);
     page(language, None, NO_SWITCH, &html! { p { (language.of_pair(CLOSE_PAGE)) } }).into_response()
 }
 
@@ -190,7 +190,7 @@ fn invalid() -> ErrorBody {
 fn refuse(gateway: &Gateway, headers: &HeaderMap, back: Option<String>, failure: &ErrorBody) -> Response {
     gateway.record_refusal(failure);
     let back = way_back(gateway, headers, back).filter(|_| !failure.is(Code::ReturnRefused));
-    refusal_page(Language::negotiate(None, headers), back, failure)
+    refusal_page(negotiate_language(None, headers), back, failure)
 }
 
 fn refusal_page(language: Language, back: Option<String>, failure: &ErrorBody) -> Response {

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::{Card, CardChoice};
 use warifu_client::clock::now;
-use warifu_pages::Language;
+use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, UnixMillis};
@@ -115,7 +115,7 @@ pub(super) async fn sign(
 
 /// Shows a refusal without any text from the request, so that nobody can put words on this machine's page.
 fn refuse(headers: &HeaderMap, login: Option<(&Relay, &Parameters)>, failure: &ErrorBody) -> Response {
-    let language = Language::negotiate(None, headers);
+    let language = negotiate_language(None, headers);
     let back = match login {
         Some((relay, parameters)) => way_back(relay, parameters, language, &failure.code),
         None => html! { p { (language.of_pair(USE_BACK_BUTTON)) } },
@@ -140,7 +140,7 @@ impl<'a> Login<'a> {
     fn of(relay: &'a Relay, parameters: &'a Parameters, headers: &HeaderMap) -> Result<Self, ErrorBody> {
         let gateway = relay.gateway(&parameters.gateway, &parameters.facility)?;
         let browser = Nonce::of_cookie(headers, COOKIE).ok_or_else(|| ErrorBody::new(Code::BrowserRefused))?;
-        let language = Language::negotiate(parameters.lang.as_deref(), headers);
+        let language = negotiate_language(parameters.lang.as_deref(), headers);
         Ok(Self { relay, gateway, parameters, verifier: parameters.verifier(browser), language })
     }
 

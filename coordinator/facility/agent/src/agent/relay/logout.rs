@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::terminal::close_by_card;
-use warifu_pages::Language;
+use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::Blob;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
 use zeroize::Zeroizing;
@@ -47,12 +47,12 @@ pub(super) async fn ask_for_pin(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Response {
-    show(&relay, Language::negotiate(query.lang.as_deref(), &headers), None).await
+    show(&relay, negotiate_language(query.lang.as_deref(), &headers), None).await
 }
 
 /// Ends the card's sessions. It stops at the first wrong PIN.
 pub(super) async fn end(State(relay): State<Arc<Relay>>, headers: HeaderMap, Form(form): Form<LogoutForm>) -> Response {
-    let language = Language::negotiate(form.lang.as_deref(), &headers);
+    let language = negotiate_language(form.lang.as_deref(), &headers);
     let response = run_to_completion(async move {
         let _one = relay.submission.lock().await;
         if !relay.forms.take(&form.form) {

@@ -8,7 +8,7 @@ use axum::routing::get;
 use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_client::verify::Check;
-use warifu_pages::Language;
+use warifu_pages::{Language, negotiate_language};
 
 use super::gateways::Relay;
 use super::{login, logout};
@@ -31,7 +31,7 @@ pub(crate) async fn home(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Markup {
-    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let language = negotiate_language(query.lang.as_deref(), &headers);
     let findings = relay.check().await;
     let has_failed = |finding: &&Finding| finding.result == Check::Failed;
     // One gateway is enough, and the holder brings the card.
