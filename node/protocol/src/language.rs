@@ -17,7 +17,7 @@ impl Language {
         self.pick("ja", "en")
     }
 
-    /// Returns the value for this language of a Japanese and English pair.
+    /// Returns the value for this language of a Japanese and English pair. New code uses [`Self::pick`] or [`text!`].
     pub fn of_pair<T>(self, (japanese, english): (T, T)) -> T {
         self.pick(japanese, english)
     }

@@ -4,7 +4,7 @@ use axum::Extension;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use warifu_client::error::chain;
-use warifu_pages::{Explain, Text};
+use warifu_pages::{Explain, Text, text};
 
 /// The result of a handler.
 pub(crate) type Reply = Result<Response, Failure>;
@@ -25,13 +25,13 @@ impl Failure {
     }
 
     pub(crate) fn not_found() -> Self {
-        let text = Text::new("このページは存在しません。", "This page does not exist.");
+        let text = text!("このページは存在しません。", "This page does not exist.");
         Self { status: StatusCode::NOT_FOUND, text, cause: None }
     }
 
     /// An offer or a job has expired, or belongs to an earlier run of the console.
     pub(crate) fn gone() -> Self {
-        let text = Text::new(
+        let text = text!(
             "このページは期限切れです。現在の状態を確認してから、もう一度操作してください。",
             "This page has expired. Check the current state, then start again.",
         );

@@ -10,8 +10,8 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use warifu_client::clock::now;
 use warifu_desk::Progress;
-use warifu_pages::Text;
 use warifu_pages::forms::secret;
+use warifu_pages::{Text, text};
 use warifu_protocol::UnixMillis;
 
 use crate::failure::Failure;
@@ -73,7 +73,7 @@ impl Jobs {
     ) -> Result<Job, Failure> {
         let mut jobs = self.0.lock();
         if jobs.iter().filter(|job| !job.has_ended()).count() >= RUNNING_MAX {
-            return Err(Failure::input(Text::new(
+            return Err(Failure::input(text!(
                 "実行中の処理が多すぎます。どれかが終わってから、もう一度操作してください。",
                 "Too many jobs are running. Wait until one has ended, then start again.",
             )));
@@ -150,7 +150,7 @@ impl Done {
 
     /// A result that is another page.
     pub(crate) fn forward(path: String) -> Self {
-        Self { forward: Some(path), ..Self::new(Text::new("", "")) }
+        Self { forward: Some(path), ..Self::new(text!("", "")) }
     }
 
     pub(crate) fn tone(self, tone: Tone) -> Self {

@@ -12,8 +12,8 @@ use futures::future::LocalBoxFuture;
 use maud::Markup;
 use parking_lot::Mutex;
 use warifu_client::keys::OfficerKey;
-use warifu_pages::Text;
 use warifu_pages::forms::secret;
+use warifu_pages::{Text, text};
 
 use crate::failure::Failure;
 use crate::jobs::{Done, Job};
@@ -60,7 +60,7 @@ impl Offer {
             title,
             views: Vec::new(),
             after: None,
-            button: Text::new("承認する", "Approve"),
+            button: text!("承認する", "Approve"),
             is_dangerous: false,
             made: Instant::now(),
             stage: tokio::sync::Mutex::default(),

@@ -8,7 +8,7 @@ use warifu_desk::directory::{self, HolderRow, Lookup};
 use warifu_desk::inbox::{Inbox, Item, Submission};
 use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review};
 use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
-use warifu_pages::{Language, Text};
+use warifu_pages::{Language, Text, text};
 use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
 
@@ -42,7 +42,7 @@ impl Offer {
         self.is_dangerous |= orders.iter().any(is_final);
         let mut lookup = HolderLookup::ask(desk, orders, &[]).await?;
         if let Some(error) = lookup.take_failure() {
-            let text = Text::new(
+            let text = text!(
                 "指示の対象者を拠点の署名で確認できないため、承認できません。何も署名していません。",
                 "The sites' signatures do not show whom the orders affect, so they cannot be approved. Nothing was signed.",
             );
@@ -250,55 +250,52 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
     };
     let is_unstopped = items.iter().any(is_open_stop);
     let text = match &worst.state {
-        InboxState::Waiting if is_unstopped => Text::new(
+        InboxState::Waiting if is_unstopped => text!(
             "まだ停止しておらず、署名できる状態です。権限のある担当者に、すぐに承認を依頼してください。",
             "NOT STOPPED YET: signing goes on. Ask an officer with the right role to approve it in the inbox at once.",
         ),
         InboxState::Outdated { .. } | InboxState::Blocked { .. } => worst.order_status().text(),
         InboxState::Done { .. } => applied_text(),
-        InboxState::Waiting => Text::new(
+        InboxState::Waiting => text!(
             "署名しました。この指示は承認箱で、残りの承認や同意を待っています。",
             "You have signed. The order waits in the inbox for the remaining approvals.",
         ),
-        InboxState::Dealing { dealer, .. } => Text::new(
-            format!("承認がそろいました。次に {dealer} が承認箱から鍵を生成して配布します。"),
-            format!("The order is approved. Next, {dealer} generates and deals the keys from the inbox."),
+        InboxState::Dealing { dealer, .. } => text!(
+            "承認がそろいました。次に {dealer} が承認箱から鍵を生成して配布します。",
+            "The order is approved. Next, {dealer} generates and deals the keys from the inbox.",
         ),
         other => state(other).1,
     };
-    let link = Text::new("承認箱で見る", "Show in the inbox");
+    let link = text!("承認箱で見る", "Show in the inbox");
     let tone = if is_unstopped { Tone::Bad } else { state(&worst.state).0 };
     Done::new(text).tone(tone).next(format!("/inbox/{}", worst.batch), link)
 }
 
 /// Names the state of an item of the inbox.
 pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
-    let (tone, japanese, english) = match state {
-        InboxState::Waiting => (Tone::Info, "承認待ち", "Waiting"),
-        InboxState::Submitting => (Tone::Info, "適用中", "Being applied"),
-        InboxState::NeedsFiles => (Tone::Info, "ファイル待ち", "Needs its files"),
-        InboxState::Dealing { .. } => (Tone::Info, "鍵の配布待ち", "Keys to deal"),
-        InboxState::Blocked { .. } => (Tone::Bad, "適用できません", "Blocked"),
-        InboxState::Outdated { .. } => (Tone::Warning, "対象が変更済み", "Outdated"),
-        InboxState::Done { .. } => (Tone::Good, "完了", "Done"),
-        InboxState::Declined { .. } => (Tone::Neutral, "却下", "Declined"),
-        InboxState::Expired => (Tone::Neutral, "期限切れ", "Expired"),
-    };
-    (tone, Text::new(japanese, english))
+    match state {
+        InboxState::Waiting => (Tone::Info, text!("承認待ち", "Waiting")),
+        InboxState::Submitting => (Tone::Info, text!("適用中", "Being applied")),
+        InboxState::NeedsFiles => (Tone::Info, text!("ファイル待ち", "Needs its files")),
+        InboxState::Dealing { .. } => (Tone::Info, text!("鍵の配布待ち", "Keys to deal")),
+        InboxState::Blocked { .. } => (Tone::Bad, text!("適用できません", "Blocked")),
+        InboxState::Outdated { .. } => (Tone::Warning, text!("対象が変更済み", "Outdated")),
+        InboxState::Done { .. } => (Tone::Good, text!("完了", "Done")),
+        InboxState::Declined { .. } => (Tone::Neutral, text!("却下", "Declined")),
+        InboxState::Expired => (Tone::Neutral, text!("期限切れ", "Expired")),
+    }
 }
 
 fn applied(plan: &Plan) -> Done {
     let done = Done::new(applied_text());
     match plan.orders().first().and_then(|order| order.0.body.command.credential()) {
-        Some(credential) => {
-            done.next(format!("/holders/{credential}"), Text::new("加入者のページへ", "Show the holder"))
-        }
+        Some(credential) => done.next(format!("/holders/{credential}"), text!("加入者のページへ", "Show the holder")),
         None => done,
     }
 }
 
 fn applied_text() -> Text {
-    Text::new("完了しました。クラスターに適用されています。", "Done. The cluster has applied it.")
+    text!("完了しました。クラスターに適用されています。", "Done. The cluster has applied it.")
 }
 
 /// With more orders, the page gets a link to its form.

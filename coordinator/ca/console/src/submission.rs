@@ -10,8 +10,8 @@ use futures::StreamExt as _;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use multer::{Constraints, Multipart, SizeLimit};
-use warifu_pages::Text;
 use warifu_pages::forms::is_same_secret;
+use warifu_pages::{Text, text};
 use zeroize::{Zeroize as _, Zeroizing};
 
 use crate::failure::Failure;
@@ -63,7 +63,7 @@ impl<S: Sync> FromRequest<S> for Submission {
         if expected.is_some_and(|expected| is_same_secret(expected, form.raw(TOKEN_FIELD))) {
             return Ok(form);
         }
-        let text = Text::new(
+        let text = text!(
             "このフォームは現在のコンソールのものではありません。何も実行していません。ページを開き直してください。",
             "This form does not come from the current console session. Nothing was done. Open the page again.",
         );
@@ -72,7 +72,7 @@ impl<S: Sync> FromRequest<S> for Submission {
 }
 
 pub(crate) fn no_file() -> Failure {
-    Failure::input(Text::new("ファイルを選択してください。", "Choose a file."))
+    Failure::input(text!("ファイルを選択してください。", "Choose a file."))
 }
 
 async fn read_fields(body: Body) -> Result<Fields, Failure> {
@@ -82,7 +82,7 @@ async fn read_fields(body: Body) -> Result<Fields, Failure> {
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.map_err(Failure::other)?;
         if whole.len() + chunk.len() > FIELDS_BYTES_MAX {
-            return Err(too_large(Text::new("入力が長すぎます。", "The input is too long.")));
+            return Err(too_large(text!("入力が長すぎます。", "The input is too long.")));
         }
         whole.extend_from_slice(&chunk);
         tokio::spawn(wipe(chunk));
@@ -110,11 +110,9 @@ async fn read_files(body: Body, boundary: String) -> Result<Submission, Failure>
     let limits = Constraints::new().size_limit(SizeLimit::new().whole_stream(UPLOAD_MIB_MAX << 20));
     let mut parts = Multipart::with_constraints(body.into_data_stream(), boundary, limits);
     let too_much = || {
-        too_large(Text::new(
-            format!(
-                "一度に送れるのは {PARTS_MAX} ファイル、合計 {UPLOAD_MIB_MAX} MiB までです。分けて送ってください。"
-            ),
-            format!("One upload takes at most {PARTS_MAX} files and {UPLOAD_MIB_MAX} MiB. Send the files in parts."),
+        too_large(text!(
+            "一度に送れるのは {PARTS_MAX} ファイル、合計 {UPLOAD_MIB_MAX} MiB までです。分けて送ってください。",
+            "One upload takes at most {PARTS_MAX} files and {UPLOAD_MIB_MAX} MiB. Send the files in parts.",
         ))
     };
     let failed = |error: multer::Error| match error {

@@ -2,7 +2,8 @@
 //!
 //! | to write | use |
 //! |---|---|
-//! | a fixed text | [`Language::pick`], [`Text`] or [`text!`] |
+//! | a text whose reader's language is known | [`Language::pick`] |
+//! | a text that is kept or passed on | [`text!`], which makes a [`Text`] |
 //! | a new error or reason that doctors or desk staff read | [`messages!`], with its facts as fields |
 //! | the Japanese of an error that has causes | [`Explain`] |
 //! | the name of a thing | [`glossary`] |

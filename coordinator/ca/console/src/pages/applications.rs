@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use warifu_application::{Dossier, Stage};
 use warifu_desk::Silent;
 use warifu_desk::applications::{LeftOut, Outcome, Registrar, Sitting};
-use warifu_pages::{Text, notes};
+use warifu_pages::{Text, notes, text};
 use warifu_protocol::{Note, OfficerRole};
 
 use super::application::{self, rows};
@@ -52,7 +52,7 @@ fn registrar(app: &App) -> Result<Registrar, Failure> {
 }
 
 fn no_registrar() -> Text {
-    Text::new(
+    text!(
         "登録局が設定されていません。申請を扱うには、登録局のアドレスを指定してコンソールを起動してください。",
         "No registrar is configured. To decide applications, start the console with the registrar's address.",
     )
@@ -138,21 +138,21 @@ async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
     dossiers.retain(Dossier::has_passed);
     let sitting =
         Sitting::accept_some(app.inbox().await?, registrar(&app)?, dossiers, SITTING_MAX, &app.officer).await?;
-    offer(&app, Text::new("申請を受理", "Accept applications"), sitting, None).await
+    offer(&app, text!("申請を受理", "Accept applications"), sitting, None).await
 }
 
 async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
     let (dossiers, checked) = (vec![registrar(&app)?.client.dossier(&id).await?], note(&form, "checked")?);
     let sitting =
         Sitting::accept(app.inbox().await?, registrar(&app)?, dossiers, checked.as_ref(), &app.officer).await?;
-    offer(&app, Text::new("申請を受理", "Accept applications"), sitting, checked).await
+    offer(&app, text!("申請を受理", "Accept applications"), sitting, checked).await
 }
 
 async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
     let (dossiers, reason): (_, Note) =
         (vec![registrar(&app)?.client.dossier(&id).await?], form.text("reason").parse()?);
     let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, dossiers, &reason, &app.officer).await?;
-    offer(&app, Text::new("申請を却下", "Refuse the application"), sitting, Some(reason)).await
+    offer(&app, text!("申請を却下", "Refuse the application"), sitting, Some(reason)).await
 }
 
 async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
@@ -161,7 +161,7 @@ async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
         Some(id) => Sitting::resume(inbox, registrar, &[id], &app.officer, &Silent).await?,
         None => Sitting::resume_some(inbox, registrar, SITTING_MAX, &app.officer, &Silent).await?,
     };
-    offer(&app, Text::new("申請の処理を進める", "Continue the accepted applications"), sitting, None).await
+    offer(&app, text!("申請の処理を進める", "Continue the accepted applications"), sitting, None).await
 }
 
 /// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
@@ -170,7 +170,7 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
     let (decided, grounds, warning) = (sitting.decided().to_vec(), sitting.grounds(), sitting.warning());
     let texts = |all: &[LeftOut]| Vec::from_iter(all.iter().map(|one| one.text.clone()));
     let (left_out, declined) = (texts(sitting.left_out()), Vec::from_iter(sitting.declined().map(japanese::title)));
-    let mut offer = Offer::new(Tab::Applications, title).button(Text::new("署名する", "Sign")).details(move |page| {
+    let mut offer = Offer::new(Tab::Applications, title).button(text!("署名する", "Sign")).details(move |page| {
         html! {
             (remarks(Tone::Bad, page.language, &left_out))
             @if is_empty { (empty(page.t("あなたの署名を待っているものはありません。", "Nothing waits for your signature."))) }
@@ -193,21 +193,21 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
     Ok(app.offer(offer.run(move |key, job| async move {
         let Outcome { decided, items, left_out, unfinished, .. } = sitting.run(&key, &job).await?;
         let done = if !left_out.is_empty() {
-            Done::new(Text::new(
+            Done::new(text!(
                 "次の申請は処理していません。それ以外は処理しました。",
                 "These applications were left out. Any others went on.",
             ))
             .tone(Tone::Warning)
         } else if !unfinished.is_empty() {
-            Done::new(Text::new(
+            Done::new(text!(
                 "署名しましたが、完了していない却下があります。",
                 "You have signed, but a refusal is unfinished.",
             ))
             .tone(Tone::Warning)
         } else if orders.is_empty() && decided.is_empty() {
-            Done::new(Text::new("記録しました。", "The decision is recorded."))
+            Done::new(text!("記録しました。", "The decision is recorded."))
         } else if orders.is_empty() {
-            Done::new(Text::new(
+            Done::new(text!(
                 "決定を登録局に記録しました。申請者は、申請のページで結果を確認できます。",
                 "The decision is recorded. The applicant sees it on her application's page.",
             ))
@@ -220,7 +220,7 @@ async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) ->
         );
         Ok(done.next(
             "/applications?show=running".to_owned(),
-            Text::new("処理中の申請へ", "Show the applications in progress"),
+            text!("処理中の申請へ", "Show the applications in progress"),
         ))
     })))
 }

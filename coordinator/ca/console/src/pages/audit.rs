@@ -8,7 +8,7 @@ use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_desk::Silent;
 use warifu_desk::audit::{Auditor, EventRow, SearchResult};
-use warifu_pages::{Language, Text};
+use warifu_pages::{Language, text};
 use warifu_protocol::audit_query::Filter;
 use warifu_protocol::{CredentialId, OfficerRole};
 use warifu_report::plot::{self, Buckets, Series, TimePlot};
@@ -52,7 +52,7 @@ fn locked(page: &Page) -> Markup {
 async fn unlock(State(app): State<Arc<App>>, page: Page, form: Submission) -> Reply {
     let (own, desk) = (Arc::clone(&app), app.known_desk());
     let back = Some(form.text("back")).filter(|back| is_local(back)).unwrap_or(&page.path).to_owned();
-    let offer = Offer::new(Tab::Audit, Text::new("監査ログの照会の許可", "Unlock the audit logs")).details(|page| {
+    let offer = Offer::new(Tab::Audit, text!("監査ログの照会の許可", "Unlock the audit logs")).details(|page| {
         html! {
             h2 { (page.t("あなたの鍵が署名する内容", "What your key will sign")) }
             p.card {
@@ -64,7 +64,7 @@ async fn unlock(State(app): State<Arc<App>>, page: Page, form: Submission) -> Re
             }
         }
     });
-    Ok(app.offer(offer.button(Text::new("許可する", "Unlock")).run(move |key, _| async move {
+    Ok(app.offer(offer.button(text!("許可する", "Unlock")).run(move |key, _| async move {
         own.set_auditor(Some(Auditor::of_officer(&desk.trust, own.client.clone(), &key).await?));
         Ok(Done::forward(back))
     })))

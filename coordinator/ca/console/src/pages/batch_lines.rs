@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{self, Tabular};
-use warifu_pages::{Language, Text};
+use warifu_pages::{Language, Text, text};
 
 use crate::jobs::Done;
 use crate::page::{Page, Tab};
@@ -55,20 +55,20 @@ impl Tabular for InJapanese<'_> {
 pub(super) fn finished(all: Vec<Line>) -> Done {
     let tone = all.iter().map(|line| status(line.status).0).min().unwrap_or(Tone::Good).min(Tone::Good);
     let text = match tone {
-        Tone::Bad | Tone::Warning if is_form(&all) => Text::new(
+        Tone::Bad | Tone::Warning if is_form(&all) => text!(
             "完了していません。原因を取り除いて、もう一度操作してください。",
             "It did not complete. Remove the cause and try again.",
         ),
-        Tone::Good if is_form(&all) => Text::new("完了しました。", "It is done."),
-        Tone::Bad | Tone::Warning => Text::new(
+        Tone::Good if is_form(&all) => text!("完了しました。", "It is done."),
+        Tone::Bad | Tone::Warning => text!(
             "完了しなかった行があります。原因を取り除いて同じファイルをもう一度送ると、残りだけを処理します。",
             "Some lines did not complete. Remove the cause and send the same files again: only the rest is repeated.",
         ),
-        Tone::Info => Text::new(
+        Tone::Info => text!(
             "署名しました。承認箱で残りの承認を待っています。",
             "You have signed. The orders wait in the inbox for the remaining approvals.",
         ),
-        Tone::Good | Tone::Neutral => Text::new("すべての行が完了しました。", "Every line is done."),
+        Tone::Good | Tone::Neutral => text!("すべての行が完了しました。", "Every line is done."),
     };
     report(all, tone, text)
 }
@@ -78,18 +78,18 @@ pub(super) fn obstacle(all: &[Line]) -> Option<Done> {
     let count = |wanted| all.iter().filter(|line| line.status == wanted).count();
     let (tone, text) = match (count(Status::Invalid), count(Status::Planned)) {
         (0, 1..) => return None,
-        (0, 0) => (Tone::Good, Text::new("処理の必要はありません。", "There is nothing to do.")),
+        (0, 0) => (Tone::Good, text!("処理の必要はありません。", "There is nothing to do.")),
         _ if is_form(all) => (
             Tone::Bad,
-            Text::new(
+            text!(
                 "入力内容に誤りがあります。何も実行していません。前のページに戻って直してください。",
                 "Nothing was done, because the input is invalid. Go back and correct it.",
             ),
         ),
         (wrong, _) => {
-            let text = Text::new(
-                format!("{wrong} 行に誤りがあります。何も実行していません。修正して、もう一度送ってください。"),
-                format!("Nothing was done, because of the invalid lines ({wrong}). Correct them and try again."),
+            let text = text!(
+                "{wrong} 行に誤りがあります。何も実行していません。修正して、もう一度送ってください。",
+                "Nothing was done, because of the invalid lines ({wrong}). Correct them and try again.",
             );
             (Tone::Bad, text)
         }

@@ -256,7 +256,7 @@ pub(super) fn prepare_for(
         }
         let mut classes = batch.plan.orders().iter().map(|order| order.0.body.command.class());
         if !classes.any(|class| desk.cluster.role_approves(own.officer.role, class)) {
-            let text = Text::new(
+            let text = text!(
                 "あなたの役割では承認できません。何も実行していません。権限のある担当者に依頼してください。",
                 "Your role cannot approve this, so nothing was done. Ask an officer whose role can.",
             );
@@ -371,7 +371,7 @@ fn key_size(suite: &str) -> Result<Option<KeySize>, Failure> {
         "rsa-3072" => Ok(Some(KeySize::Rsa3072)),
         "rsa-4096" => Ok(Some(KeySize::Rsa4096)),
         ED25519 => Ok(None),
-        _ => Err(Failure::input(Text::new("鍵の種類を選択してください。", "Choose a suite."))),
+        _ => Err(Failure::input(text!("鍵の種類を選択してください。", "Choose a suite."))),
     }
 }
 

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::directory::{self, HolderPage, HolderRow, Search};
-use warifu_pages::Text;
+use warifu_pages::text;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, OfficerRole};
 
@@ -37,9 +37,9 @@ async fn find(State(app): State<Arc<App>>, page: Page) -> Reply {
 async fn export(State(app): State<Arc<App>>, query: Fields) -> Reply {
     let found = directory::find_all(&app.client, &search(&query)?, EXPORTED_MAX).await?;
     if found.next.is_some() {
-        return Err(Failure::input(Text::new(
-            format!("一度に保存できるのは {EXPORTED_MAX} 件までです。条件を絞ってください。"),
-            format!("One file takes at most {EXPORTED_MAX} holders. Narrow the search."),
+        return Err(Failure::input(text!(
+            "一度に保存できるのは {EXPORTED_MAX} 件までです。条件を絞ってください。",
+            "One file takes at most {EXPORTED_MAX} holders. Narrow the search.",
         )));
     }
     Ok(download(Download { name: "holders.csv".to_owned(), bytes: directory::csv(&found.holders).into() }))

@@ -14,7 +14,7 @@ use warifu_desk::applications::{Registrar, hold_back};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
-use warifu_pages::{Explain as _, Language, Localize as _, Text, notes};
+use warifu_pages::{Explain as _, Language, Localize as _, Text, notes, text};
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, Reference, Sha256};
 
 use super::{application, review};
@@ -232,7 +232,7 @@ async fn offer(
         return offer.orders_to_read(inbox.desk(), &all).await;
     }
     let offer = offer.orders_to_read(inbox.desk(), &orders_of(&to_deal)).await?.details(dealing_notice);
-    Ok(offer.button(Text::new("鍵を生成して配布する", "Generate and deal the keys")).run(move |key, job| async move {
+    Ok(offer.button(text!("鍵を生成して配布する", "Generate and deal the keys")).run(move |key, job| async move {
         check_again(registrar, &to_deal).await?;
         deal(&inbox, &to_deal, key, &job).await
     }))
@@ -242,7 +242,7 @@ async fn offer(
 async fn check_again(registrar: Option<Registrar>, items: &[Item]) -> Result<(), Failure> {
     let (Some(registrar), mut checked) = (registrar, items.to_vec()) else { return Ok(()) };
     hold_back(&registrar.client, &mut checked).await?;
-    let changed = Text::new(
+    let changed = text!(
         "申請の状況が変わったため、何も署名していません。承認箱から開き直してください。",
         "An application has changed, so nothing was signed. Open the order from the inbox again.",
     );
@@ -250,7 +250,7 @@ async fn check_again(registrar: Option<Registrar>, items: &[Item]) -> Result<(),
 }
 
 fn applications_view(page: &Page, behind: &Result<Vec<Dossier>, Text>) -> Markup {
-    let unchecked = Text::new(
+    let unchecked = text!(
         "未確認：この指示のもとになった申請が、却下または保留されている可能性があります。",
         "UNCHECKED: an application behind these orders may be refused or held.",
     );
@@ -277,10 +277,10 @@ async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: S
         return Err(Failure::gone());
     }
     let shown = reason.clone();
-    let offer = Offer::new(Tab::Inbox, Text::new("指示の却下", "Decline")).details(move |page| {
+    let offer = Offer::new(Tab::Inbox, text!("指示の却下", "Decline")).details(move |page| {
         banner(Tone::Warning, &html! { (page.t("次の指示を却下します。理由: ", "You decline the orders below. Reason: ")) strong { (plain(shown.as_str())) } })
     });
-    let offer = offer.orders_to_read(inbox.desk(), &orders_of(&items)).await?.button(Text::new("却下する", "Decline"));
+    let offer = offer.orders_to_read(inbox.desk(), &orders_of(&items)).await?.button(text!("却下する", "Decline"));
     Ok(app.offer(offer.run(move |key, _| async move { Ok(outcome(&inbox.decline(&items, &key, &reason).await?)) })))
 }
 

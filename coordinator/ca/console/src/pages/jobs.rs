@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use maud::{Markup, html};
-use warifu_pages::Text;
+use warifu_pages::text;
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};
@@ -36,7 +36,7 @@ async fn watch(State(app): State<Arc<App>>, page: Page, Path(id): Path<String>) 
 
 fn view(page: &Page, job: &Job, has_ended: bool) -> Markup {
     let state = job.state();
-    let broken = Text::new(
+    let broken = text!(
         "内部エラーで処理が止まりました。現在の状態を確認してください。",
         "An internal error stopped this job. Check the current state.",
     );

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use warifu_core::officer_reserve;
 use warifu_desk::roster::{self, Change};
 use warifu_desk::{Request, Silent};
-use warifu_pages::{Localize as _, Text};
+use warifu_pages::{Localize as _, text};
 use warifu_protocol::{ClusterRecord, OfficerEntry, OfficerRole};
 
 use super::holder_actions::row_button;
@@ -39,20 +39,20 @@ async fn change(State(app): State<Arc<App>>, form: Submission) -> Reply {
         Ok::<_, Failure>(OfficerEntry { id: form.required("id")?, role, key: form.required("key")? })
     };
     let (title, change) = match (form.optional("remove")?, form.optional("old")?) {
-        (Some(id), _) => (Text::new("担当者の削除", "Remove an officer"), Change::RemoveOfficer(id)),
+        (Some(id), _) => (text!("担当者の削除", "Remove an officer"), Change::RemoveOfficer(id)),
         (None, Some(old)) => {
             let new = entry(desk.cluster.officer(&old).map(|officer| officer.role))?;
-            (Text::new("担当者の交代", "Replace an officer"), Change::ReplaceOfficer { old, new })
+            (text!("担当者の交代", "Replace an officer"), Change::ReplaceOfficer { old, new })
         }
         (None, None) => {
             let new = entry(ROLES.into_iter().find(|role| role.to_string() == form.text("role")))?;
             if desk.cluster.officer(&new.id).is_some() {
-                return Err(Failure::input(Text::new(
+                return Err(Failure::input(text!(
                     "この ID の担当者はすでにいます。鍵を替えるには「担当者を交代する」を使ってください。",
                     "An officer has this identifier already. To change her key, use “Replace an officer”.",
                 )));
             }
-            (Text::new("担当者の追加", "Add an officer"), Change::PutOfficer(new))
+            (text!("担当者の追加", "Add an officer"), Change::PutOfficer(new))
         }
     };
     let command = roster::members(&desk.cluster, change)?;

@@ -8,7 +8,7 @@ use axum::routing::get;
 use maud::{Markup, html};
 use warifu_api::{StatusAnswer, SuiteReport};
 use warifu_desk::generation::QueueNote;
-use warifu_pages::{Explain as _, Language, Text};
+use warifu_pages::{Explain as _, Language, text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
@@ -50,7 +50,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
             view(&page, &Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures })
         }
         Err(error) => {
-            let text = Text::new(
+            let text = text!(
                 "コーディネーターから状態を取得できません。運用担当者に連絡してください。",
                 "No coordinator reports the cluster's status.",
             );

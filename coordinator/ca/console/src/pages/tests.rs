@@ -17,7 +17,7 @@ use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
-use warifu_pages::{Language, Text, notes};
+use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
@@ -230,7 +230,7 @@ fn line(number: usize) -> Line {
     let status = if [2, 900].contains(&number) { Status::Invalid } else { Status::Planned };
     let detail =
         if status == Status::Invalid { format!("no holder is called {}", label(number)) } else { String::new() };
-    let (id, action) = (format!("dr-{number}"), Text::new("失効", "revoke"));
+    let (id, action) = (format!("dr-{number}"), text!("失効", "revoke"));
     Line {
         source: String::new(),
         line: Some(number + 2),

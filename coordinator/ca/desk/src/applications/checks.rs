@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
-use warifu_pages::{Explain as _, Text};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::OrderCommand;
 
 use super::outcome::{LeftOut, about};
@@ -69,7 +69,7 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
         let places = orders.get(credential).into_iter().flatten().map(|(place, _)| *place).collect();
         held.push((
             places,
-            Text::new(
+            text!(
                 "登録局にある申請の記録が壊れています。運用担当者に連絡してください。",
                 "the registrar's record of its application is damaged",
             ),

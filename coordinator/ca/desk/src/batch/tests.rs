@@ -9,7 +9,7 @@ use warifu_client::connection::Connection;
 use warifu_client::files::json_bytes;
 use warifu_core::directory::{HolderIndex, answer};
 use warifu_core::registry::Registry as _;
-use warifu_pages::Text;
+use warifu_pages::text;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -213,8 +213,8 @@ fn a_line_is_done_only_if_all_its_orders_are() {
         (Status::Done, None, Status::NotSent, "the change was made"),
         (Status::Failed, Some(Status::Done), Status::Failed, "stop"),
     ] {
-        let mut results = BTreeMap::from([(stop, (of_stop, Text::new("", "stop")))]);
-        results.extend(of_note.map(|status| (note, (status, Text::new("", "note")))));
+        let mut results = BTreeMap::from([(stop, (of_stop, text!("", "stop")))]);
+        results.extend(of_note.map(|status| (note, (status, text!("", "note")))));
         let mut line = Line { orders: vec![stop, note], ..Line::of("") };
         run::conclude(&mut line, &results);
         assert_eq!(line.status, expected);

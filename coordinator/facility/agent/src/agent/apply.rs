@@ -48,10 +48,6 @@ messages! {
 /// Longer than the registrar waits for a licence register.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 const REFRESH_SECONDS: u32 = 20;
-const NO_SIGNATURE_CERTIFICATE: (&str, &str) = (
-    "署名用電子証明書が見つかりません。カードを置き直しても同じなら、発行元（マイナンバーカードは市区町村）にご相談ください。",
-    "The card shows no signature certificate. Put it on the reader again, and ask its issuer if that does not help.",
-);
 
 /// The fields of the form.
 #[derive(Default, Deserialize)]
@@ -153,10 +149,10 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     let signed = signed.map_err(|error| match error {
         // The card has signed with its other key a moment ago.
         CardError::NoToken { .. } | CardError::NoObject { .. } | CardError::NoCertificate { .. } => {
-            language.of_pair(NO_SIGNATURE_CERTIFICATE).to_owned()
+            no_signature_certificate(language).to_owned()
         }
         CardError::File { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
-            language.of_pair(NO_SIGNATURE_CERTIFICATE).to_owned()
+            no_signature_certificate(language).to_owned()
         }
         error => of_card(Label::Password, &error),
     })?;
@@ -180,16 +176,16 @@ pub(crate) async fn standing(
     let content = html! {
         h2 { (language.pick("申請の状況", "Your application")) }
         @if let Some(refusal) = &standing.refusal {
-            p.banner.bad role="alert" { (language.of_pair((refusal.japanese(), refusal.english()))) }
+            p.banner.bad role="alert" { (language.pick(refusal.japanese(), refusal.english())) }
         } @else if standing.hindrance.is_some() || standing.stage == Stage::Withdrawal {
             p.banner.bad role="alert" { (standing.text().get(language)) }
             p { (language.pick("登録局にお問い合わせください。", "Please contact the registration authority.")) }
         } @else {
             p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
-            p { (language.of_pair((
+            p { (language.pick(
                 "ほかに手続きは要りません。完了すると、同じカードでログインして署名できます。",
                 "You need do nothing more. When it is ready, log in with the same card and sign.",
-            ))) }
+            )) }
         }
         p { (Texts::of(language).take_card) }
         p.quiet { (language.pick("受付番号 ", "Reference ")) code { (id) } }
@@ -214,11 +210,11 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
         @if let Some(text) = failure { p.banner.bad role="alert" { (text) } }
         h2 { (Label::Title.localize(language)) }
         form.sheet.apply method="post" action="/apply" autocomplete="off" {
-            p { (language.of_pair((
+            p { (language.pick(
                 "カードで申請書に電子署名し、登録局に送ります。署名用電子証明書に記録された住所と生年月日も登録局に届きます。",
                 "Your card signs the application, and the agent sends it to the registration authority. That authority also \
                  receives the address and the birth date in your signature certificate.",
-            ))) }
+            )) }
             input type="hidden" name="lang" value=(language.code());
             input type="hidden" name="form" value=(app.forms.issue());
             label {
@@ -258,8 +254,9 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
 
 fn registrar(app: &App, language: Language) -> Result<RegistrarClient, String> {
     let config = &app.agent.config;
-    let absent = ("この端末には申請先が設定されていません。", "No registrar is configured on this machine.");
-    let registrar = config.registrar.as_ref().ok_or_else(|| language.of_pair(absent).to_owned())?;
+    let absent =
+        language.pick("この端末には申請先が設定されていません。", "No registrar is configured on this machine.");
+    let registrar = config.registrar.as_ref().ok_or_else(|| absent.to_owned())?;
     let connection = Connection {
         url: Some(registrar.url.clone()),
         ca: Some(registrar.ca.clone()),
@@ -273,7 +270,7 @@ fn registrar(app: &App, language: Language) -> Result<RegistrarClient, String> {
 
 fn failure(language: Language, error: &RegistrarError) -> String {
     if let RegistrarError::Refused(refusal) = error {
-        return language.of_pair((refusal.japanese(), refusal.english()));
+        return language.pick(refusal.japanese(), refusal.english());
     }
 
     let cause = chain(error);
@@ -283,4 +280,11 @@ fn failure(language: Language, error: &RegistrarError) -> String {
         "The registrar could not serve the request. Try again later. ({cause})"
     )
     .localize(language)
+}
+
+fn no_signature_certificate(language: Language) -> &'static str {
+    language.pick(
+    "署名用電子証明書が見つかりません。カードを置き直しても同じなら、発行元（マイナンバーカードは市区町村）にご相談ください。",
+    "The card shows no signature certificate. Put it on the reader again, and ask its issuer if that does not help.",
+)
 }

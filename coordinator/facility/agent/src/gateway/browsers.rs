@@ -38,10 +38,10 @@ pub(super) fn routes() -> Router<Arc<Gateway>> {
 /// Shows an administrator that this browser reaches the gateway and trusts its certificate.
 async fn home(headers: HeaderMap) -> Markup {
     let language = negotiate_language(None, &headers);
-    let text = language.of_pair((
+    let text = language.pick(
         "ゲートウェイに接続できました。ログインは、業務ソフトから開始してください。",
         "You have reached the gateway. Begin the login in your application.",
-    ));
+    );
     page(language, None, NO_SWITCH, &html! { p.banner.good role="status" { (text) } })
 }
 
@@ -128,7 +128,7 @@ async fn finish(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
         (Ok(()), None) => {
             let content = html! {
                 p.banner.good role="status" { (Texts::of(language).logged_in) }
-                p { (language.of_pair(CLOSE_PAGE)) }
+                p { (close_page(language)) }
             };
             page(language, None, NO_SWITCH, &content).into_response()
         }
@@ -150,7 +150,7 @@ async fn cancel(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
         return Redirect::to(&with_error(&back, code)).into_response();
     }
     let language = negotiate_language(None, &headers);
-    page(language, None, NO_SWITCH, &html! { p { (language.of_pair(CLOSE_PAGE)) } }).into_response()
+    page(language, None, NO_SWITCH, &html! { p { (close_page(language)) } }).into_response()
 }
 
 /// The browser keeps the return address, because it is still needed when the login has expired.
@@ -199,14 +199,12 @@ fn refusal_page(language: Language, back: Option<String>, failure: &ErrorBody) -
         @if let Some(back) = back {
             p { a #back href=(with_error(&back, &failure.code)) { (Texts::of(language).go_back) } }
         } @else {
-            p { (language.of_pair(CLOSE_PAGE)) }
+            p { (close_page(language)) }
         }
     };
     (failure.status_code(), page(language, None, NO_SWITCH, &content)).into_response()
 }
 
-const CLOSE_PAGE: (&str, &str) =
-    ("このページを閉じて、業務ソフトに戻ってください。", "Close this page and return to your application.");
 const RETURN_COOKIE: &str = "__Host-warifu-return";
 /// Browsers keep a cookie of 4,096 bytes.
 const RETURN_COOKIE_BYTES_MAX: usize = 3000;
@@ -216,3 +214,7 @@ const COOKIE: &str = "__Host-warifu-gateway";
 const NO_SWITCH: (&str, &[(&str, &str)]) = ("", &[]);
 /// The longest return address, which is kept in memory during the login.
 const RETURN_BYTES_MAX: usize = 4096;
+
+fn close_page(language: Language) -> &'static str {
+    language.pick("このページを閉じて、業務ソフトに戻ってください。", "Close this page and return to your application.")
+}

@@ -118,7 +118,7 @@ fn refuse(headers: &HeaderMap, login: Option<(&Relay, &Parameters)>, failure: &E
     let language = negotiate_language(None, headers);
     let back = match login {
         Some((relay, parameters)) => way_back(relay, parameters, language, &failure.code),
-        None => html! { p { (language.of_pair(USE_BACK_BUTTON)) } },
+        None => html! { p { (use_back_button(language)) } },
     };
     (failure.status_code(), page(language, None, HOME, &html! { (refusal(language, failure)) (back) })).into_response()
 }
@@ -132,7 +132,7 @@ fn way_back(relay: &Relay, Parameters { gateway, ticket, .. }: &Parameters, lang
                 (language.pick("中止して業務ソフトに戻る", "Cancel, and return to your application"))
             } }
         }
-        @if !is_known || code == ErrorBody::new(Code::GatewayUnreachable).code { p { (language.of_pair(USE_BACK_BUTTON)) } }
+        @if !is_known || code == ErrorBody::new(Code::GatewayUnreachable).code { p { (use_back_button(language)) } }
     }
 }
 
@@ -227,21 +227,21 @@ impl<'a> Login<'a> {
 
     fn terms(&self, Fields { statement, application, .. }: &Fields) -> Markup {
         let rows = [
-            (("施設", "Facility"), self.gateway.name_of(&statement.facility)),
-            (("ゲートウェイ", "Gateway"), self.gateway.entry.url.clone()),
-            (("アプリケーション", "Application"), application.to_string()),
+            (self.language.pick("施設", "Facility"), self.gateway.name_of(&statement.facility)),
+            (self.language.pick("ゲートウェイ", "Gateway"), self.gateway.entry.url.clone()),
+            (self.language.pick("アプリケーション", "Application"), application.to_string()),
             (
-                ("有効期限", "Valid until"),
+                self.language.pick("有効期限", "Valid until"),
                 format!("{} {} JST", day(statement.not_after), clock_time(statement.not_after)),
             ),
-            (("署名できる件数", "Documents at most"), statement.max_signatures.to_string()),
+            (self.language.pick("署名できる件数", "Documents at most"), statement.max_signatures.to_string()),
         ];
         html! {
-            p { (self.language.of_pair((
+            p { (self.language.pick(
                 "ログインすると、このゲートウェイは、カードなしであなたの名前で署名できるようになります。",
                 "After you log in, this gateway can sign in your name without your card.",
-            ))) }
-            dl { @for (name, value) in rows { dt { (self.language.of_pair(name)) } dd { (value) } } }
+            )) }
+            dl { @for (name, value) in rows { dt { (name) } dd { (value) } } }
         }
     }
 
@@ -296,5 +296,10 @@ fn check(statement: &Statement, cluster: &ClusterRecord, facility: &Name, now: U
 
 /// The cookie by which the agent knows a browser.
 const COOKIE: &str = "warifu-agent";
-const USE_BACK_BUTTON: (&str, &str) =
-    ("ブラウザーの「戻る」ボタンで、業務ソフトに戻れます。", "Your browser's Back button leads to your application.");
+
+fn use_back_button(language: Language) -> &'static str {
+    language.pick(
+        "ブラウザーの「戻る」ボタンで、業務ソフトに戻れます。",
+        "Your browser's Back button leads to your application.",
+    )
+}

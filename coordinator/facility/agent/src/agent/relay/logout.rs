@@ -26,10 +26,8 @@ use crate::shared::server::run_to_completion;
 
 pub(super) const PATH: &str = "/gateway/logout";
 
-const TITLE: (&str, &str) = ("カードでログアウト", "Log out with your card");
-
 pub(crate) fn logout_link(language: Language) -> Markup {
-    html! { p { a.button href={ (PATH) "?lang=" (language.code()) } { (language.of_pair(TITLE)) } } }
+    html! { p { a.button href={ (PATH) "?lang=" (language.code()) } { (title(language)) } } }
 }
 
 /// The submitted form.
@@ -125,10 +123,10 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
         @for failure in &failures { (refusal(language, failure)) }
         @if found.is_empty() {
             @if failures.is_empty() {
-                p { (language.of_pair((
+                p { (language.pick(
                     "このカードによるログインはありません。別のカードでログインした場合は、そのカードを使ってください。",
                     "This card has no open login. If you logged in with another card, use that one.",
-                ))) }
+                )) }
             }
         } @else {
             (prompt.banners)
@@ -158,9 +156,13 @@ fn fail(language: Language, failure: &ErrorBody) -> Response {
 
 fn framed(language: Language, content: &Markup) -> Markup {
     let content = html! {
-        h2 { (language.of_pair(TITLE)) }
+        h2 { (title(language)) }
         (content)
         p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
     page(language, None, (PATH, &[]), &content)
+}
+
+fn title(language: Language) -> &'static str {
+    language.pick("カードでログアウト", "Log out with your card")
 }

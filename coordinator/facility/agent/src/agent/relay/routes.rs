@@ -41,10 +41,10 @@ pub(crate) async fn home(
         @if let Some(failed) = findings.iter().filter(has_failed).find(blocks) {
             p.banner.bad role="alert" { (failed.advice.get(language)) }
         } @else {
-            p.banner.good role="status" { (language.of_pair((
+            p.banner.good role="status" { (language.pick(
                 "このパソコンでカードを使えます。ログインは、業務ソフトから開始してください。",
                 "This computer is ready for your card. Begin the login in your application.",
-            ))) }
+            )) }
         }
         h2 { (language.pick("動作確認", "Checks")) }
         table { tbody { @for Finding { part, result, advice, .. } in &findings { tr {
