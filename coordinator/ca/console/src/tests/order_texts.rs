@@ -158,9 +158,9 @@ fn roster(cluster: &ClusterRecord, nodes: u8) -> OrderCommand {
 }
 
 fn with_too_many_nodes_for_rsa(mut desk: Desk) -> String {
-    desk.cluster.nodes = (1..=9).map(node_entry).collect();
+    desk.cluster.nodes = (1..=10).map(node_entry).collect();
     desk.cluster.threshold = Threshold(6);
-    let text = shown(&desk, &[order(&desk, roster(&desk.cluster, 10))], &HolderLookup::default());
+    let text = shown(&desk, &[order(&desk, roster(&desk.cluster, 11))], &HolderLookup::default());
     assert!(text.contains("THE NODES REFUSE THIS ORDER"), "{text}");
     text
 }
