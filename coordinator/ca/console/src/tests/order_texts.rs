@@ -188,7 +188,9 @@ async fn with_known_holders(fixture: &Fixture, desk: &Desk) -> String {
     ];
     let mut orders = commands.map(|command| order(desk, command));
     orders[0].1 = Some(named);
-    let lookup = HolderLookup::ask(desk, &orders[..2], &[]).await.expect("no files");
+    // The fixture answers for one credential at a time, and the session leads to this one.
+    let lookup = HolderLookup::ask(desk, &orders[1..2], &[]).await.expect("no files");
+    assert!(lookup.row(credential).is_some());
     shown(desk, &orders, &lookup).replace(desk.sites().expect("a client").client().url(), "URL")
 }
 

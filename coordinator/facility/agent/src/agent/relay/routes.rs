@@ -8,7 +8,7 @@ use axum::routing::get;
 use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_client::verify::Check;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::negotiate_language;
 
 use super::gateways::Relay;
 use super::{login, logout};
