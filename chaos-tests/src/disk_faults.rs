@@ -2,7 +2,7 @@
 //! repeatedly lose power at once. Then one node after another gets a failing, full, torn or slow disk while the others
 //! keep signing. This is a run of [`crate::torment`] with disk faults only.
 //!
-//! The disks are those of a [shim](crate::preload), which needs `cc`. Damage to what was fsynced is tested in
+//! The disks are those of a [shim](warifu_testkit::disk), which needs `cc`. Damage to what was fsynced is tested in
 //! `node/tests/daemon/damage.rs`.
 
 use std::path::PathBuf;

@@ -6,11 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use warifu_chaos::preload::{
-    Disk, ENTRIES, Fault, GENESIS, Loss, Occasion, Shim, WRITER_COMMAND, entries_in_stores, numbers,
-};
+use warifu_chaos::preload::{ENTRIES, GENESIS, WRITER_COMMAND, entries_in_stores, numbers};
 use warifu_node::raft::LogPosition;
 use warifu_node::store::{Database, DatabaseOptions, StoreError};
+use warifu_testkit::disk::{Disk, Fault, Loss, Occasion, Shim};
 
 /// What a writer says of its errors; it is no part of the disk.
 const PRINTED: &str = "printed";

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, OrderCommand, versions};
 use warifu_testkit::Dice;
+use warifu_testkit::disk::Disk;
 use warifu_testkit::proxy::{Faults, Mesh, Party};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
@@ -22,7 +23,6 @@ use super::platform::Platform;
 use crate::commands::Commands;
 use crate::fixture::Fixture;
 use crate::key_queue::OrderedKeys;
-use crate::preload::Disk;
 use crate::site::numbered_holder;
 
 /// Time for a node to sign again after its start. A late one is in the report; one that never comes ends the run.

@@ -13,6 +13,7 @@ use warifu_pki::Certificate;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Epoch, NodeId};
 use warifu_testkit::SeedTree;
+use warifu_testkit::disk::{Disk, Shim};
 use warifu_testkit::proxy::{Faults, Injected};
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
@@ -34,7 +35,6 @@ use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load};
-use crate::preload::{Disk, Shim};
 use crate::scenario::NUMBERS_SPENT;
 
 /// Between rounds, and after the last: what was on its way is over.

@@ -10,6 +10,7 @@
 //! | an HTTPS server with scripted answers | [`MockTls`] |
 //! | to send an HTTP request | [`http`] |
 //! | a UDP link that is slow, lossy or cut | [`proxy`] |
+//! | a disk that fails, or forgets what was not fsynced | [`disk`] |
 //! | an RSA key | [`trial_key`] |
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
@@ -29,6 +30,8 @@ mod assertions;
 mod ca;
 mod card;
 pub mod deploy;
+#[cfg(unix)]
+pub mod disk;
 mod generation;
 pub mod http;
 mod kept;

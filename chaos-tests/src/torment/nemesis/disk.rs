@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
+use warifu_testkit::disk::{Fault, Loss, Occasion};
 
 use super::{Injection, NO_SHIM};
-use crate::preload::{Fault, Loss, Occasion};
 use crate::site::node_page;
 use crate::torment::cluster::Cluster;
 

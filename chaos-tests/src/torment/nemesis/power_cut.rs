@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use warifu_testkit::disk::{Fault, Loss, Lost, Occasion};
 
 use super::{Injection, NO_SHIM, end_darkness};
-use crate::preload::{Fault, Loss, Lost, Occasion};
 use crate::torment::cluster::Cluster;
 
 /// Of a thousand disks, so many lose everything that was not fsynced; the others lose pieces of it.

@@ -1,18 +1,17 @@
 //! Each change to the state directory of an agent and a gateway fails in turn, with restarts between.
 
 use std::fs;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::sync::{Arc, mpsc};
 
 use parking_lot::RwLock;
 use warifu_protocol::health::KeyAlgorithm;
+use warifu_testkit::disk::{Disk, Fault, Occasion, Shim};
 use warifu_testkit::ensure_eq;
 
 use super::hospital::{CLINIC, Hospital, Served, contents, has_secrets};
 use super::*;
 use crate::cluster::lies::relay::Relay;
-
-/// More changes than any day of these tests makes.
-const CHANGES_MAX: usize = 10_000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn some_writes_fail_and_no_promise_breaks() -> anyhow::Result<()> {
@@ -30,27 +29,18 @@ async fn fail_in_turn(stride: usize) -> anyhow::Result<()> {
     let (doctor, hospital) =
         (run.holder("dr-1", "Medical Doctor").await?, Hospital::configure(&run, "hospital", &run.cluster.url())?);
     let _machine = hospital.start_machine()?;
-    build_disk(&hospital)?;
+    let shim = Shim::build(&hospital.directory)?;
     for (noun, config) in [
         ("terminal", configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?),
         ("gateway", hospital.directory.join("gateway.toml")),
     ] {
-        let mut subject = Subject {
-            hospital: &hospital,
-            doctor: &doctor,
-            noun,
-            config,
-            served: None,
-            is_lasting: false,
-            failures: 0,
-        };
-        subject.restart()?;
-        let changes = subject.day("")?;
+        let mut subject = Subject::start(&shim, &hospital, &doctor, noun, config)?;
+        let changes = subject.day()?;
         // A single failure is met by a retry, and a lasting one by a restart.
         for (place, is_lasting) in (0..changes).flat_map(|place| [(place, false), (place, true)]).step_by(stride) {
             subject.is_lasting = is_lasting;
-            let plan = ".".repeat(place) + &"x".repeat(if is_lasting { CHANGES_MAX } else { 1 });
-            subject.day(&plan).with_context(|| format!("{noun}, change {place}, lasting: {is_lasting}"))?;
+            subject.fail_at(place + 1, is_lasting)?;
+            subject.day().with_context(|| format!("{noun}, change {place}, lasting: {is_lasting}"))?;
         }
         writeln!(std::io::stderr(), "{noun}: {changes} changes a day, {} failed steps", subject.failures)?;
         ensure!(subject.failures > 0, "no write failed");
@@ -68,10 +58,8 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
         (&run.holder("dr-1", "Medical Doctor").await?, &Hospital::configure(&run, "hospital", &relay.url())?);
     let config = configure(&run, "clinic", &run.clinic, &[(doctor, true)])?;
     fs::write(&config, fs::read_to_string(&config)?.replace(&run.cluster.url(), &relay.url()))?;
-    build_disk(hospital)?;
-    let mut agent =
-        Subject { hospital, doctor, noun: "terminal", config, served: None, is_lasting: false, failures: 0 };
-    agent.restart()?;
+    let shim = Shim::build(&hospital.directory)?;
+    let mut agent = Subject::start(&shim, hospital, doctor, "terminal", config)?;
     let log_in = || agent.call("POST /v1/sessions", &json!({ "holder": "dr-1", "renew": true }));
     let sign = || agent.call("POST /v1/sign", &document("dr-1", "lost"));
     log_in()?;
@@ -88,8 +76,7 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
     ensure!(answer["remaining"] == 2000, "the new session signed it again: {answer}");
 
     // After a start on a full disk, each request rewrites the file with the session's key.
-    fs::write(agent.file("changes"), "")?;
-    fs::write(agent.file("plan"), "x".repeat(CHANGES_MAX))?;
+    agent.fail_at(1, true)?;
     agent.restart()?;
     agent.served.as_ref().context("a process")?.shows("/", 200, "cannot write to its disk")?;
     agent.repair()?;
@@ -133,18 +120,6 @@ fn overtake<T>(
     })
 }
 
-fn build_disk(hospital: &Hospital) -> anyhow::Result<()> {
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
-    ensure!(
-        Command::new("cc")
-            .args(["-w", "-shared", "-fPIC", source, "-o"])
-            .arg(hospital.directory.join("disk.so"))
-            .status()?
-            .success()
-    );
-    Ok(())
-}
-
 /// An agent or a gateway on the failing disk.
 struct Subject<'a> {
     hospital: &'a Hospital,
@@ -152,15 +127,31 @@ struct Subject<'a> {
     noun: &'static str,
     config: PathBuf,
     served: Option<Served>,
+    disk: Disk,
     is_lasting: bool,
     failures: usize,
 }
 
-impl Subject<'_> {
-    /// Runs a day under a plan of failures, and returns the number of changes to the disk.
-    fn day(&mut self, plan: &str) -> anyhow::Result<usize> {
-        fs::write(self.file("changes"), "")?;
-        fs::write(self.file("plan"), plan)?;
+impl<'a> Subject<'a> {
+    fn start(
+        shim: &Shim,
+        hospital: &'a Hospital,
+        doctor: &'a Holder,
+        noun: &'static str,
+        config: PathBuf,
+    ) -> anyhow::Result<Self> {
+        // The gateway's periodic probe lies outside, so that the changes come in a fixed order.
+        let root = config.with_file_name(if noun == "gateway" { "state/facilities" } else { "state" });
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&root)?;
+        let disk = Disk::new(shim, &root, "", &config.with_file_name("disk-journal"))?;
+        let mut subject = Self { hospital, doctor, noun, config, served: None, disk, is_lasting: false, failures: 0 };
+        subject.restart()?;
+        Ok(subject)
+    }
+
+    /// Runs a day, and returns the number of changes to the disk.
+    fn day(&mut self) -> anyhow::Result<u64> {
+        let changes_before = self.disk.counts()?.changes;
         self.until_done(|own| match own.noun {
             // A login that failed at its last write may be there after the restart.
             "gateway" if let open @ (200, _) = own.call("GET /v1/sessions/dr-1", &Value::Null)? => Ok(open),
@@ -178,7 +169,7 @@ impl Subject<'_> {
         ensure!(self.sign("first", 1999)? == first, "a document was signed twice");
         self.sign("second", 1998)?;
         self.until_done(|own| own.call("DELETE /v1/sessions/dr-1", &Value::Null))?;
-        let changes = fs::read(self.file("changes"))?.len();
+        let changes = self.disk.counts()?.changes - changes_before;
         ensure!(!has_secrets(&self.file("state")), "a key or a prescription outlives its session");
         self.served = None;
         // The next login is then a first one again, which writes more.
@@ -237,16 +228,17 @@ impl Subject<'_> {
     fn restart(&mut self) -> anyhow::Result<()> {
         self.served = None;
         let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
-        // The gateway's periodic probe lies outside, so that the changes come in a fixed order.
-        let disk = self.file(if self.noun == "gateway" { "state/facilities" } else { "state" });
-        command.env("LD_PRELOAD", self.hospital.directory.join("disk.so")).env("DISK", disk);
-        command.env("DISK_PLAN", self.file("plan")).env("DISK_CHANGES", self.file("changes"));
+        command.envs(self.disk.environment());
         self.served = Some(Served::start_as(command, self.noun, &self.config)?);
         Ok(())
     }
 
+    fn fail_at(&self, nth: u64, lasting: bool) -> std::io::Result<()> {
+        self.disk.arm(Fault::ChangeFails, &Occasion { nth, file: None, lasting })
+    }
+
     fn repair(&self) -> std::io::Result<()> {
-        fs::write(self.file("plan"), "")
+        self.disk.disarm()
     }
 
     fn file(&self, name: &str) -> PathBuf {

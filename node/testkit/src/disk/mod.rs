@@ -1,4 +1,14 @@
-//! One process's disk.
+//! A simulated disk under an unchanged binary. It loses data that was not fsynced, and fails on demand.
+//!
+//! [`Shim::build`] compiles `shim.c`. A process that is started with [`Disk::environment`] writes down, before
+//! every change of a file under the disk's root, what was there. [`Disk::cut_power`] takes back what was not durable
+//! when the process was killed: all of it, or by a seed whatever pieces of it a real disk might not have written.
+//! [`Disk::arm`] has an fsync or the writes before it fail, in a process that runs.
+
+mod control;
+mod names;
+mod shim;
+mod undo;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -10,9 +20,9 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng as _;
 use serde::Serialize;
 
-use super::control::{Control, Counts, Fault, Occasion};
-use super::shim::Shim;
-use super::{names, undo};
+use control::Control;
+pub use control::{Counts, Fault, Occasion};
+pub use shim::Shim;
 
 /// The files under a directory, as one process after the other uses them under the shim.
 #[derive(Debug)]
@@ -45,7 +55,7 @@ pub struct Lost {
 }
 
 impl Lost {
-    pub(crate) const fn and(self, other: Self) -> Self {
+    pub const fn and(self, other: Self) -> Self {
         Self {
             files: self.files + other.files,
             changes: self.changes + other.changes,
@@ -56,8 +66,8 @@ impl Lost {
 }
 
 impl Disk {
-    /// Watches everything under `root` but the file `except` in it, to which the process may print; `journal` is a new
-    /// directory on the same file system, but not under the root.
+    /// Watches everything under `root` but the file `except` in it, to which the process may print; an empty name
+    /// excepts nothing. `journal` is a new directory on the same file system, but not under the root.
     pub fn new(shim: &Shim, root: &Path, except: &str, journal: &Path) -> anyhow::Result<Self> {
         std::fs::create_dir(journal).with_context(|| format!("cannot create {}", journal.display()))?;
         let (root, journal) = (root.canonicalize()?, journal.canonicalize()?);

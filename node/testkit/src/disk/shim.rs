@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-const SOURCE: &str = include_str!("../../preload/disk.c");
+const SOURCE: &str = include_str!("shim.c");
 /// Names another compiler than `cc`.
 const COMPILER: &str = "CC";
 
@@ -23,17 +23,7 @@ impl Shim {
         let mut command = Command::new(&compiler);
         // Some distributions turn the checked wrappers of the C library on, which define the very functions that are
         // interposed.
-        command.args([
-            "-std=gnu11",
-            "-O2",
-            "-Wall",
-            "-Werror",
-            "-U_FORTIFY_SOURCE",
-            "-shared",
-            "-fPIC",
-            "-pthread",
-            "-o",
-        ]);
+        command.args(["-std=gnu11", "-Wall", "-Werror", "-U_FORTIFY_SOURCE", "-shared", "-fPIC", "-pthread", "-o"]);
         let output = command.arg(&library).arg(&source).arg("-ldl").output();
         let output = output.with_context(|| format!("cannot run the C compiler {}", compiler.display()))?;
         ensure!(output.status.success(), "the shim does not compile: {}", String::from_utf8_lossy(&output.stderr));

@@ -1,5 +1,5 @@
 //! The control file, which requests faults and holds the shim's counters. Its layout is that of `struct control` in
-//! `preload/disk.c`.
+//! `shim.c`.
 
 use std::fs::File;
 use std::io;
@@ -28,6 +28,9 @@ pub enum Fault {
     WriteFails,
     /// A write says EIO and half of it is written.
     WriteTorn,
+    /// One of the [`Counts::changes`] says ENOSPC, and a write leaves its first half. The occasion counts changes
+    /// instead of fsyncs.
+    ChangeFails,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +55,8 @@ pub struct Counts {
     pub unseen: u64,
     /// Fsyncs of files that the last occasion's `file` names.
     pub matched: u64,
+    /// Attempts to create, write, resize, delete or fsync a file, or to fsync a directory.
+    pub changes: u64,
 }
 
 #[derive(Debug)]
@@ -68,6 +73,7 @@ impl Fault {
             Self::WriteFull => 6,
             Self::WriteFails => 7,
             Self::WriteTorn => 8,
+            Self::ChangeFails => 9,
         }
     }
 
@@ -116,6 +122,7 @@ impl Control {
             writes: self.get(WRITES)?,
             unseen: self.get(UNSEEN)?,
             matched: self.get(MATCHED)?,
+            changes: self.get(CHANGES)?,
         })
     }
 
@@ -141,5 +148,6 @@ const SYNCS: u64 = 104;
 const WRITES: u64 = 112;
 const UNSEEN: u64 = 120;
 const MATCHED: u64 = 128;
+const CHANGES: u64 = 136;
 /// A page, for the mapping of the other side.
 const BYTES: u64 = 4096;

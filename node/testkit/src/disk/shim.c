@@ -2,7 +2,7 @@
  *
  * For every file under WARIFU_DISK_ROOT each change is written down in WARIFU_DISK_JOURNAL, old bytes and new, before it is made. An fsync of the file
  * ends what is written down of it. The process may be killed at any instant: what the journal then holds is what a power cut may take away, and the
- * driver takes it away (chaos-tests/src/preload). Faults are asked for through the file `control` in the journal's directory, which both sides map
+ * driver takes it away (mod.rs). Faults are asked for through the file `control` in the journal's directory, which both sides map
  * or read; its layout is that of `struct control`.
  *
  * In the journal's directory:
@@ -49,6 +49,7 @@ enum fault {
     WRITE_FULL = 6,      /* ENOSPC */
     WRITE_FAILS = 7,     /* EIO, and nothing is written */
     WRITE_TORN = 8,      /* EIO, and half of it is written */
+    CHANGE_FAILS = 9,    /* ENOSPC at a change of any kind; the countdown counts changes */
 };
 
 struct control {
@@ -62,6 +63,7 @@ struct control {
     _Atomic uint64_t writes;
     _Atomic uint64_t unseen;
     _Atomic uint64_t matched; /* fsyncs of files that the filter lets through */
+    _Atomic uint64_t changes;
 };
 
 enum kind { WRITTEN = 1, RESIZED = 2, SYNCED = 3, LOST = 4 };
@@ -266,10 +268,26 @@ static void fire(void) {
     control->fired++;
 }
 
+/* Counts a change, and returns whether it fails. If so, errno is set. */
+static int change_fails(const char *path) {
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    int fails = 0;
+    control->changes++;
+    pthread_mutex_lock(&lock);
+    if (control->fault == CHANGE_FAILS && matches(path)) {
+        fails = control->countdown <= 1;
+        if (fails) fire();
+        else control->countdown--;
+    }
+    pthread_mutex_unlock(&lock);
+    if (fails) errno = ENOSPC;
+    return fails;
+}
+
 /* Whether this write fails, and how. */
 static enum fault write_fault(const char *path) {
     enum fault fault = (enum fault)control->fault;
-    if (fault < WRITE_FULL || control->countdown > 1 || !matches(path)) return NO_FAULT;
+    if (fault < WRITE_FULL || fault == CHANGE_FAILS || control->countdown > 1 || !matches(path)) return NO_FAULT;
     fire();
     return fault;
 }
@@ -280,7 +298,7 @@ static enum fault sync_fault(const char *path) {
     if (!matches(path)) return NO_FAULT;
     control->matched++;
     enum fault fault = (enum fault)control->fault;
-    if (fault == NO_FAULT) return NO_FAULT;
+    if (fault == NO_FAULT || fault == CHANGE_FAILS) return NO_FAULT;
     if (control->countdown > 1) {
         control->countdown--;
         return NO_FAULT;
@@ -311,12 +329,13 @@ static uint64_t length(struct watched *file) {
 /* Writes down, then writes. The file's lock is held. */
 static ssize_t noted_write(struct watched *file, int fd, const void *bytes, size_t len, off_t offset) {
     control->writes++;
-    enum fault fault = write_fault(file->path);
+    enum fault fault = change_fails(file->path) ? CHANGE_FAILS : write_fault(file->path);
     if (fault == WRITE_FULL || fault == WRITE_FAILS) {
         errno = fault == WRITE_FULL ? ENOSPC : EIO;
         return -1;
     }
-    if (fault == WRITE_TORN) len /= 2;
+    int is_torn = fault == WRITE_TORN || fault == CHANGE_FAILS;
+    if (is_torn) len /= 2;
     uint64_t file_len = length(file), at = (uint64_t)offset, there = at < file_len ? file_len - at : 0;
     if (there > len) there = len;
     char *old = malloc(there ? there : 1);
@@ -324,8 +343,8 @@ static ssize_t noted_write(struct watched *file, int fd, const void *bytes, size
     note(file, WRITTEN, at, old, there, bytes, len, file_len);
     free(old);
     ssize_t done = real_pwrite(fd, bytes, len, offset);
-    if (fault == WRITE_TORN) {
-        errno = EIO;
+    if (is_torn) {
+        errno = fault == WRITE_TORN ? EIO : ENOSPC;
         return -1;
     }
     return done;
@@ -341,6 +360,7 @@ static ssize_t noted_append(struct watched *file, int fd, const void *bytes, siz
 }
 
 static int noted_resize(struct watched *file, int fd, off_t len) {
+    if (change_fails(file->path)) return -1;
     uint64_t file_len = length(file), new_len = (uint64_t)len;
     if (new_len > file_len) {
         enum fault fault = write_fault(file->path);
@@ -372,6 +392,7 @@ static char *joined(const struct iovec *parts, int count, size_t *len) {
 static int sync_directory(int fd) {
     char path[PATH_MAX];
     if (path_of(fd, path) && (under_root(path) || strcmp(path, root) == 0)) {
+        if (change_fails(path)) return -1;
         pthread_mutex_lock(&names_lock);
         note_name("D %s\n", path);
         pthread_mutex_unlock(&names_lock);
@@ -397,6 +418,7 @@ static int sync_file(int fd, int (*otherwise)(int)) {
     if (S_ISDIR(stat.st_mode)) return sync_directory(fd);
     struct watched *file = watched(fd);
     if (!file) return otherwise(fd);
+    if (change_fails(file->path)) return -1;
     int outcome = 0;
     pthread_mutex_lock(&file->lock);
     switch (sync_fault(file->path)) {
@@ -442,7 +464,7 @@ static int noted_open(int dir, const char *path, int flags, mode_t mode) {
     pthread_mutex_lock(&names_lock);
     struct stat stat;
     int existed = lstat(whole, &stat) == 0;
-    if (!existed && makes && control->fault == WRITE_FULL && write_fault(whole) != NO_FAULT) {
+    if (!existed && makes && (change_fails(whole) || (control->fault == WRITE_FULL && write_fault(whole) != NO_FAULT))) {
         pthread_mutex_unlock(&names_lock);
         errno = ENOSPC;
         return -1;
@@ -473,6 +495,7 @@ static int noted_unlink(int dir, const char *path, int flags) {
     int (*otherwise)(int, const char *, int) = REAL(unlinkat);
     char whole[PATH_MAX];
     if (!active() || (flags & AT_REMOVEDIR) || !resolved(dir, path, whole) || !under_root(whole)) return otherwise(dir, path, flags);
+    if (change_fails(whole)) return -1;
     pthread_mutex_lock(&names_lock);
     struct watched *file = watch_path(whole);
     int outcome = otherwise(dir, path, flags), failure = errno;
