@@ -5,6 +5,8 @@ use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::Path;
 
 use anyhow::Context as _;
+use rand_core::{OsRng, RngCore as _};
+use warifu_archive::atomic_file::{self, AtomicFile, PRIVATE};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Order, printable, text};
 
@@ -85,16 +87,40 @@ fn read(path: &Path) -> anyhow::Result<Order> {
 /// brought it, also when root consents.
 fn replace(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     let before = std::fs::metadata(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-    let mut file = tempfile::NamedTempFile::new_in(directory)
+    let directory = atomic_file::parent(path);
+    // The directory is not the node's, so a fixed name could be somebody else's file.
+    let temporary = directory.join(format!(".tmp{:016x}", OsRng.next_u64()));
+    let mut file = AtomicFile::create(path, temporary, PRIVATE)
         .with_context(|| format!("cannot write to {}", directory.display()))?;
     if rustix::process::geteuid().is_root() {
-        fchown(file.as_file(), Some(before.uid()), Some(before.gid()))?;
+        fchown(file.as_file_mut(), Some(before.uid()), Some(before.gid()))?;
     }
-    file.as_file().set_permissions(before.permissions())?;
+    file.as_file_mut().set_permissions(before.permissions())?;
     file.write_all(bytes)?;
     file.write_all(b"\n")?;
-    file.as_file().sync_all()?;
-    file.persist(path).with_context(|| format!("cannot replace {}", path.display()))?;
-    Ok(())
+    // The administrator may be unable to open the directory for a sync, and a lost consent can be given again.
+    file.rename_into_place().with_context(|| format!("cannot replace {}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn an_order_file_keeps_its_mode() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let path = directory.path().join("order.json");
+        fs::write(&path, "old")?;
+        fs::set_permissions(&path, PermissionsExt::from_mode(0o664))?;
+
+        replace(&path, b"new")?;
+
+        assert_eq!(fs::read_to_string(&path)?, "new\n");
+        assert_eq!(fs::metadata(&path)?.mode() & 0o777, 0o664);
+        assert_eq!(fs::read_dir(directory.path())?.count(), 1);
+        Ok(())
+    }
 }

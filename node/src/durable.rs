@@ -1,25 +1,22 @@
-//! Private files that appear under their name only when they are complete and on disk.
+//! Durable operations on private files, with errors that name the file.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use anyhow::Context as _;
+use warifu_archive::atomic_file::{AtomicFile, PRIVATE, sync_parent};
 
 /// Writes or replaces a file. A retry overwrites what a crash has left.
 pub(crate) fn write_with<T>(path: &Path, fill: impl FnOnce(&mut File) -> anyhow::Result<T>) -> anyhow::Result<T> {
-    let unfinished = path.with_added_extension("tmp");
     let write = || {
-        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-        let result = fill(&mut file)?;
-        file.sync_all()?;
-        rename(&unfinished, path)?;
+        let mut file = AtomicFile::create(path, path.with_added_extension("tmp"), PRIVATE)?;
+        let result = fill(file.as_file_mut())?;
+        file.commit()?;
         anyhow::Ok(result)
     };
-    write()
-        .inspect_err(|_| drop(fs::remove_file(&unfinished)))
-        .with_context(|| format!("cannot write {}", path.display()))
+    write().with_context(|| format!("cannot write {}", path.display()))
 }
 
 pub(crate) fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
@@ -62,9 +59,4 @@ pub(crate) fn names(directory: &Path) -> anyhow::Result<Vec<String>> {
     let mut names = listed.with_context(|| format!("cannot list {}; create or mount it", directory.display()))?;
     names.sort_unstable();
     Ok(names)
-}
-
-pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new(".")))?
-        .sync_all()
 }

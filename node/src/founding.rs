@@ -4,10 +4,11 @@
 //! Each start therefore leaves a marker outside the data directory, where it outlasts the loss of that disk.
 
 use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
+use warifu_archive::atomic_file::sync_parent;
 use warifu_protocol::{ClusterId, NodeId, StoreId};
 
 use crate::config::{KekSource, NodeConfig};
@@ -80,8 +81,7 @@ pub(crate) fn refuse_if_it_has_run(config: &NodeConfig, cluster: ClusterId) -> a
 /// Records that the node has a store, beside its keys and beside a file KEK. Either place may be read-only.
 pub(crate) fn leave_markers(config: &NodeConfig, cluster: ClusterId) {
     for path in markers(config, cluster).filter(|path| !path.exists()) {
-        let written =
-            File::create(&path).and_then(|_| File::open(path.parent().unwrap_or_else(|| Path::new(".")))?.sync_all());
+        let written = File::create(&path).and_then(|_| sync_parent(&path));
         if let Err(error) = written {
             tracing::debug!(%error, path = %path.display(), "cannot record here that the node has run");
         }

@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::fs::stat;
 use serde::Serialize;
 use warifu_archive::Archive;
+use warifu_archive::atomic_file::sync_parent;
 use warifu_protocol::{ClusterId, StoreId, UnixMillis};
 
 use crate::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
@@ -215,7 +216,7 @@ async fn back_up_shares(socket: &Path, directory: &Path) -> anyhow::Result<(Path
     let file = directory.join(format!("{prefix}{}.warifu", summary.made_at.to_string().replace([':', '-'], "")));
     let keep = || {
         fs::rename(&unfinished, &file)?;
-        File::open(directory)?.sync_all()?;
+        sync_parent(&file)?;
         let mut older = fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
         older.retain(|path| {
             *path != file && path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&prefix))

@@ -1,55 +1,39 @@
-//! Durable file operations. A file appears under its name only when it is complete and on disk.
+//! The archive's file operations, with its modes and errors.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Read as _, Write as _};
 #[cfg(unix)]
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+pub(crate) use crate::atomic_file::PRIVATE;
+use crate::atomic_file::{self, AtomicFile};
 use crate::error::ArchiveError;
 
 /// The mode of archive files. The group may read them, so that a backup job need not run as the node.
 pub(crate) const SHARED: u32 = 0o640;
-/// The mode of key files.
-pub(crate) const PRIVATE: u32 = 0o600;
 
-/// A file that is being written. It is deleted unless it is committed.
+/// A buffered [`AtomicFile`] of the archive.
 pub(crate) struct NewFile {
-    writer: BufWriter<File>,
-    temporary: PathBuf,
+    writer: BufWriter<AtomicFile>,
     path: PathBuf,
 }
 
 impl NewFile {
     /// Begins a file. The temporary name depends only on the extension, so a retry replaces what a crash left.
-    #[cfg_attr(not(unix), expect(unused_variables, reason = "only Unix has modes, and nodes run only there"))]
     pub(crate) fn create(path: &Path, mode: u32) -> Result<Self, ArchiveError> {
         let temporary = path.with_file_name(format!(".{}.tmp", path.extension().unwrap_or_default().display()));
-        let mut options = File::options();
-        #[cfg(unix)]
-        options.mode(mode);
-        let file = options.write(true).create(true).truncate(true).open(&temporary);
-        let writer = BufWriter::new(file.map_err(ArchiveError::io("create", path))?);
-        Ok(Self { writer, temporary, path: path.to_owned() })
+        let file = AtomicFile::create(path, temporary, mode).map_err(ArchiveError::io("create", path))?;
+        Ok(Self { writer: BufWriter::new(file), path: path.to_owned() })
     }
 
     pub(crate) fn write(&mut self, bytes: &[u8]) -> Result<(), ArchiveError> {
         self.writer.write_all(bytes).map_err(ArchiveError::io("write", &self.path))
     }
 
-    pub(crate) fn commit(mut self) -> Result<(), ArchiveError> {
-        let written = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
-        written
-            .and_then(|()| fs::rename(&self.temporary, &self.path))
-            .map_err(ArchiveError::io("write", &self.path))?;
-        sync_parent(&self.path)
-    }
-}
-
-impl Drop for NewFile {
-    fn drop(&mut self) {
-        // After a commit, no file has this name.
-        let _ = fs::remove_file(&self.temporary);
+    pub(crate) fn commit(self) -> Result<(), ArchiveError> {
+        let flushed = self.writer.into_inner().map_err(io::Error::from);
+        flushed.and_then(AtomicFile::commit).map_err(ArchiveError::io("write", &self.path))
     }
 }
 
@@ -105,8 +89,7 @@ pub(crate) fn remove(path: &Path) -> Result<(), ArchiveError> {
 
 /// Makes the creation or deletion of a file durable.
 pub(crate) fn sync_parent(path: &Path) -> Result<(), ArchiveError> {
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-    File::open(parent).and_then(|directory| directory.sync_all()).map_err(ArchiveError::io("sync", parent))
+    atomic_file::sync_parent(path).map_err(ArchiveError::io("sync", atomic_file::parent(path)))
 }
 
 /// Returns what `parse` makes of the names in a directory, sorted. A directory that does not exist is empty.

@@ -13,6 +13,7 @@
 //!
 //! The archive keys are in a separate directory. Every function of this crate may block.
 
+pub mod atomic_file;
 mod check;
 mod close;
 mod copy;

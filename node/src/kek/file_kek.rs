@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use parking_lot::RwLock;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::getegid;
+use warifu_archive::atomic_file::{AtomicFile, PRIVATE, sync_parent};
 use warifu_protocol::secret_file::exposed_mode;
 use zeroize::Zeroizing;
 
@@ -151,7 +152,7 @@ pub(super) fn shred(path: &Path) -> Result<(), KekError> {
         key.write_all(&[0; RECORD_KEY_LEN])?;
         key.sync_all()?;
         fs::remove_file(path)?;
-        crate::durable::sync_parent(path)
+        sync_parent(path)
     };
     shred().map_err(|source| file(path, source))
 }
@@ -192,17 +193,10 @@ fn create(directory: &Path, generation: KekGeneration) -> Result<(), KekError> {
     let path = path(directory, generation);
     let key = random::<RECORD_KEY_LEN>()?;
     // Under another name until it is whole: half a key must never pass for one.
-    let unfinished = directory.join(UNFINISHED);
     let write = || {
-        match fs::remove_file(&unfinished) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        let mut created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
+        let mut created = AtomicFile::create(&path, directory.join(UNFINISHED), PRIVATE)?;
         created.write_all(key.as_ref())?;
-        created.sync_all()?;
-        fs::rename(&unfinished, &path)?;
-        File::open(directory)?.sync_all()
+        created.commit()
     };
     write().map_err(|source| file(&path, source))
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use tokio::sync::watch;
+use warifu_archive::atomic_file::sync_parent;
 use warifu_core::recovery::{CrlNumbers, JournalEntry, JournalLine, Journals, Restriction};
 use warifu_core::registry::{self, Registry as _};
 use warifu_protocol::canonical::sha256;
@@ -173,7 +174,7 @@ impl Journal {
             file.write_all(&std::mem::take(&mut text))?;
             file.sync_all()?;
             if known == 0 {
-                durable::sync_parent(&self.path)?;
+                sync_parent(&self.path)?;
             }
             local.note_journalled(last, file.metadata()?.len(), orders)?;
         }

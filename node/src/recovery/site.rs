@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
+use warifu_archive::atomic_file::sync_parent;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, PointSummary, store_of};
 use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
@@ -211,7 +212,7 @@ impl Site {
         if !directory.exists() {
             durable::remove(&unfinished)?;
             NodeKeys::init(&unfinished, old.id, &old.address)?;
-            durable::sync_parent(&unfinished.join("identity.key"))?;
+            sync_parent(&unfinished.join("identity.key"))?;
             durable::rename(&unfinished, &directory)?;
         }
         Ok(NodeKeys::load(&directory)?)
