@@ -6,30 +6,28 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 use warifu_api::ApiError;
 use warifu_client::clock::now;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_measure::{Latencies, Spread};
 use warifu_protocol::{DocumentKind, SessionId};
-use warifu_trial::cluster::OpenSession;
+use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
 
 use crate::fixture::document_id;
 use crate::numbers::Numbers;
 
 /// An open loop: each document comes at its instant, whether or not those before it are signed.
 #[derive(Debug)]
-pub struct Load {
-    stop: watch::Sender<bool>,
-    running: JoinHandle<Vec<Attempt>>,
-}
+pub struct Load(LoadGenerator<(Request, Result<u32, NotSigned>)>);
+
+/// A session, and a number in it.
+type Request = (SessionId, u32);
 
 #[derive(Debug, Clone)]
 struct Attempt {
-    request: (SessionId, u32),
+    request: Request,
     scheduled: Instant,
     ended: Instant,
     /// Sets of sites that the coordinator asked, or why it was not signed.
@@ -109,19 +107,26 @@ impl Load {
     where
         F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
     {
-        let (stop, stopped) = watch::channel(false);
-        Self { stop, running: tokio::spawn(run(numbers, (rate, batch), stopped, sign)) }
+        Self(LoadGenerator::open_loop(Duration::from_secs(batch.into()) / rate, move || {
+            let (session, seq) = numbers.take(0, batch)?;
+            let request = (session.session(), seq);
+            let signing = sign(session, seq);
+            Some(async move { (request, signing.await) })
+        }))
     }
 
     /// Whether its sessions' numbers are spent, so that nothing comes any more.
     pub fn is_spent(&self) -> bool {
-        self.running.is_finished()
+        self.0.is_finished()
     }
 
     /// Sends no more and waits for what is on its way.
     pub async fn stop(self) -> anyhow::Result<Attempts> {
-        let _ = self.stop.send(true);
-        Ok(Attempts(self.running.await.context("the load's task panicked")?))
+        self.0.stop();
+        let calls = self.0.join().await.context("the load's task panicked")?;
+        let attempt =
+            |Call { scheduled, ended, outcome: (request, outcome) }| Attempt { request, scheduled, ended, outcome };
+        Ok(Attempts(calls.into_iter().map(attempt).collect()))
     }
 }
 
@@ -218,33 +223,6 @@ impl Attempts {
         };
         slices.iter().map(spread).collect()
     }
-}
-
-async fn run<F>(
-    numbers: Numbers,
-    (rate, batch): (u32, u32),
-    stopped: watch::Receiver<bool>,
-    sign: impl Fn(Arc<OpenSession>, u32) -> F,
-) -> Vec<Attempt>
-where
-    F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
-{
-    let mut ticks = tokio::time::interval(Duration::from_secs(batch.into()) / rate);
-    // A late tick is made up for: the rate is a promise.
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
-    let mut attempts = JoinSet::new();
-    while let Some((session, seq)) = numbers.take(0, batch) {
-        let scheduled = ticks.tick().await;
-        if *stopped.borrow() {
-            break;
-        }
-        let (request, signing) = ((session.session(), seq), sign(session, seq));
-        attempts.spawn(async move {
-            let outcome = signing.await;
-            Attempt { request, scheduled, ended: Instant::now(), outcome }
-        });
-    }
-    attempts.join_all().await
 }
 
 /// Has one document signed under this number; returns how many sets of sites the coordinator asked.

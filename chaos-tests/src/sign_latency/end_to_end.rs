@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
 use tokio::sync::OnceCell;
-use tokio::task::JoinSet;
 use warifu_api::{SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::terminal::check_answer;
@@ -14,7 +13,7 @@ use warifu_document::{canonical_digest, sample};
 use warifu_measure::{Latencies, PerDocument, Spread};
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{DocumentKind, Request, SignedRequest, UnixMillis};
-use warifu_trial::cluster::OpenSession;
+use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
 
 use crate::fixture::{Fixture, document_id};
 use crate::numbers::Numbers;
@@ -126,46 +125,43 @@ pub(super) async fn saturate(
 ) -> anyhow::Result<Throughput> {
     let from = Instant::now() + warm_up;
     let until = from + time;
-    let mut callers = JoinSet::new();
-    for caller in 0..clients as usize {
+    // However slow the cluster is, each caller makes one call after the warm-up.
+    let rest_after = move |call: &Call<anyhow::Result<Signed>>| {
+        let goes_on = call.ended.into_std() < until || call.scheduled.into_std() < from;
+        (goes_on && call.outcome.is_ok()).then_some(Duration::ZERO)
+    };
+    let start_caller = |caller| {
         let numbers = numbers.clone();
-        callers.spawn(async move {
-            let (mut latencies, mut retried, mut documents, mut took) =
-                (Latencies::default(), 0, 0_u64, Duration::ZERO);
-            let mut paid_for = 0.0;
-            while Instant::now() < until || documents == 0 {
-                let began = Instant::now();
-                let Some((session, seq)) = numbers.take(caller, batch) else { break };
-                let called = call(&session, seq, batch).await?;
-                let ended = Instant::now();
-                ensure!(
-                    called.results.iter().all(|result| matches!(result, SignResult::Signed { .. })),
-                    failure(&called.results)
-                );
-                paid_for += f64::from(batch) * (ended - began.max(from)).div_duration_f64(ended - began);
-                // Whole calls and their own time: one that began before would count for more than was done since.
-                if began >= from && (ended <= until || documents == 0) {
-                    latencies.record(called.time);
-                    documents += u64::from(batch);
-                    retried += called
-                        .results
-                        .iter()
-                        .filter(|result| matches!(result, SignResult::Signed { attempts: 2.., .. }))
-                        .count() as u64;
-                    took += ended - began;
-                }
-            }
-            ensure!(documents > 0, "the sessions ran out of request numbers before the measurement began");
-            anyhow::Ok((latencies, retried, paid_for, documents as f64 / took.as_secs_f64()))
-        });
-    }
+        LoadGenerator::closed_loop(rest_after, move || {
+            let (session, seq) = numbers.take(caller, batch)?;
+            Some(async move { sign(&session, seq, batch).await })
+        })
+    };
+    let callers = Vec::from_iter((0..clients as usize).map(start_caller));
     tokio::time::sleep_until(from.into()).await;
     let before = fixture.spent();
-    let (mut latencies, mut retried, mut documents, mut rate) = (Latencies::default(), 0, 0.0, 0.0);
-    while let Some(caller) = callers.join_next().await {
-        let (more, again, signed, own) = caller.context("a caller panicked")??;
-        latencies.add(&more);
-        (retried, documents, rate) = (retried + again, documents + signed, rate + own);
+    let mut latencies = Latencies::default();
+    let mut retried = 0;
+    let mut documents = 0.0;
+    let mut rate = 0.0;
+    for caller in callers {
+        let mut measured = 0;
+        let mut took = Duration::ZERO;
+        for call in caller.join().await.context("a caller panicked")? {
+            let signed = call.outcome?;
+            let began = call.scheduled.into_std();
+            let ended = call.ended.into_std();
+            documents += f64::from(batch) * (ended - began.max(from)).div_duration_f64(ended - began);
+            // Whole calls and their own time: one that began before would count for more than was done since.
+            if began >= from && (ended <= until || measured == 0) {
+                latencies.record(signed.time);
+                measured += batch;
+                retried += signed.retried;
+                took += ended - began;
+            }
+        }
+        ensure!(measured > 0, "the sessions ran out of request numbers before the measurement began");
+        rate += f64::from(measured) / took.as_secs_f64();
     }
     let cost = fixture.spent().since(before, documents as u64);
     Ok(Throughput { clients, batch, documents_per_second: rate, call: latencies.spread(), retried, cost })
@@ -177,16 +173,21 @@ pub(super) struct Signed {
     pub(super) time: Duration,
     /// The most sets of sites that were asked for one of them.
     pub(super) sets: u32,
+    /// Documents for which more than one set was asked.
+    retried: u64,
 }
 
 /// Has `count` documents signed, from this number on.
 pub(super) async fn sign(session: &OpenSession, seq: u32, count: u32) -> anyhow::Result<Signed> {
-    let (called, mut sets) = (call(session, seq, count).await?, 0);
+    let called = call(session, seq, count).await?;
+    let mut sets = 0;
+    let mut retried = 0;
     for result in &called.results {
         let SignResult::Signed { attempts, .. } = result else { bail!(failure(&called.results)) };
         sets = sets.max(*attempts);
+        retried += u64::from(*attempts > 1);
     }
-    Ok(Signed { time: called.time, sets })
+    Ok(Signed { time: called.time, sets, retried })
 }
 
 /// Whether the sites of a cluster take requests that were signed together: those of an earlier `--program` do not. A run

@@ -20,6 +20,7 @@
 //! | files that are not in the repository | [`public_sample`], [`released_command`] |
 //! | documents | `warifu_document::sample` |
 //! | a cluster of processes | `warifu_trial::cluster::LocalCluster` |
+//! | calls at a fixed rate, or one after another | `warifu_trial::cluster::LoadGenerator` |
 //!
 //! Unit tests of a crate that this one depends on see another build of their own types here. They take bytes, and the
 //! types of `warifu_protocol`.

@@ -1,11 +1,9 @@
-//! A load generator: platforms that sign continuously and record each response with its time.
+//! Platforms that sign continuously and record each response with its time.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
-use tokio::task::JoinHandle;
 use warifu_api::ApiClient;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
@@ -13,7 +11,7 @@ use warifu_pki::TrustAnchor;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::until;
-use warifu_trial::cluster::OpenSession;
+use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
 
 /// Rest between two documents of one platform: some are always under way, and the machine has room for the nodes.
 const REST: Duration = Duration::from_millis(60);
@@ -30,16 +28,14 @@ pub(crate) struct SharedSession {
 pub(crate) struct Asked {
     pub(crate) sent: Instant,
     pub(crate) answered: Instant,
-    /// Signed and verified, or why not.
-    pub(crate) outcome: Result<(), String>,
+    pub(crate) outcome: Outcome,
 }
 
+/// Signed and verified, or why not.
+type Outcome = Result<(), String>;
+
 /// Platforms at work.
-pub(crate) struct Hammer {
-    asked: Arc<Mutex<Vec<Asked>>>,
-    stop: Arc<AtomicBool>,
-    tasks: Vec<JoinHandle<()>>,
-}
+pub(crate) struct Hammer(Vec<LoadGenerator<Outcome>>);
 
 impl SharedSession {
     pub(crate) fn new(session: OpenSession) -> Arc<Self> {
@@ -72,32 +68,22 @@ impl SharedSession {
 impl Hammer {
     /// One platform at each of these coordinators.
     pub(crate) fn start(session: &Arc<SharedSession>, clients: Vec<ApiClient>, anchors: &[TrustAnchor]) -> Self {
-        let (asked, stop) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicBool::new(false)));
-        let tasks = clients.into_iter().map(|client| {
-            let (session, anchors, asked, stop) =
-                (Arc::clone(session), anchors.to_vec(), Arc::clone(&asked), Arc::clone(&stop));
-            tokio::spawn(async move {
-                while !stop.load(Ordering::SeqCst) {
-                    let prepared = session.prepare(warifu_client::clock::now()).expect("a document");
-                    let sent = Instant::now();
-                    let outcome = match prepared.sign(&client, &anchors).await {
-                        Ok(_) => Ok(()),
-                        Err(TerminalError::Refused { problem }) => Err(problem.code().to_owned()),
-                        Err(other) => Err(other.to_string()),
-                    };
-                    // A refusal comes at once, and goes on for as long as a stop drains.
-                    let rest = if outcome.is_ok() { REST } else { 8 * REST };
-                    asked.lock().push(Asked { sent, answered: Instant::now(), outcome });
-                    tokio::time::sleep(rest).await;
-                }
+        // A refusal comes at once, and goes on for as long as a stop drains.
+        let rest_after = |call: &Call<Outcome>| Some(if call.outcome.is_ok() { REST } else { 8 * REST });
+        let start_platform = |client: ApiClient| {
+            let session = Arc::clone(session);
+            let anchors: Arc<[TrustAnchor]> = anchors.into();
+            LoadGenerator::closed_loop(rest_after, move || {
+                let prepared = session.prepare(warifu_client::clock::now()).expect("a document");
+                Some(sign(prepared, client.clone(), Arc::clone(&anchors)))
             })
-        });
-        Self { tasks: tasks.collect(), asked, stop }
+        };
+        Self(clients.into_iter().map(start_platform).collect())
     }
 
     /// How many documents were signed so far.
     pub(crate) fn signed(&self) -> usize {
-        self.asked.lock().iter().filter(|asked| asked.outcome.is_ok()).count()
+        self.0.iter().map(|platform| platform.count(|call| call.outcome.is_ok())).sum()
     }
 
     /// Waits until so many more are signed.
@@ -108,15 +94,28 @@ impl Hammer {
 
     /// How many were asked for after an instant and refused.
     pub(crate) fn refused_since(&self, instant: Instant) -> usize {
-        self.asked.lock().iter().filter(|asked| asked.sent > instant && asked.outcome.is_err()).count()
+        let is_refused = |call: &Call<Outcome>| call.scheduled.into_std() > instant && call.outcome.is_err();
+        self.0.iter().map(|platform| platform.count(is_refused)).sum()
     }
 
     /// Ends, with everything that was asked.
     pub(crate) async fn end(self) -> Vec<Asked> {
-        self.stop.store(true, Ordering::SeqCst);
-        for task in self.tasks {
-            task.await.expect("a platform does not fail");
+        self.0.iter().for_each(LoadGenerator::stop);
+        let mut asked = Vec::new();
+        for platform in self.0 {
+            for Call { scheduled, ended, outcome } in platform.join().await.expect("a platform does not fail") {
+                asked.push(Asked { sent: scheduled.into_std(), answered: ended.into_std(), outcome });
+            }
         }
-        std::mem::take(&mut *self.asked.lock())
+        asked.sort_by_key(|asked| asked.answered);
+        asked
+    }
+}
+
+async fn sign(prepared: Prepared, client: ApiClient, anchors: Arc<[TrustAnchor]>) -> Outcome {
+    match prepared.sign(&client, &anchors).await {
+        Ok(_) => Ok(()),
+        Err(TerminalError::Refused { problem }) => Err(problem.code().to_owned()),
+        Err(other) => Err(other.to_string()),
     }
 }

@@ -1,37 +1,24 @@
 //! A constant-rate load of documents to sign.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use serde::Serialize;
-use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{Draft, Prepared};
 use warifu_document::sample;
 use warifu_protocol::{DocumentId, DocumentKind};
 
-use crate::cluster::{LocalClusterError, OpenSession};
+use crate::cluster::{Call, LoadGenerator, LocalClusterError, OpenSession};
 
 /// An open-loop load: each document is sent at its scheduled time, whether or not the previous one is signed.
 #[derive(Debug)]
-pub struct Load {
-    stop: watch::Sender<bool>,
-    ended: Arc<AtomicU32>,
-    running: JoinHandle<Vec<Attempt>>,
-}
+pub struct Load(LoadGenerator<Outcome>);
 
-/// The outcome for one document.
-#[derive(Clone, Debug)]
-struct Attempt {
-    scheduled: Instant,
-    ended: Instant,
-    /// The number of sets of nodes that the coordinator tried, or the error.
-    outcome: Result<u32, String>,
-}
+/// The number of sets of nodes that the coordinator tried for a document, or the error.
+type Outcome = Result<u32, String>;
 
 /// The statistics of a load.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
@@ -66,16 +53,19 @@ impl Load {
     /// Fails if the session has too few sequence numbers for `SECONDS_MAX`.
     pub fn start(mut session: OpenSession) -> Result<Self, LocalClusterError> {
         let first_seq = session.file.take_seqs(RATE * SECONDS_MAX, now())?;
-        let (stop, stopped) = watch::channel(false);
-        let ended = Arc::default();
-        let running = tokio::spawn(run(session, first_seq, stopped, Arc::clone(&ended)));
-        Ok(Self { stop, ended, running })
+        let mut seqs = first_seq..first_seq + RATE * SECONDS_MAX;
+        let session = Arc::new(session);
+        Ok(Self(LoadGenerator::open_loop(Duration::from_secs(1) / RATE, move || {
+            let seq = seqs.next()?;
+            let session = Arc::clone(&session);
+            Some(async move { sign(&session, seq).await.map_err(|error| chain(&error)) })
+        })))
     }
 
     /// Counts the documents that were signed or have failed so far.
     #[must_use]
     pub fn ended(&self) -> u32 {
-        self.ended.load(Ordering::Relaxed)
+        self.0.count(|_| true) as u32
     }
 
     /// Stops sending, waits for the requests in flight, and returns the statistics. `outage` is the start and end of
@@ -84,36 +74,9 @@ impl Load {
     /// # Panics
     /// When the load's own task panicked.
     pub async fn stop(self, outage: (Instant, Instant)) -> LoadSummary {
-        let _ = self.stop.send(true);
-        summarize(self.running.await.expect("the load's task does not panic"), outage)
+        self.0.stop();
+        summarize(self.0.join().await.expect("the load's task does not panic"), outage)
     }
-}
-
-async fn run(
-    session: OpenSession,
-    first_seq: u32,
-    stopped: watch::Receiver<bool>,
-    ended: Arc<AtomicU32>,
-) -> Vec<Attempt> {
-    let session = Arc::new(session);
-    let mut ticks = tokio::time::interval(Duration::from_secs(1) / RATE);
-    // A late tick is made up for: the rate is a promise.
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
-    let mut attempts = JoinSet::new();
-    for seq in first_seq..first_seq + RATE * SECONDS_MAX {
-        let scheduled = ticks.tick().await;
-        // The load also stops when its `Load` is dropped.
-        if *stopped.borrow() || stopped.has_changed().is_err() {
-            break;
-        }
-        let (session, ended) = (Arc::clone(&session), Arc::clone(&ended));
-        attempts.spawn(async move {
-            let outcome = sign(&session, seq).await.map_err(|error| chain(&error));
-            ended.fetch_add(1, Ordering::Relaxed);
-            Attempt { scheduled, ended: Instant::now(), outcome }
-        });
-    }
-    attempts.join_all().await
 }
 
 async fn sign(session: &OpenSession, seq: u32) -> Result<u32, LocalClusterError> {
@@ -134,7 +97,7 @@ pub fn document_id() -> DocumentId {
     id.parse().expect("digits and hyphens are allowed")
 }
 
-fn summarize(attempts: Vec<Attempt>, (from, until): (Instant, Instant)) -> LoadSummary {
+fn summarize(attempts: Vec<Call<Outcome>>, (from, until): (Instant, Instant)) -> LoadSummary {
     let mut summary = LoadSummary {
         rate: RATE,
         attempted: attempts.len() as u64,
@@ -193,7 +156,7 @@ mod tests {
     fn figures_follow_from_what_became_of_each_document() {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
-        let attempt = |scheduled, ended, outcome| Attempt { scheduled: at(scheduled), ended: at(ended), outcome };
+        let attempt = |scheduled, ended, outcome| Call { scheduled: at(scheduled), ended: at(ended), outcome };
         let attempts = vec![
             attempt(0, 10, Ok(1)),
             attempt(100, 115, Ok(1)),
@@ -217,8 +180,10 @@ mod tests {
     #[test]
     fn document_ids_are_uuids() {
         let id = document_id().to_string();
-        assert_eq!(id.len(), 36);
-        assert_eq!((&id[14..15], id.matches('-').count()), ("4", 4));
+        let parts: Vec<usize> = id.split('-').map(str::len).collect();
+        assert_eq!(parts, [8, 4, 4, 4, 12], "{id}");
+        assert_eq!(&id[14..15], "4", "{id}");
+        assert!("89ab".contains(&id[19..20]), "{id}");
         assert_ne!(id, document_id().to_string());
     }
 }
