@@ -8,11 +8,11 @@ use anyhow::Context as _;
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeyPair as CardKey;
 use aws_lc_rs::signature::{KeyPair as _, RSA_PKCS1_SHA256};
-use rcgen::{CertificateParams, DnType, DnValue, KeyPair, PKCS_ED25519, PKCS_RSA_SHA256};
+use rcgen::{CertificateParams, DnType, DnValue, PKCS_ED25519, PKCS_RSA_SHA256};
 use warifu_pki::CertificateKey;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AnchorEntry, AnchorKind, Blob, CertificateHash, SubjectFields, UnixMillis};
-use warifu_testkit::{Ca, DAY, NOW, RawKey, set_validity, signing_params};
+use warifu_testkit::{Ca, DAY, NOW, RawKey, set_validity, signing_params, trial_key_der, trial_key_pair};
 
 use super::cost::{self, Of};
 
@@ -20,6 +20,10 @@ use super::cost::{self, Of};
 pub(super) const EPOCH: UnixMillis = NOW;
 /// When cards and certificates begin.
 const ISSUED: UnixMillis = EPOCH.minus(30 * DAY);
+/// Numbers of the testkit's stored keys.
+const CARD_KEY: usize = 12;
+const SIGNING_CA_KEY: usize = 13;
+const CARD_CA_KEY: usize = 14;
 
 /// Whether it is the cards' list, its number, and the serials in it.
 type ListKey = (bool, u64, Vec<u64>);
@@ -56,15 +60,13 @@ impl TrialPki {
     }
 
     fn load() -> anyhow::Result<Self> {
-        let card = pem::parse(include_str!("keys/trial-card.pem"))?;
         let ca = |kind, name, key| {
-            KeyPair::from_pem(key)
-                .map(|key| Ca::of_key(kind, name, key, |params| params.serial_number = Some(1.into())))
+            Ca::of_key(kind, name, trial_key_pair(key), |params| params.serial_number = Some(1.into()))
         };
         Ok(Self {
-            signing: ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", include_str!("keys/trial-signing-ca.pem"))?,
-            cards: ca(AnchorKind::JpkiUserAuthentication, "TRIAL JPKI CA", include_str!("keys/trial-card-ca.pem"))?,
-            card_key: CardKey::from_pkcs8(card.contents()).context("the key of the trial cards")?,
+            signing: ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", SIGNING_CA_KEY),
+            cards: ca(AnchorKind::JpkiUserAuthentication, "TRIAL JPKI CA", CARD_CA_KEY),
+            card_key: CardKey::from_pkcs8(trial_key_der(CARD_KEY)).context("the key of the trial cards")?,
             issued: Mutex::default(),
             lists: Mutex::default(),
         })

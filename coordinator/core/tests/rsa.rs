@@ -12,7 +12,7 @@ use warifu_coordinator_core::{
 use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, ObjectVersion, Refusal, Threshold};
 use warifu_testkit::node;
-use warifu_threshold::rsa::{KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
+use warifu_threshold::rsa::{KeyState, Members, Shares, SiteSet};
 
 const MESSAGE: &[u8] = b"the bytes that every node renders by itself";
 const SITES: [u8; 5] = [1, 2, 3, 4, 5];
@@ -24,7 +24,7 @@ const START: MonotonicMillis = MonotonicMillis(10_000);
 static DEALT: LazyLock<(KeyState, BTreeMap<u8, Shares>)> = LazyLock::new(|| {
     let mut rng = ChaCha20Rng::seed_from_u64(1);
     let members = Members::new(THRESHOLD, SiteSet::new(&SITES).expect("sites")).expect("members");
-    let dealt = SecretKey::generate(KeySize::Rsa2048, &mut rng).deal(members, &mut rng);
+    let dealt = warifu_testkit::trial_key(0).deal(members, &mut rng);
     let state = dealt.order.check(1).expect("a dealing");
     let shares = dealt
         .packets

@@ -131,7 +131,7 @@ mod tests {
     use warifu_coordinator_core::GroupKey;
     use warifu_coordinator_core::limits::SIGNING_DEADLINE_MILLIS;
     use warifu_protocol::{Epoch, Threshold};
-    use warifu_threshold::rsa::{KeySize, Members, SecretKey, SiteSet};
+    use warifu_threshold::rsa::{Members, SiteSet};
 
     use super::*;
     use crate::nodes::testing::Away;
@@ -140,7 +140,7 @@ mod tests {
     async fn rsa_signatures_wait_their_turn_but_not_for_silent_sites_and_not_for_ever() {
         let mut rng = StdRng::seed_from_u64(1);
         let members = Members::new(2, SiteSet::new(&[1, 2, 3]).expect("sites")).expect("members");
-        let state = SecretKey::generate(KeySize::Rsa2048, &mut rng).deal(members, &mut rng).order.check(1);
+        let state = warifu_testkit::trial_key(0).deal(members, &mut rng).order.check(1);
         let key = GroupKey::parse(&state.expect("a dealing").encode(), Threshold(2)).expect("a key");
         let credential = CredentialId::new([1; 16]);
         let job = Job::key_test(credential, b"a line".to_vec(), Epoch(1), Arc::new(key));

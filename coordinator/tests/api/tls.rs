@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, RsaKeySize};
+use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -13,6 +13,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use warifu_api::paths;
 use warifu_protocol::transport::spki_hash;
+use warifu_testkit::trial_key_pair;
 
 use super::support::{Fixture, must_signing_fixture};
 
@@ -71,7 +72,7 @@ fn curl(fixture: &Fixture, ca: &Path, platform: &Platform, options: &[&str]) -> 
 #[ignore = "needs curl and openssl"]
 async fn platforms_call_over_tls_1_2_and_1_3_with_the_keys_that_they_have() {
     let directory = tempfile::tempdir().unwrap();
-    let rsa = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
+    let rsa = trial_key_pair(0);
     let mut platforms = vec![Platform::new(directory.path(), "rsa", &rsa)];
     for (name, algorithm) in [("p256", &PKCS_ECDSA_P256_SHA256), ("p384", &PKCS_ECDSA_P384_SHA384)] {
         platforms.push(Platform::new(directory.path(), name, &KeyPair::generate_for(algorithm).unwrap()));

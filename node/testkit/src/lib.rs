@@ -11,7 +11,7 @@
 //! | to send an HTTP request | [`http`] |
 //! | a UDP link that is slow, lossy or cut | [`proxy`] |
 //! | a disk that fails, or forgets what was not fsynced | [`disk`] |
-//! | an RSA key | [`trial_key`] |
+//! | an RSA key | [`trial_key`], [`trial_key_pair`] |
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
 //! | to wait for real processes | [`until`], [`eventually`] |
@@ -63,7 +63,7 @@ pub use officers::{Officers, order_body, unapproved};
 pub use outside::{must_signal, public_sample, released_command};
 pub use own_process::{must_pass, must_pass_with, this_test};
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
-pub use rsa_keys::{trial_key, trial_key_der};
+pub use rsa_keys::{trial_key, trial_key_der, trial_key_pair};
 pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use seed::{Dice, SeedTree};
 pub use signer::Signer;

@@ -3,13 +3,21 @@
 use std::sync::LazyLock;
 
 use pem::Pem;
+use rcgen::KeyPair;
 use warifu_threshold::rsa::SecretKey;
 
 static KEYS: LazyLock<Vec<Pem>> = LazyLock::new(|| pem::parse_many(include_str!("trial-keys.pem")).unwrap());
 
 /// Returns one of the keys as PKCS#8. The kit's cards have key 0.
+///
+/// The simulator's runs depend on keys 12 to 14, so new keys go at the end of the file.
 pub fn trial_key_der(number: usize) -> &'static [u8] {
     KEYS.get(number).expect("trial-keys.pem needs more keys").contents()
+}
+
+/// Returns the key of [`trial_key_der`] in the form that signs certificates and documents.
+pub fn trial_key_pair(number: usize) -> KeyPair {
+    KeyPair::try_from(trial_key_der(number)).unwrap()
 }
 
 /// Returns a key for a holder. A cluster takes each key only once.

@@ -12,7 +12,7 @@ use warifu_node::kek::{FileKek, KekGeneration, KekProvider};
 use warifu_node::local::{BackupError, BackupSummary, LocalStore, LocalStoreError, RestoredShares};
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::node;
-use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
+use warifu_threshold::rsa::{Members, Shares, SiteSet};
 
 use super::support::{CLUSTER, OPTIONS, PACKAGE, must_found};
 
@@ -85,7 +85,7 @@ fn a_backup_is_restored_onto_an_empty_store_and_its_shares_open() {
 fn shares_of_an_rsa_key_come_back_too() {
     let site = Site::new();
     let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4, 5]).unwrap()).unwrap();
-    let dealt = SecretKey::generate(KeySize::Rsa2048, &mut OsRng).deal(members, &mut OsRng);
+    let dealt = warifu_testkit::trial_key(0).deal(members, &mut OsRng);
     let shares = Shares::from_packet(&dealt.order.check(1).unwrap(), 1, &dealt.packets[&1]).unwrap();
     site.runtime.block_on(site.store.store_shares(&[ShareRecord::of_rsa(credential(20), &shares)])).unwrap();
     let (path, made) = site.backup("backup");

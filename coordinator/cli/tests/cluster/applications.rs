@@ -23,7 +23,7 @@ use warifu_desk::applications::Anchors;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
 use warifu_registrar::Config;
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, trial_key_pair, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
 
@@ -488,8 +488,7 @@ impl Card for Held<'_> {
 async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> anyhow::Result<()> {
     const COUNT: usize = 200;
     let mut office = Office::open(COUNT).await?;
-    let (key, pin, validity) =
-        (KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256)?, Pin::on_reader(), signing_validity(now()));
+    let (key, pin, validity) = (trial_key_pair(0), Pin::on_reader(), signing_validity(now()));
     let resident = Resident {
         name: NAME.to_owned(),
         substitutes: String::new(),

@@ -37,6 +37,7 @@ const TICK_MILLIS: u64 = 1_000;
 const TICKS_MAX: usize = 400;
 pub(crate) const DEALT: Epoch = Epoch(1);
 
+/// These are not the testkit's keys, because the frozen terms of version 4 depend on them.
 pub(crate) static KEYS: [LazyLock<SecretKey>; 2] = [LazyLock::new(|| generate(1)), LazyLock::new(|| generate(2))];
 
 fn generate(seed: u64) -> SecretKey {

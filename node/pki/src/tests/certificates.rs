@@ -2,8 +2,9 @@
 
 use der::asn1::BitString;
 use der::{Any, Decode, Encode};
-use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, RsaKeySize};
+use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384};
 use spki::AlgorithmIdentifierOwned;
+use warifu_testkit::trial_key_pair;
 use x509_cert::Certificate as Parts;
 use x509_cert::ext::Extension;
 use x509_cert::serial_number::SerialNumber;
@@ -108,7 +109,7 @@ fn certificates_outside_the_profile_are_refused() {
 #[test]
 fn rsa_signatures_may_leave_their_parameters_out_but_not_for_the_first_release() {
     let mut ca = TestCa::root("RSA CA");
-    ca.0.key = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
+    ca.0.key = trial_key_pair(0);
     let der = ca.issue(&card_params(), &KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap());
     let key = Certificate::parse(ca.0.params.self_signed(&ca.0.key).unwrap().der()).unwrap().key().clone();
     let bare = resign(&der, &ca.0.key, |parts| {

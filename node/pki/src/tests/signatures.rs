@@ -1,7 +1,6 @@
 //! Card signatures, requests, and certificates for installation.
 
 use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::rsa::KeySize;
 use aws_lc_rs::signature::{
     ECDSA_P384_SHA384_ASN1_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RSA_PKCS1_SHA256,
     RSA_PKCS1_SHA384, RSA_PSS_SHA256, RsaKeyPair,
@@ -9,6 +8,7 @@ use aws_lc_rs::signature::{
 use ed25519_dalek::{Signer, SigningKey};
 use rcgen::{CertificateParams, DnType, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED25519};
 use warifu_protocol::{AnchorKind, SubjectFields};
+use warifu_testkit::trial_key_der;
 
 use super::support::{
     CARD_POLICY, NOW, RawKey, SIGNING_POLICY, TestCa, hc_roles, policies, resign, signing_params, subject,
@@ -24,7 +24,7 @@ const STATEMENT: &[u8] = b"warifu-session-v1 {...}";
 
 #[test]
 fn an_rsa_card_signs_pkcs1_with_sha256_and_nothing_else() {
-    let card = RsaKeyPair::generate(KeySize::Rsa2048).unwrap();
+    let card = RsaKeyPair::from_pkcs8(trial_key_der(0)).unwrap();
     let key = CertificateKey::Rsa { pkcs1: card.public_key().as_ref().to_vec(), bits: 2048 };
     let sign = |encoding| {
         let mut signature = vec![0; card.public_modulus_len()];
@@ -44,7 +44,7 @@ fn an_rsa_card_signs_pkcs1_with_sha256_and_nothing_else() {
         changed[index] ^= 1;
         assert_eq!(verify_card_signature(&key, STATEMENT, &changed), Err(C::Invalid), "byte {index}");
     }
-    let stranger = RsaKeyPair::generate(KeySize::Rsa2048).unwrap();
+    let stranger = RsaKeyPair::from_pkcs8(trial_key_der(1)).unwrap();
     let stranger = CertificateKey::Rsa { pkcs1: stranger.public_key().as_ref().to_vec(), bits: 2048 };
     assert_eq!(verify_card_signature(&stranger, STATEMENT, &good), Err(C::Invalid));
 }

@@ -1,11 +1,11 @@
 //! What the desk calls done, and what that costs.
 
-use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData as _, RsaKeySize, SigningKey as _};
+use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
-use warifu_testkit::{MockTls, NOW, World, name};
+use warifu_testkit::{MockTls, NOW, World, name, trial_key_pair};
 
 use super::coordinator::{Coordinator, Facts, desk};
 use crate::batch::{Batch, BatchRequest, Holders, Input, Line, List, Status};
@@ -169,8 +169,7 @@ async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
 #[tokio::test]
 async fn csr_needs_the_key_and_the_subject() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated());
-    let [own, foreign] =
-        [(); 2].map(|()| KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).expect("a key"));
+    let [own, foreign] = [1, 2].map(trial_key_pair);
     let public = |key: &KeyPair| CertificateKey::parse_spki(&key.subject_public_key_info()).expect("a key");
     let (credential, mut record) = (physician.credential, world.credential(physician.credential));
     record.key.as_mut().expect("a key").group_key = *key_id(&public(&own)).expect("RSA").as_bytes();

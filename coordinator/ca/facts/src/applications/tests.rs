@@ -14,7 +14,7 @@ use warifu_application::{
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::registry::Registry as _;
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, ObjectVersion, OrderBody, OrderCommand, SubjectFields};
-use warifu_testkit::{Card, DAY, World, name, trial_key_der};
+use warifu_testkit::{Card, DAY, World, name, trial_key_pair};
 
 use super::{Checks, Event, Existing, Match, Need, Observed, Rules, advance, cards, carries_out, need, orders_for};
 
@@ -115,7 +115,7 @@ impl Model {
     }
 
     fn issue(&self, serial: u64) -> Issued {
-        let (subject, key) = (self.world.credential(ID).subject, rcgen::KeyPair::try_from(trial_key_der(1)).unwrap());
+        let (subject, key) = (self.world.credential(ID).subject, trial_key_pair(1));
         let certificate = self.world.signing_ca.certify(serial, key.public_key_raw(), &subject, "Dentist", |_| {});
         Issued { certificate, intermediates: Vec::new() }
     }
@@ -340,7 +340,7 @@ fn a_certificate_with_the_name_from_before_a_marriage_is_not_installed() {
     model.dossier.task = warifu_application::Task::Renewal { replaces: model.observe().row.unwrap().certificate };
     model.dossier.doubts = vec![warifu_application::Doubt::NewName];
     model.dossier.standing.stage = Stage::Installation;
-    let (subject, key) = (model.world.credential(ID).subject, rcgen::KeyPair::try_from(trial_key_der(1)).unwrap());
+    let (subject, key) = (model.world.credential(ID).subject, trial_key_pair(1));
     for (name, is_installed) in [("試験花子", true), ("旧姓花子", false)] {
         let certificate =
             model.world.signing_ca.certify(ISSUED_SERIAL, key.public_key_raw(), &subject, "Dentist", |params| {

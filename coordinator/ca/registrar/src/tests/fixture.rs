@@ -9,7 +9,7 @@ use warifu_application::{Applicant, Application, Dossier, Licence, Reason, Signe
 use warifu_client::card::{Card, CardDescription, CardError, Pin};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, ClusterRecord, UnixMillis};
-use warifu_testkit::{Ca, DAY, HOUR, NOW, Officers, name};
+use warifu_testkit::{Ca, DAY, HOUR, NOW, Officers, name, trial_key_pair};
 use warifu_trial::pki::{JPKI_SIGNATURE_POLICY, Resident, TrialJpkiSignature, Validity};
 
 use crate::config::{self, Config, LicenceSettings};
@@ -18,8 +18,8 @@ use crate::examine;
 use crate::issuers::Issuers;
 use crate::licences::Licences;
 
-/// One key serves every card, since generating one takes long.
-pub(super) static KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
+/// One key serves every card.
+pub(super) static KEY: LazyLock<KeyPair> = LazyLock::new(|| trial_key_pair(0));
 pub(super) static JPKI: LazyLock<TrialJpkiSignature> = LazyLock::new(|| TrialJpkiSignature::new(NOW).unwrap());
 
 pub(super) const ADDRESS: &str = "東京都千代田区架空町一丁目";

@@ -21,7 +21,7 @@ use warifu_pki::CertificateSerial;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, OfficerRole, OrderCommand, Sha256};
 use warifu_registrar::{Config, Serving};
-use warifu_testkit::eventually;
+use warifu_testkit::{eventually, trial_key_pair};
 use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, TrialJpkiSignature, signing_validity};
 
@@ -101,7 +101,7 @@ impl Office {
             desk: Desk::new(desk.trust.clone(), relayed, Fallback::Never, desk.order_life_millis),
             true_registrar: RegistrarClient::new(&direct)?,
             true_inbox: Inbox::open(&desk).await?,
-            key: KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256)?,
+            key: trial_key_pair(0),
             numbers: AtomicUsize::new(1),
             run,
             files,

@@ -5,6 +5,7 @@ use warifu_client::terminal::{Draft, Prepared, TerminalError};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{XmlDocument, sample};
 use warifu_protocol::{DocumentKind, SessionId};
+use warifu_testkit::trial_key_pair;
 
 use super::support::{Ca, PRESCRIPTION_ID, SIGNING_TIME, check, signed_prescription};
 use super::tampering::replace_byte;
@@ -41,7 +42,7 @@ fn a_dispensing_of_a_prescription_that_does_not_hold_is_refused_with_the_cause()
     let prescription = signed_prescription(&ca.doctor());
     let good = sample::new_dispensing(&prescription).unwrap();
     let declaring = |xml: &str, declaration: &str| xml.replacen("<Document ", &format!("<Document {declaration} "), 1);
-    let rsa = rcgen::KeyPair::generate_rsa_for(&rcgen::PKCS_RSA_SHA256, rcgen::RsaKeySize::_2048).unwrap();
+    let rsa = trial_key_pair(1);
     let of = |prescription: &str| sample::new_dispensing(prescription).unwrap();
     let stranger = Ca::new("Another CA");
     let namesake = Ca::new("Trial CA");

@@ -9,6 +9,7 @@ use warifu_client::verify::{Verdict, VerifyOptions, verify};
 use warifu_document::{CanonicalForm, Canonicalization, XmlDocument, sample};
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
+use warifu_testkit::trial_key_pair;
 
 use super::support::{Ca, PRESCRIPTION_ID, Signer, check, ed25519, problems};
 use super::tampering::replace_byte;
@@ -246,7 +247,7 @@ fn every_kind_of_key_signs_in_other_forms_too() {
         KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256),
         KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384),
         KeyPair::generate_for(&rcgen::PKCS_ECDSA_P521_SHA512),
-        KeyPair::generate_rsa_for(&rcgen::PKCS_RSA_SHA256, rcgen::RsaKeySize::_2048),
+        Ok(trial_key_pair(1)),
         Ok(ed25519()),
     ];
     for key in keys {

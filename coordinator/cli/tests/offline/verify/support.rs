@@ -9,7 +9,7 @@ use warifu_document::{canonical_digest, embed, sample};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, encode_hc_roles, render_csr};
 use warifu_prescription::{SignatureFields, render, uri};
 use warifu_protocol::{AnchorKind, DocumentKind, RequestHash, SubjectFields, UnixMillis};
-use warifu_testkit::{hc_roles, policies};
+use warifu_testkit::{hc_roles, policies, trial_key_pair};
 
 pub(crate) const PRESCRIPTION_ID: &str = "0b7a3c52-6f0e-4a5e-9f0d-3a1f5b2c4d6e";
 pub(crate) const DISPENSING_ID: &str = "5d1c9f04-2b7e-4c38-8a61-7e0f9d2b6c13";
@@ -54,7 +54,7 @@ impl Ca {
 
     /// Certifies an RSA key of a doctor with a name in Japanese.
     pub(crate) fn rsa_doctor(&self, serial: u64, name: &str) -> Signer {
-        self.certify(KeyPair::try_from(warifu_testkit::trial_key_der(0)).unwrap(), &["Medical Doctor"], |params| {
+        self.certify(trial_key_pair(0), &["Medical Doctor"], |params| {
             (params.serial_number, params.key_usages) = (Some(serial.into()), vec![KeyUsagePurpose::ContentCommitment]);
             params.custom_extensions.push(warifu_testkit::japanese_name(name));
         })

@@ -2,6 +2,7 @@
 
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
+use warifu_testkit::trial_key_pair;
 
 use super::support::{Ca, PRESCRIPTION_ID, check, ed25519, problems, signed_dispensing, signed_prescription};
 
@@ -23,7 +24,7 @@ fn every_kind_of_key_is_verified() {
         rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256),
         rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384),
         rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P521_SHA512),
-        rcgen::KeyPair::generate_rsa_for(&rcgen::PKCS_RSA_SHA256, rcgen::RsaKeySize::_2048),
+        Ok(trial_key_pair(1)),
         Ok(ed25519()),
     ];
     for key in keys {

@@ -13,7 +13,7 @@ use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
 use crate::site::{InTurn, RateBound, ShareIssuer, SpendOutcome};
 use warifu_threshold::ed25519::{Commitments, identifier};
-use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
+use warifu_threshold::rsa::{Members, Shares, SiteSet};
 
 fn must_share(answer: SignAnswer) -> [u8; 32] {
     let SignAnswer::CommittedShare { share, .. } = answer else { panic!("no share: {answer:?}") };
@@ -163,7 +163,7 @@ fn work_that_waited_until_its_nonces_died_gives_no_share() {
 fn rsa_work_that_waited_until_its_date_would_be_refused_gives_no_part() {
     let mut fixture = Fixture::new();
     let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4, 5]).unwrap()).unwrap();
-    let dealt = SecretKey::generate(KeySize::Rsa2048, &mut fixture.rng).deal(members, &mut fixture.rng);
+    let dealt = warifu_testkit::trial_key(0).deal(members, &mut fixture.rng);
     let state = dealt.order.check(2).unwrap();
     let share = KeyShare::Rsa(Shares::from_packet(&state, 1, &dealt.packets[&1]).unwrap());
     let key = CredentialKey { group_key: state.key().id().0, public_key_package: Blob(state.encode()) };

@@ -1,4 +1,4 @@
-//! Fixtures: keys that are generated at run time, a CA, and files as a CA delivers them.
+//! Fixtures: keys, a CA, and files as a CA delivers them.
 
 mod directory;
 mod forms;
@@ -9,16 +9,13 @@ mod programs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use aws_lc_rs::encoding::{AsDer, Pkcs8V1Der};
-use aws_lc_rs::rsa::{KeyPair, KeySize};
-use aws_lc_rs::signature::KeyPair as _;
 use pem::Pem;
 use pkcs8::PrivateKeyInfo;
 use tempfile::TempDir;
 use warifu_client::files::{MODE_SECRET, replace};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, SubjectFields};
-use warifu_testkit::{Ca, RawKey, signing_params};
+use warifu_testkit::{Ca, signing_params, trial_key_pair};
 
 use super::{KeyBatch, KeyFiles, KeyPassphrase, KeyToImport, RsaKeyError};
 use crate::Silent;
@@ -45,11 +42,9 @@ struct Made {
 
 impl Made {
     fn new(number: usize) -> Self {
-        let key = KeyPair::generate(KeySize::Rsa2048).expect("a key");
-        let pkcs8: Pkcs8V1Der<'_> = key.as_der().expect("DER");
-        let public = RawKey(&rcgen::PKCS_RSA_SHA256, key.public_key().as_ref().to_vec());
-        let certificate = CA.issue(&signing_params(&subject(number), "Medical Doctor", CA.policy()), &public);
-        Self { pkcs8: pkcs8.as_ref().to_vec(), certificate: certificate.0 }
+        let key = trial_key_pair(number);
+        let certificate = CA.issue(&signing_params(&subject(number), "Medical Doctor", CA.policy()), &key);
+        Self { pkcs8: key.serialize_der(), certificate: certificate.0 }
     }
 
     fn pkcs1(&self) -> &[u8] {
