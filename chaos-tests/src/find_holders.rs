@@ -6,7 +6,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use clap::Parser;
 use serde::Serialize;
 use warifu_api::ApiClient;
@@ -14,7 +14,7 @@ use warifu_core::registry::{CredentialRecord, HolderNames, encode, key, table};
 use warifu_desk::directory::{Search, find};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{SubjectFields, UnixMillis};
-use warifu_testkit::node;
+use warifu_testkit::{Wait, node};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::command::{ClusterOptions, Outcome, Progress};
@@ -112,17 +112,16 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 async fn measure(fixture: &mut Fixture, present: u32, holders: u32, rounds: u32) -> anyhow::Result<Measurement> {
     PROGRESS.tell(&format!("loading {holders} holders"))?;
     add_copies(fixture, |record| holders_like(record, present..holders)).await?;
-    let started = Instant::now();
+    let wait = Wait::at_most(DEADLINE).every(Duration::from_millis(200));
     for number in 1..=NODES {
         fixture.cluster.start_node(node(number))?;
     }
     fixture.cluster.wait_ready(DEADLINE).await?;
     let client = fixture.cluster.client(LocalCluster::CLIENT_CA, Duration::from_secs(15))?;
     while let Err(error) = find(&client, &Search::default(), None, 1).await {
-        ensure!(started.elapsed() < DEADLINE, "no search is answered: {error}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        wait.pause().await.with_context(|| format!("no search is answered: {error}"))?;
     }
-    let ready_seconds = started.elapsed().as_secs_f64();
+    let ready_seconds = wait.elapsed().as_secs_f64();
     let text = |text: &str| Search { text: text.to_owned(), ..Search::default() };
     let ending = Search { states: vec![CredentialState::Revoked], ends_before: Some(UnixMillis(u64::MAX)), ..text("") };
     let mut searches = Vec::new();

@@ -10,12 +10,13 @@ use anyhow::{Context as _, ensure};
 use clap::Parser;
 use serde::Deserialize;
 use tokio::task::block_in_place;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{DocumentKind, NodeId, OfficerRole};
+use warifu_testkit::Wait;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::command::{ClusterOptions, Progress};
@@ -179,14 +180,13 @@ impl Scenario {
     /// Waits until the coordinator has followed a site's removal; the sites that are left.
     async fn without(&self, gone: NodeId) -> anyhow::Result<Vec<String>> {
         let client = self.fixture.cluster.client(LocalCluster::CLIENT_OPERATIONS, FOLLOW_DEADLINE)?;
-        let end = Instant::now() + FOLLOW_DEADLINE;
+        let wait = Wait::at_most(FOLLOW_DEADLINE).every(POLL);
         loop {
             let nodes = client.status().await?.nodes;
             if nodes.iter().all(|report| report.node != gone) {
                 return Ok(nodes.iter().map(|report| report.node.to_string()).collect());
             }
-            ensure!(Instant::now() < end, "the coordinator still knows node {gone} after {FOLLOW_DEADLINE:?}");
-            sleep(POLL).await;
+            wait.pause().await.with_context(|| format!("the coordinator still knows node {gone}"))?;
         }
     }
 

@@ -18,7 +18,7 @@ use warifu_desk::audit::{Auditor, Coverage, SearchResult};
 use warifu_measure::{Memory, median};
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Records};
 use warifu_protocol::{LogId, NodeId, OfficerRole, UnixMillis};
-use warifu_testkit::DAY;
+use warifu_testkit::{DAY, Wait};
 use warifu_trial::cluster::LocalCluster;
 
 use super::history::{ENTRIES_PER_HOLDER, HOLDERS_PER_FACILITY, History, SIGNATURES_PER_HOLDER};
@@ -198,7 +198,8 @@ async fn lose_and_restore(
 
 /// Searches for a facility's day, which takes several pages, until no log reports a gap.
 async fn find_a_day(cluster: &LocalCluster, history: &History, day: u64) -> anyhow::Result<()> {
-    let (auditor, since) = (open_auditor(cluster).await?, Instant::now());
+    let auditor = open_auditor(cluster).await?;
+    let wait = Wait::at_most(DEADLINE).every(INDEX_POLL);
     loop {
         let found = search_a_day(&auditor, history, day).await?;
         let Coverage { heard, unheard, .. } = &found.coverage;
@@ -207,8 +208,7 @@ async fn find_a_day(cluster: &LocalCluster, history: &History, day: u64) -> anyh
             ensure!(rows == expected, "a facility's day has {rows} signatures, not {expected}");
             return Ok(());
         }
-        ensure!(since.elapsed() < DEADLINE, "the search stays incomplete: {:?}", found.warnings());
-        sleep(INDEX_POLL).await;
+        wait.pause().await.with_context(|| format!("the search stays incomplete: {:?}", found.warnings()))?;
     }
 }
 
@@ -223,14 +223,13 @@ fn signatures_in(times: Range<UnixMillis>) -> Filter {
 
 /// Starts the node, and returns the seconds until it may sign.
 async fn start(cluster: &mut LocalCluster) -> anyhow::Result<f64> {
-    let since = Instant::now();
+    let wait = Wait::at_most(DEADLINE).every(READY_POLL);
     cluster.start_node(NODE)?;
     while !cluster.node_status(NODE).await.is_some_and(|status| status.confirmed) {
-        ensure!(since.elapsed() < DEADLINE, "the node is not confirmed after {DEADLINE:?}");
         cluster.check_processes()?;
-        sleep(READY_POLL).await;
+        wait.pause().await.context("the node is not confirmed")?;
     }
-    let seconds = since.elapsed().as_secs_f64();
+    let seconds = wait.elapsed().as_secs_f64();
     cluster.wait_ready(DEADLINE).await?;
     Ok(seconds)
 }

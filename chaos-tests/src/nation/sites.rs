@@ -5,10 +5,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_measure::processor_seconds;
 use warifu_protocol::{NodeId, OfficerRole};
+use warifu_testkit::Wait;
 use warifu_trial::cluster::LocalCluster;
 
 use super::population::Population;
@@ -218,13 +219,12 @@ async fn until<T>(
     what: &str,
     look: impl AsyncFn(&LocalCluster) -> Option<T>,
 ) -> anyhow::Result<T> {
-    let end = Instant::now() + DEADLINE;
+    let wait = Wait::at_most(DEADLINE).every(POLL);
     loop {
         if let Some(found) = look(cluster).await {
             return Ok(found);
         }
-        ensure!(Instant::now() < end, "waited {DEADLINE:?} for {what}");
         cluster.check_processes()?;
-        sleep(POLL).await;
+        wait.pause().await.with_context(|| format!("not in time: {what}"))?;
     }
 }

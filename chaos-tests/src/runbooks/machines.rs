@@ -7,10 +7,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use warifu_testkit::Wait;
 
 use super::walk::REPOSITORY;
 
@@ -113,10 +113,9 @@ impl Machine {
         unshare.arg(bin.join("start.sh")).arg(&place).arg(name).arg(bin).arg(people);
         let mut unshare =
             unshare.stdin(Stdio::null()).stdout(Stdio::null()).spawn().context("unshare of util-linux")?;
-        let end = Instant::now() + START_DEADLINE;
+        let wait = Wait::at_most(START_DEADLINE).every(Duration::from_millis(20));
         while !place.join("ready").exists() {
-            ensure!(Instant::now() < end && unshare.try_wait()?.is_none(), "the machine `{name}` cannot be made");
-            sleep(Duration::from_millis(20));
+            ensure!(unshare.try_wait()?.is_none() && wait.block().is_ok(), "the machine `{name}` cannot be made");
         }
         let id = unshare.id();
         let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children"))?;

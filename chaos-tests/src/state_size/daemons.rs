@@ -4,13 +4,13 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use warifu_node::admin::{self, AdminRequest};
 use warifu_protocol::NodeId;
-use warifu_testkit::node;
+use warifu_testkit::{Wait, node};
 use warifu_trial::cluster::LocalCluster;
 
 use super::holder::{copy_registry, deal_to};
@@ -80,30 +80,33 @@ pub(super) async fn measure(fixture: &mut Fixture, options: &Options) -> anyhow:
 
 /// Starts sites, and gives the seconds until all of them say that they may sign.
 async fn start(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<f64> {
-    let since = Instant::now();
+    let wait = Wait::at_most(DEADLINE).every(LOOK_EVERY);
     for site in sites {
         cluster.start_node(*site)?;
     }
     for site in sites {
         while !cluster.node_status(*site).await.is_some_and(|status| status.confirmed) {
-            wait(cluster, since, "to be confirmed").await?;
+            wait.pause().await.context("a node took too long to be confirmed")?;
+            cluster.check_processes()?;
         }
     }
-    let seconds = since.elapsed().as_secs_f64();
+    let seconds = wait.elapsed().as_secs_f64();
     cluster.wait_ready(DEADLINE).await?;
     Ok(seconds)
 }
 
 /// Has these nodes make a snapshot, and waits for it.
 pub(crate) async fn snapshot(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<()> {
-    let (since, mut before) = (Instant::now(), Vec::new());
+    let wait = Wait::at_most(DEADLINE).every(LOOK_EVERY);
+    let mut before = Vec::new();
     for site in sites {
         before.push((*site, newest_snapshot(cluster, *site)?));
         admin::ask(&cluster.admin_socket(*site), &AdminRequest::Snapshot).await?;
     }
     for (site, old) in before {
         while newest_snapshot(cluster, site)? <= old {
-            wait(cluster, since, "to make a snapshot").await?;
+            wait.pause().await.context("a node took too long to make a snapshot")?;
+            cluster.check_processes()?;
         }
     }
     Ok(())
@@ -113,12 +116,6 @@ pub(crate) async fn snapshot(cluster: &mut LocalCluster, sites: &[NodeId]) -> an
 fn newest_snapshot(cluster: &LocalCluster, site: NodeId) -> anyhow::Result<Option<PathBuf>> {
     let files = std::fs::read_dir(cluster.node_directory(site).join("data/raft/snapshots"))?.flatten();
     Ok(files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|end| end == "snapshot")).max())
-}
-
-async fn wait(cluster: &mut LocalCluster, since: Instant, what: &str) -> anyhow::Result<()> {
-    ensure!(since.elapsed() < DEADLINE, "a node took more than {DEADLINE:?} {what}");
-    sleep(LOOK_EVERY).await;
-    Ok(cluster.check_processes()?)
 }
 
 impl fmt::Display for Daemons {

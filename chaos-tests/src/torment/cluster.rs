@@ -10,9 +10,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, OrderCommand, versions};
-use warifu_testkit::Dice;
 use warifu_testkit::disk::Disk;
 use warifu_testkit::proxy::{Faults, Mesh, Party};
+use warifu_testkit::{Dice, Wait};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
@@ -138,7 +138,7 @@ impl Cluster {
 
     /// The leader as the node with the newest term sees it, once it is one that no other fault has.
     pub(super) async fn leader(&self) -> anyhow::Result<NodeId> {
-        let end = Instant::now() + LEADER_DEADLINE;
+        let wait = Wait::at_most(LEADER_DEADLINE).every(POLL);
         loop {
             let mut newest = None;
             for node in self.fixture.cluster.running().filter(|node| !self.taken.has(*node)) {
@@ -153,11 +153,7 @@ impl Cluster {
             {
                 return Ok(leader);
             }
-            ensure!(
-                Instant::now() < end,
-                "no node sees a leader after {LEADER_DEADLINE:?}, or none but one that is about to be lost"
-            );
-            sleep(POLL).await;
+            wait.pause().await.context("no node sees a leader, or none but one that is about to be lost")?;
         }
     }
 

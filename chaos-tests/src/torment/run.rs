@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use clap::ValueEnum as _;
 use tokio::time::{Instant, sleep};
 use warifu_client::keys::KeyKind;
@@ -12,9 +12,9 @@ use warifu_measure::{Latencies, Spread, load_average};
 use warifu_pki::Certificate;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Epoch, NodeId};
-use warifu_testkit::SeedTree;
 use warifu_testkit::disk::{Disk, Shim};
 use warifu_testkit::proxy::{Faults, Injected};
+use warifu_testkit::{SeedTree, Wait};
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, Evidence, check_all};
@@ -369,10 +369,9 @@ async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Resul
     let bulk = cluster.fixture.bulk(progress, 1, REFRESH_DEADLINE);
     let mut epochs = bulk.epochs().await?;
     epochs.retain(|credential, _| *credential == cluster.fixture.credential());
-    let end = Instant::now() + REFRESH_DEADLINE;
+    let wait = Wait::at_most(REFRESH_DEADLINE).every(SETTLE);
     while let Err(error) = cluster.refresh_rsa_key().await {
-        ensure!(Instant::now() < end, "the refresh of the RSA key cannot be ordered: {error:#}");
-        sleep(SETTLE).await;
+        wait.pause().await.with_context(|| format!("the refresh of the RSA key cannot be ordered: {error:#}"))?;
     }
     bulk.until_refreshed(&epochs, cluster.taken.all().len()).await?;
     let Epoch(epoch) = bulk.epochs().await?.remove(&cluster.fixture.credential()).context("the RSA key is gone")?;
@@ -381,7 +380,7 @@ async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Resul
 
 /// Waits until every node has applied everything that any has, so that their disks can be compared.
 async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Result<()> {
-    let end = Instant::now() + deadline;
+    let wait = Wait::at_most(deadline).every(POLL);
     loop {
         let mut places = Vec::new();
         for &node in cluster.taken.all() {
@@ -392,12 +391,12 @@ async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Resul
         {
             return Ok(());
         }
-        ensure!(
-            Instant::now() < end,
-            "the nodes do not converge on one entry; the applied and last indices of those that respond are \
+        wait.pause().await.with_context(|| {
+            format!(
+                "the nodes do not converge on one entry; the applied and last indices of those that respond are \
              {places:?}"
-        );
-        sleep(POLL).await;
+            )
+        })?;
     }
 }
 

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use warifu_testkit::must_signal;
+use warifu_testkit::{Wait, must_signal};
 
 use crate::support::independent::jdk_verdicts;
 
@@ -57,11 +57,7 @@ fn spoil_the_outage(parent: &mut Child, directory: &Path) {
 }
 
 fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
-    let end = Instant::now() + Duration::from_secs(60);
-    while !done() {
-        assert!(Instant::now() < end, "{what}");
-        thread::sleep(Duration::from_millis(50));
-    }
+    Wait::at_most(Duration::from_secs(60)).block_until(what, &mut || done().then_some(())).unwrap();
 }
 
 /// A child that does not outlive its test, however that ends. Its daemons end with it.

@@ -1,10 +1,10 @@
 //! The reported readiness matches the actual results of signing and logging in.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use warifu_api::{SignDocument, StatusAnswer};
 use warifu_protocol::{OrderCommand, Statement};
-use warifu_testkit::{HOUR, metric_value, node, set_validity};
+use warifu_testkit::{HOUR, Wait, metric_value, node, set_validity};
 
 use super::support::{
     CARDS, CREDENTIAL, DOCTORS, Fault, Fixture, crl, failed, must_fixture_with_session, must_sign, now, order, sign_one,
@@ -49,14 +49,13 @@ impl Said {
 }
 
 async fn must_all_say(fixture: &Fixture, signing: bool, logins: bool) -> Said {
-    let started = Instant::now();
+    let wait = Wait::at_most(TOLD);
     loop {
         let said = Said::by(fixture).await;
         if said.all_say(signing, logins) {
             return said;
         }
-        assert!(started.elapsed() < TOLD, "signing {signing}, logins {logins}: {:?} {:?}", said.status, said.ready);
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        assert!(wait.pause().await.is_ok(), "signing {signing}, logins {logins}: {:?} {:?}", said.status, said.ready);
     }
 }
 

@@ -14,7 +14,7 @@
 //! | an RSA key | [`trial_key`], [`trial_key_pair`] |
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
-//! | to wait for real processes | [`until`], [`eventually`] |
+//! | to wait for real processes | [`until`], [`eventually`], [`Wait`] |
 //! | an assertion that shows what it got | [`ensure_eq!`], [`ensure_matches!`], [`ensure_contains!`], [`ensure_lacks!`] |
 //! | a directory whose logs outlive a failure | [`cluster_directory`] |
 //! | files that are not in the repository | [`public_sample`], [`released_command`] |
@@ -68,7 +68,7 @@ pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use seed::{Dice, SeedTree};
 pub use signer::Signer;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
-pub use waiting::{eventually, until, until_some};
+pub use waiting::{Wait, eventually, until, until_some};
 pub use world::{
     COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, dealt, founded_store, hashes_for, rebuilt_root,
     reload, session_key,

@@ -8,16 +8,73 @@ use anyhow::Context as _;
 const PATIENCE: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
+/// The time limit and the pace of a polling loop.
+///
+/// Most tests need only [`until`] or [`eventually`]. This type serves a loop that has its own limit, or that blocks.
+#[derive(Clone, Copy, Debug)]
+pub struct Wait {
+    since: Instant,
+    limit: Duration,
+    interval: Duration,
+}
+
+impl Wait {
+    /// Starts the clock.
+    pub fn at_most(limit: Duration) -> Self {
+        Self { since: Instant::now(), limit, interval: LOOK_EVERY }
+    }
+
+    /// Sets the length of a pause.
+    #[must_use]
+    pub const fn every(self, interval: Duration) -> Self {
+        Self { interval, ..self }
+    }
+
+    pub fn elapsed(self) -> Duration {
+        self.since.elapsed()
+    }
+
+    /// Sleeps until the next look, or fails if the time is up.
+    pub async fn pause(self) -> anyhow::Result<()> {
+        let pause = self.next_pause()?;
+        tokio::time::sleep(pause).await;
+        Ok(())
+    }
+
+    /// Blocks the thread until the next look, or fails if the time is up.
+    pub fn block(self) -> anyhow::Result<()> {
+        self.next_pause().map(std::thread::sleep)
+    }
+
+    /// Blocks the thread until there is something, or fails if the time is up.
+    pub fn block_until<T>(self, what: &str, look: &mut dyn FnMut() -> Option<T>) -> anyhow::Result<T> {
+        loop {
+            if let Some(found) = look() {
+                return Ok(found);
+            }
+            self.block().with_context(|| format!("not in time: {what}"))?;
+        }
+    }
+
+    fn next_pause(self) -> anyhow::Result<Duration> {
+        anyhow::ensure!(self.elapsed() < self.limit, "the limit of {:?} has passed", self.limit);
+        Ok(self.interval)
+    }
+}
+
 /// Looks until it succeeds.
 ///
 /// # Errors
 /// The last one, after two minutes.
 pub async fn eventually<T>(mut look: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
-    let since = Instant::now();
+    let wait = Wait::at_most(PATIENCE);
     loop {
-        match look().await {
-            Err(_) if since.elapsed() < PATIENCE => tokio::time::sleep(LOOK_EVERY).await,
-            outcome => return outcome,
+        let error = match look().await {
+            Ok(found) => return Ok(found),
+            Err(error) => error,
+        };
+        if wait.pause().await.is_err() {
+            return Err(error);
         }
     }
 }
@@ -37,4 +94,19 @@ pub async fn until_some<T>(what: &str, mut look: impl AsyncFnMut() -> anyhow::Re
 pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     let look = async || if is_so().await? { Ok(()) } else { anyhow::bail!("the condition is still false") };
     eventually(look).await.with_context(|| format!("not in time: {what}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_wait_fails_only_when_its_time_is_up() {
+        for (limit, succeeds) in [(Duration::ZERO, false), (Duration::MAX, true)] {
+            let wait = Wait::at_most(limit).every(Duration::ZERO);
+            let mut looks = [None, Some(())].into_iter();
+            assert_eq!(wait.block_until("the second look", &mut || looks.next().flatten()).is_ok(), succeeds);
+            assert_eq!(wait.pause().await.is_ok(), succeeds);
+        }
+    }
 }

@@ -18,7 +18,7 @@ use warifu_protocol::{
     ImportPacket, NodeId, Order, OrderCommand, OrderId, Policy, Refusal, RepairPart, RepairPartKind, Sha256,
     SignedRequest, StopCommand,
 };
-use warifu_testkit::eventually;
+use warifu_testkit::{Wait, eventually};
 
 use crate::cluster::clinic::{Clinic, LISTS_AGE_MILLIS};
 use crate::cluster::corrupt_members::client;
@@ -361,7 +361,7 @@ async fn until_recorded(
     sent: Option<&[u8]>,
 ) -> anyhow::Result<(AuditSubject, CallRefusal)> {
     let digest = sent.map(|bytes| Sha256::new(sha256(bytes)));
-    let started = Instant::now();
+    let wait = Wait::at_most(PATIENCE);
     loop {
         let found = cluster.events(node).await?.into_iter().filter_map(|event| match event {
             AuditEvent::CallRefused { peer: by, call, subject, request, refusal }
@@ -375,9 +375,8 @@ async fn until_recorded(
         match found.pop() {
             Some(entry) if found.is_empty() => return Ok(entry),
             Some(last) => bail!("{called} of {peer} is recorded more than once: {found:?}, {last:?}"),
-            None => ensure!(started.elapsed() < PATIENCE, "{called} of {peer} is not recorded"),
+            None => wait.pause().await.with_context(|| format!("{called} of {peer} is not recorded"))?,
         }
-        tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
+use warifu_testkit::Wait;
 
 use super::{Injection, NOT_DONE};
 use crate::torment::cluster::Cluster;
@@ -95,15 +96,14 @@ fn never_led(why: &str) -> String {
 
 /// The leader as `node` sees it, once it is another than the `last`.
 async fn next_leader(cluster: &Cluster, node: NodeId, last: Option<NodeId>) -> Option<NodeId> {
-    let end = Instant::now() + ELECTION_DEADLINE;
-    while Instant::now() < end {
+    let wait = Wait::at_most(ELECTION_DEADLINE).every(POLL);
+    loop {
         let seen = cluster.status(node).await.and_then(|status| status.leader);
         if seen.is_some() && seen != last {
             return seen;
         }
-        sleep(POLL).await;
+        wait.pause().await.ok()?;
     }
-    None
 }
 
 /// An environment with a clock that is off by so many milliseconds; what is preloaded already stays.

@@ -15,6 +15,7 @@ use warifu_client::clock::now;
 use warifu_client::terminal::Prepared;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
+use warifu_testkit::Wait;
 use warifu_trial::cluster::LocalCluster;
 
 use super::Injection;
@@ -70,17 +71,13 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
 /// Starts a coordinator that does not run; how long it took to answer.
 async fn until_back(cluster: &mut Cluster, place: usize) -> anyhow::Result<Duration> {
     cluster.local().start_coordinator(place)?;
-    let (started, client) =
-        (Instant::now(), cluster.local().client_of(place, LocalCluster::CLIENT_OPERATIONS, LOOK_DEADLINE)?);
+    let wait = Wait::at_most(BACK_DEADLINE).every(POLL);
+    let client = cluster.local().client_of(place, LocalCluster::CLIENT_OPERATIONS, LOOK_DEADLINE)?;
     while client.status().await.is_err() {
         let number = place + 1;
-        ensure!(
-            started.elapsed() < BACK_DEADLINE,
-            "coordinator {number} does not respond {BACK_DEADLINE:?} after its start"
-        );
-        sleep(POLL).await;
+        wait.pause().await.with_context(|| format!("coordinator {number} does not respond after its start"))?;
     }
-    Ok(started.elapsed())
+    Ok(wait.elapsed())
 }
 
 /// Kills a coordinator in the middle of a call and has the other one sign what was asked: how many documents were on

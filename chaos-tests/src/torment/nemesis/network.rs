@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
+use warifu_testkit::Wait;
 use warifu_testkit::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
 
 use super::{Injection, named};
@@ -39,7 +40,7 @@ pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result
     for reached in [leader, one, other] {
         cluster.mesh.link_faults().set_both(Party::Node(middle), Party::Node(reached), Faults::CLEAR);
     }
-    let since = Instant::now();
+    let wait = Wait::at_most(LEADER_DEADLINE).every(POLL);
     loop {
         let mut shown = Vec::new();
         for node in cluster.taken.free() {
@@ -50,14 +51,12 @@ pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result
         if shown == [middle] {
             break;
         }
-        ensure!(
-            since.elapsed() < LEADER_DEADLINE,
-            "node {middle} should lead instead of node {leader}, but these nodes report that they lead: {shown:?}"
-        );
-        sleep(POLL).await;
+        wait.pause().await.with_context(|| {
+            format!("node {middle} should lead instead of node {leader}, but these nodes claim to: {shown:?}")
+        })?;
     }
     let note =
-        format!("leader {leader} reached node {middle} only, which led after {:.1} s", since.elapsed().as_secs_f64());
+        format!("leader {leader} reached node {middle} only, which led after {:.1} s", wait.elapsed().as_secs_f64());
     over(cluster, note).await
 }
 

@@ -32,7 +32,7 @@ use warifu_agent::{FolderConfig, HolderConfig};
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, http};
+use warifu_testkit::{Wait, ensure_contains, ensure_eq, ensure_lacks, http};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::{READY, Running, patient};
@@ -237,15 +237,8 @@ pub(super) fn configure(
     Ok(path)
 }
 
-fn wait_for<T>(what: &str, look: impl Fn() -> Option<T>) -> anyhow::Result<T> {
-    let end = Instant::now() + READY;
-    loop {
-        if let Some(found) = look() {
-            return Ok(found);
-        }
-        ensure!(Instant::now() < end, "{what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> anyhow::Result<T> {
+    Wait::at_most(READY).block_until(what, &mut look)
 }
 
 /// Returns true if a request for an RSA key may be too old by now, so that a new one takes its place.

@@ -6,6 +6,7 @@ use anyhow::{Context as _, ensure};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, OrderCommand};
+use warifu_testkit::Wait;
 use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::{READY, Running};
@@ -67,16 +68,15 @@ async fn a_leader_that_keeps_a_stop_out_of_the_log_is_replaced_and_the_stop_is_l
     let client = run.cluster.client(LocalCluster::CLIENT_CA, CALL)?;
     elect(&mut run, censor).await?;
 
-    let started = Instant::now();
+    let wait = Wait::at_most(LOGGED).every(POLL);
     // Whatever the answer is, every node holds the key from here on.
     let answer = run.cluster.order(OrderCommand::Suspend { credential }, None).await;
     while client.credential(credential).await?.state != CredentialState::Suspended {
-        ensure!(started.elapsed() < LOGGED, "the stop is not logged; the order's answer was {answer:?}");
-        tokio::time::sleep(POLL).await;
+        wait.pause().await.with_context(|| format!("the stop is not logged; the order's answer was {answer:?}"))?;
     }
     let leads = leader(&run.cluster, NodeId::new(2).context("a node id")?).await;
     ensure!(leads != Some(censor), "the censor leads still, and has logged the stop");
-    print_duration(started.elapsed());
+    print_duration(wait.elapsed());
     Ok(())
 }
 

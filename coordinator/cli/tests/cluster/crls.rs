@@ -2,12 +2,13 @@
 
 use std::process::{Child, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
+use warifu_testkit::Wait;
 
 use crate::cluster::commands::{Desk, Ended};
 
@@ -99,11 +100,10 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     warifu_testkit::must_signal("HUP", watcher.0.id());
     for number in [4_u64, 5] {
         *published.lock() = Some(list(number)?);
-        let started = Instant::now();
+        let wait = Wait::at_most(PATIENCE).every(Duration::from_millis(500));
         while !has(&number.to_string())? {
-            ensure!(started.elapsed() < PATIENCE, "number {number} is not brought in");
             ensure!(watcher.0.try_wait()?.is_none(), "the watcher has ended");
-            tokio::time::sleep(Duration::from_millis(500)).await;
+            wait.pause().await.with_context(|| format!("number {number} is not brought in"))?;
         }
     }
     drop(watcher);

@@ -1,11 +1,11 @@
 //! Officers and sites who never meet and carry no file: every order goes through the inbox.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use warifu_protocol::NodeId;
-use warifu_testkit::{ensure_eq, eventually, node, until};
+use warifu_testkit::{Wait, ensure_eq, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
@@ -47,14 +47,13 @@ impl Desk<'_> {
 
     /// Waits until the order is in this state, and returns it.
     fn reaches(&self, reference: &str, state: &str) -> anyhow::Result<Value> {
-        let until = Instant::now() + READY;
+        let wait = Wait::at_most(READY).every(Duration::from_millis(100));
         loop {
             let order = self.json(&["officer", "inbox", "show", reference])?["orders"][0].take();
             if is_in(&order, state) {
                 return Ok(order);
             }
-            ensure!(Instant::now() < until, "not {state}: {order}");
-            std::thread::sleep(Duration::from_millis(100));
+            wait.block().with_context(|| format!("not {state}: {order}"))?;
         }
     }
 

@@ -1,13 +1,13 @@
 //! `warifu status`, the coordinator's health endpoints and its metrics while a CRL goes stale and nodes fail.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
-use warifu_testkit::{ensure_eq, http, until, until_some};
+use warifu_testkit::{Wait, ensure_eq, http, until, until_some};
 
 use crate::cluster::commands::{Desk, until_all_applied};
 use crate::cluster::{Running, running};
@@ -29,7 +29,8 @@ pub(super) async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
 /// Waits until command, page and metrics all say whether documents are signed, and the command gives all `reasons`.
 /// The verdict can come first: a signing call to a dead node fails before its next status probe does.
 async fn until_all_say(run: &Running, possible: bool, reasons: &[&str]) -> anyhow::Result<()> {
-    let (desk, started) = (Desk { run }, Instant::now());
+    let desk = Desk { run };
+    let wait = Wait::at_most(TOLD).every(Duration::from_millis(200));
     let (exit, verdict, status) = if possible {
         (0, "signing is possible", "200 OK")
     } else {
@@ -45,14 +46,12 @@ async fn until_all_say(run: &Running, possible: bool, reasons: &[&str]) -> anyho
         if is_told && ready.contains(status) && metrics.contains(&metric) {
             return Ok(());
         }
-        ensure!(
-            started.elapsed() < TOLD,
-            "possible: {possible} with {reasons:?}, but exit {:?}: {}{}\n{ready}",
-            told.code,
-            told.out,
-            told.err
-        );
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        wait.pause().await.with_context(|| {
+            format!(
+                "possible: {possible} with {reasons:?}, but exit {:?}: {}{}\n{ready}",
+                told.code, told.out, told.err
+            )
+        })?;
     }
 }
 
