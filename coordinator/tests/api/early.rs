@@ -5,10 +5,11 @@ use std::time::Duration;
 use warifu_api::limits::BODY_BYTES_MAX;
 use warifu_api::paths;
 use warifu_coordinator::limits::BODIES_PER_CLIENT_MAX;
+use warifu_testkit::http;
 
 use super::support::{Caller, Fixture, must_fixture_with, must_signing_fixture};
 
-const JSON: &str = "content-type: application/json\r\n";
+const JSON: &[&str] = &["content-type: application/json"];
 /// Long enough for five handshakes on a busy machine.
 const HEAD_DEADLINE: Duration = Duration::from_secs(3);
 
@@ -16,8 +17,8 @@ async fn must_impatient_fixture(extra: &str) -> Fixture {
     must_fixture_with(1, extra, |config| config.limits.head_deadline = HEAD_DEADLINE).await
 }
 
-fn head(method: &str, path: &str, more: &str, length: usize) -> String {
-    format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n{more}content-length: {length}\r\n\r\n")
+fn head(method: &str, path: &str, more: &[&str], length: usize) -> String {
+    http::request_head(&format!("{method} {path}"), &[&["host: localhost"], more].concat(), length)
 }
 
 /// Sends so many requests on one connection after the other is answered; a connection that the coordinator says it
@@ -49,13 +50,13 @@ async fn every_early_answer_arrives_whatever_the_caller_still_sends() {
     let table = [
         ("watch", "POST", paths::SIGN, JSON, large, 403),
         ("watch", "POST", paths::SIGN, JSON, small, 403),
-        ("clinic", "POST", paths::SIGN, "content-type: text/xml\r\n", large, 415),
+        ("clinic", "POST", paths::SIGN, &["content-type: text/xml"], large, 415),
         ("clinic", "POST", paths::SIGN, JSON, BODY_BYTES_MAX + 1, 413),
         ("clinic", "POST", "/v1/nothing", JSON, large, 404),
         ("clinic", "PUT", paths::SIGN, JSON, large, 405),
         ("clinic", "GET", session.as_str(), JSON, large, 404),
-        ("clinic", "POST", paths::SIGN, "warifu-api-version: new\r\ncontent-type: application/json\r\n", large, 400),
-        ("authority", "POST", "/v1/crls/xyz", "content-type: application/octet-stream\r\n", large, 400),
+        ("clinic", "POST", paths::SIGN, &["warifu-api-version: new", "content-type: application/json"], large, 400),
+        ("authority", "POST", "/v1/crls/xyz", &["content-type: application/octet-stream"], large, 400),
     ];
     for (client, method, path, more, length, status) in table {
         let request = [head(method, path, more, length).as_bytes(), &vec![b' '; length]].concat();
@@ -85,7 +86,7 @@ async fn callers_over_their_rate_are_told_so_while_they_send() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_caller_that_waits_for_the_word_to_go_on_gets_its_answer_instead_and_may_send_all_the_same() {
     let fixture = must_signing_fixture("").await;
-    let expecting = format!("{JSON}expect: 100-continue\r\n");
+    let expecting = [JSON, &["expect: 100-continue"]].concat();
     for client in ["watch", "clinic"] {
         let mut connection = fixture.caller(client).connect().await.unwrap();
         connection.send(head("POST", paths::SIGN, &expecting, 2).as_bytes()).await.unwrap();
@@ -127,7 +128,7 @@ async fn what_no_handler_serves_gets_a_problem_document_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() {
     let fixture = must_impatient_fixture("limits = { connections = 4 }").await;
-    let request = head("GET", paths::STATUS, "", 0);
+    let request = head("GET", paths::STATUS, &[], 0);
     let mut kept = Vec::new();
     for _ in 0..4 {
         let mut connection = fixture.caller("watch").connect().await.unwrap();
@@ -152,7 +153,7 @@ async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() 
 async fn a_connection_that_was_idle_takes_the_next_request() {
     let fixture = must_impatient_fixture("").await;
     let mut connection = fixture.caller("watch").connect().await.unwrap();
-    let request = head("GET", paths::STATUS, "", 0);
+    let request = head("GET", paths::STATUS, &[], 0);
     connection.send(request.as_bytes()).await.unwrap();
     assert_eq!(connection.answer().await.unwrap().status, 200);
     // Longer than the head of a first request may take.

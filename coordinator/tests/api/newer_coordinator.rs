@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use warifu_api::{
@@ -16,6 +16,7 @@ use warifu_api::{
 };
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, OrderId, SessionId, StopId};
+use warifu_testkit::http::{self, Message};
 
 use super::support::{Side, bodies, example, must_client};
 
@@ -67,36 +68,19 @@ async fn answer_all(
         let (tls, answers) = (tls.clone(), Arc::clone(&answers));
         tokio::spawn(async move {
             let mut stream = BufReader::new(tls.accept(stream).await.expect("a handshake"));
-            loop {
-                let (mut head, mut length) = (Vec::new(), 0);
-                loop {
-                    let mut line = String::new();
-                    if stream.read_line(&mut line).await.unwrap_or(0) == 0 {
-                        return;
-                    }
-                    if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
-                        length = value.trim().parse().expect("a length");
-                    }
-                    if line.trim().is_empty() {
-                        break;
-                    }
-                    head.push(line);
-                }
-                stream.read_exact(&mut vec![0; length]).await.expect("a body");
-                let version = format!("{API_VERSION_HEADER}: {}", INTERFACE_VERSION.number());
-                assert!(
-                    head.iter().any(|line| line.trim().eq_ignore_ascii_case(&version)),
-                    "the client asks for the newest version: {head:?}"
+            while let Ok(request) = Message::receive(&mut stream).await {
+                let version = INTERFACE_VERSION.number().to_string();
+                assert_eq!(
+                    request.header(API_VERSION_HEADER),
+                    Some(version.as_str()),
+                    "the client asks for the newest version"
                 );
-                let (method, path) = head[0].split_once(' ').expect("a request line");
-                let path = path.split([' ', '?']).next().expect("a path");
+                let method = request.method();
+                let path = request.target().split('?').next().expect("a path");
                 let found = answers.iter().find(|((of, template), _)| of == method && fits(template, path));
                 let (_, body) = found.unwrap_or_else(|| panic!("nothing is answered to {method} {path}"));
-                let answer = format!(
-                    "HTTP/1.1 {status} Said\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
-                    body.len()
-                );
-                stream.write_all(answer.as_bytes()).await.expect("written");
+                let answer = http::response(status, &["content-type: application/json"], body.as_bytes());
+                stream.write_all(&answer).await.expect("written");
                 stream.flush().await.expect("written");
             }
         });

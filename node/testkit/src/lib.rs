@@ -8,7 +8,7 @@
 //! | a registry with holders, cards and sessions | [`World`] |
 //! | a token over PKCS#11 | [`with_softhsm`] |
 //! | an HTTPS server with scripted answers | [`MockTls`] |
-//! | to send an HTTP request | [`http`] |
+//! | to send or answer an HTTP request | [`http`] |
 //! | a UDP link that is slow, lossy or cut | [`proxy`] |
 //! | a disk that fails, or forgets what was not fsynced | [`disk`] |
 //! | an RSA key | [`trial_key`], [`trial_key_pair`] |

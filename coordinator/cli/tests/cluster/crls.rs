@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use warifu_testkit::Wait;
+use warifu_testkit::http::{self, Message};
 
 use crate::cluster::commands::{Desk, Ended};
 
@@ -22,11 +23,9 @@ async fn publish(list: Arc<Mutex<Option<Vec<u8>>>>) -> anyhow::Result<String> {
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             let body = list.lock().clone();
-            let _ = stream.read(&mut [0; 4096]).await;
-            let status = if body.is_some() { "200 OK" } else { "503 Service Unavailable" };
-            let body = body.unwrap_or_default();
-            let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", body.len());
-            let _ = stream.write_all(&[head.as_bytes(), &body].concat()).await;
+            let _ = Message::receive(&mut stream).await;
+            let status = if body.is_some() { 200 } else { 503 };
+            let _ = stream.write_all(&http::response(status, &["connection: close"], &body.unwrap_or_default())).await;
         }
     });
     Ok(address)

@@ -1,4 +1,4 @@
-//! HTTP/1.1 by hand, for what a well-behaved client cannot send.
+//! A TLS client for what a well-behaved client cannot send.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use warifu_api::Problem;
+use warifu_testkit::http::{self, Message};
 
 /// Connects with a certificate, or without one.
 #[derive(Clone)]
@@ -29,6 +30,10 @@ pub struct Answer {
 }
 
 impl Answer {
+    fn of(message: Message) -> io::Result<Self> {
+        Ok(Self { status: message.status()?, head: message.head, body: message.body })
+    }
+
     pub fn must_problem(&self) -> Problem {
         let problem: Problem =
             serde_json::from_slice(&self.body).unwrap_or_else(|_| panic!("no problem document: {self:?}"));
@@ -68,27 +73,22 @@ impl Caller {
 
     pub async fn call(&self, method: &str, path: &str, content_type: Option<&str>, body: &[u8]) -> io::Result<Answer> {
         let Connection(mut stream) = self.connect().await?;
-        let content_type = content_type.map(|media| format!("content-type: {media}\r\n")).unwrap_or_default();
-        let length = body.len();
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{content_type}content-length: {length}\r\n\r\n"
-        );
+        let content_type = content_type.map(|media| format!("content-type: {media}"));
+        let mut headers = vec!["host: localhost", "connection: close"];
+        headers.extend(content_type.as_deref());
+        let head = http::request_head(&format!("{method} {path}"), &headers, body.len());
         stream.write_all(head.as_bytes()).await?;
         stream.write_all(body).await?;
         stream.flush().await?;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).await?;
-        let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n");
-        let end = end.ok_or_else(|| io::Error::other("no answer"))?;
-        let head = String::from_utf8_lossy(&answer[..end]).into_owned();
-        let status = status_of(&head)?;
-        Ok(Answer { status, head, body: answer[end + 4..].to_vec() })
+        Answer::of(Message::parse(&answer)?)
     }
 
     /// A call without a body and with one more header.
     pub async fn get_with(&self, path: &str, header: &str) -> Answer {
         let mut connection = self.connect().await.expect("a connection");
-        let head = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{header}\r\n\r\n");
+        let head = http::request_head(&format!("GET {path}"), &["host: localhost", header], 0);
         connection.send(head.as_bytes()).await.expect("sent");
         connection.answer().await.expect("an answer")
     }
@@ -102,10 +102,6 @@ impl Caller {
     }
 }
 
-fn status_of(head: &str) -> io::Result<u16> {
-    head.split(' ').nth(1).and_then(|status| status.parse().ok()).ok_or_else(|| io::Error::other("no status"))
-}
-
 /// A connection that is kept for further requests.
 pub struct Connection(TlsStream<TcpStream>);
 
@@ -117,16 +113,6 @@ impl Connection {
 
     /// The next answer, of which the head says how long its body is.
     pub async fn answer(&mut self) -> io::Result<Answer> {
-        let mut answer = Vec::new();
-        while !answer.ends_with(b"\r\n\r\n") {
-            answer.push(self.0.read_u8().await?);
-        }
-        let head = String::from_utf8_lossy(&answer).trim_end().to_ascii_lowercase();
-        let status = status_of(&head)?;
-        let length =
-            head.lines().find_map(|line| line.strip_prefix("content-length: ")).and_then(|length| length.parse().ok());
-        let mut body = vec![0; length.unwrap_or(0)];
-        self.0.read_exact(&mut body).await?;
-        Ok(Answer { status, head, body })
+        Answer::of(Message::receive(&mut self.0).await?)
     }
 }

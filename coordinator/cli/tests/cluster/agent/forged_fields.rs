@@ -66,12 +66,11 @@ fn serve(hospital: &Hospital, offered: Arc<Mutex<Statement>>) -> anyhow::Result<
     std::thread::spawn(move || -> anyhow::Result<()> {
         loop {
             let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&tls))?, listener.accept()?.0);
-            // The request is one flat JSON object.
-            BufReader::new(&mut stream).skip_until(b'}')?;
+            http::Message::read(&mut stream)?;
             let statement = offered.lock().expect("no panic").clone();
             let fields = json!({ "signer": { "credential": statement.credential }, "statement": statement, "application": "ehr" });
             let body = json!({ "Ok": { "sign": fields } }).to_string();
-            write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len())?;
+            stream.write_all(&http::response(200, &[], body.as_bytes()))?;
         }
     });
     Ok(())

@@ -171,7 +171,7 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     wait_for("the hour", || agent.page("/login?holder=dr-1&lang=en").ok().filter(asks_for_an_hour))?;
     agent.must_log_in(pin)?;
     for wait in waits {
-        ensure!(std::io::read_to_string(wait)?.starts_with("HTTP/1.1 200"));
+        ensure_eq!(http::Response::read(wait)?.status, 200);
     }
     let (_, session) = agent.call("GET", "/v1/sessions/dr-1", &Value::Null)?;
     ensure!(session["not_after"].as_u64().context("an end")? <= warifu_client::clock::now().0 + 3_600_000, "{session}");
@@ -215,8 +215,8 @@ fn odd_calls_get_one_readable_answer(agent: &Agent) -> anyhow::Result<()> {
     };
     let many = json!({ "documents": vec![json!({ "holder": "dr-1" }); 1000] }).to_string();
     for body in [many, " ".repeat(64 * 1024 * 1024)] {
-        let output = answer("POST /v1/sign-batch", &agent.bearer(), &body)?;
-        ensure!(output.starts_with("HTTP/1.1 413") && output.matches("too-large").count() == 1, "{output}");
+        let output = http::Response::read(agent.begin("POST /v1/sign-batch", &agent.bearer(), &body)?)?;
+        ensure!(output.status == 413 && output.text().matches("too-large").count() == 1, "{output:?}");
     }
     let batch = json!({ "documents": [document("dr-1", "外来-1"), document("dr-1", "good")] });
     let (_, output) = agent.call("POST", "/v1/sign-batch", &batch)?;
@@ -264,8 +264,8 @@ async fn a_logout_needs_no_network(agent: &mut Agent, link: &Link, run: &Running
     wait_for("the request has its number", || agent.next_number("dr-1").ok().filter(|next| *next > number))?;
     // On a page whose form the agent has forgotten.
     let form = format!("origin: http://{}\r\ncontent-type: application/x-www-form-urlencoded\r\n", agent.address);
-    let output = std::io::read_to_string(agent.begin("POST /logout", &form, "holder=dr-1&form=0123")?)?;
-    ensure!(output.starts_with("HTTP/1.1 303"), "{output}");
+    let output = http::Response::read(agent.begin("POST /logout", &form, "holder=dr-1&form=0123")?)?;
+    ensure!(output.status == 303, "{output:?}");
     ensure_contains!(std::io::read_to_string(under_way)?, "login-needed");
     ensure_eq!(fs::read_dir(sessions)?.count(), 0, "the key is gone");
     agent.kill_and_start()?;

@@ -1,17 +1,20 @@
 //! An HTTPS relay on loopback that stands for a trial coordinator or registrar, with that daemon's own certificate.
 
-use std::io::{BufRead, BufReader, Read as _, Write as _};
+use std::io::{BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use parking_lot::Mutex;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 use serde_json::Value;
+use warifu_testkit::http::{self, Message};
 use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
+
+const JSON: &str = "content-type: application/json";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
@@ -139,7 +142,7 @@ impl Relay {
     /// Sends a request to the daemon as a released client does, which names no version.
     pub(crate) fn post(&self, path: &str, body: &Value) -> anyhow::Result<Answer> {
         let request = Request { method: "POST".to_owned(), path: path.to_owned(), body: body.to_string().into() };
-        self.shared.forward(&request, "host: localhost\r\ncontent-type: application/json\r\n")
+        self.shared.forward(&request, &["host: localhost", JSON])
     }
 
     /// Returns the exchanges since the last call.
@@ -165,60 +168,33 @@ impl Shared {
         stream.set_nodelay(true)?;
         let mut stream = BufReader::new(StreamOwned::new(ServerConnection::new(Arc::clone(&self.server))?, stream));
         loop {
-            let Message { words: [method, path], headers, body } = Message::read(&mut stream)?;
-            let (request, behaviour) = (Request { method, path, body }, Arc::clone(&self.behaviour.lock()));
+            let message = Message::read(&mut stream)?;
+            // A behaviour may forward another body.
+            let is_kept = |line: &&str| !line.to_ascii_lowercase().starts_with("content-length:");
+            let headers = Vec::from_iter(message.header_lines().filter(is_kept));
+            let request = Request {
+                method: message.method().to_owned(),
+                path: message.target().to_owned(),
+                body: message.body.clone(),
+            };
+            let behaviour = Arc::clone(&self.behaviour.lock());
             let answer = behaviour(&request, &|request| self.forward(request, &headers).ok());
             self.exchanges.lock().push(Exchange { request, answer: answer.clone() });
             let Some(Answer { status, body }) = answer else { return Ok(()) };
-            let body = body.to_string();
-            let head =
-                format!("HTTP/1.1 {status} \r\ncontent-type: application/json\r\ncontent-length: {}", body.len());
-            stream.get_mut().write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
+            stream.get_mut().write_all(&http::response(status, &[JSON], body.to_string().as_bytes()))?;
             stream.get_mut().flush()?;
         }
     }
 
-    fn forward(&self, Request { method, path, body }: &Request, headers: &str) -> anyhow::Result<Answer> {
+    fn forward(&self, Request { method, path, body }: &Request, headers: &[&str]) -> anyhow::Result<Answer> {
         let socket = TcpStream::connect(self.daemon)?;
         socket.set_nodelay(true)?;
         let mut stream =
             StreamOwned::new(ClientConnection::new(Arc::clone(&self.client), self.daemon.ip().into())?, socket);
-        let head = format!("{method} {path} HTTP/1.1\r\n{headers}content-length: {}\r\n\r\n", body.len());
+        let head = http::request_head(&format!("{method} {path}"), headers, body.len());
         stream.write_all(&[head.as_bytes(), body].concat())?;
         stream.flush()?;
-        let Message { words: [_, status], body, .. } = Message::read(&mut BufReader::new(stream))?;
-        Ok(Answer { status: status.parse()?, body: serde_json::from_slice(&body)? })
-    }
-}
-
-/// A request or response of HTTP/1.1. Neither the client nor the daemons send chunks.
-struct Message {
-    /// The first two words.
-    words: [String; 2],
-    /// All header lines but the length.
-    headers: String,
-    body: Vec<u8>,
-}
-
-impl Message {
-    fn read(stream: &mut impl BufRead) -> anyhow::Result<Self> {
-        let mut line = || {
-            let mut line = String::new();
-            ensure!(stream.read_line(&mut line)? > 0, "the connection is closed");
-            Ok(line)
-        };
-        let (first, mut headers, mut length) = (line()?, String::new(), 0);
-        loop {
-            let line = line()?;
-            match line.split_once(':') {
-                Some((name, value)) if name.eq_ignore_ascii_case("content-length") => length = value.trim().parse()?,
-                Some(_) => headers.push_str(&line),
-                None => break,
-            }
-        }
-        let mut body = Vec::new();
-        stream.take(length).read_to_end(&mut body)?;
-        let words = [0, 1].map(|place| first.split(' ').nth(place).unwrap_or_default().to_owned());
-        Ok(Self { words, headers, body })
+        let response = Message::read(&mut BufReader::new(stream))?;
+        Ok(Answer { status: response.status()?, body: serde_json::from_slice(&response.body)? })
     }
 }

@@ -191,9 +191,10 @@ const FILE_BYTES_MAX: usize = 2 * CRL_BYTES_MAX as usize;
 #[cfg(test)]
 mod tests {
     use crate::files::crls::PEM_LABEL;
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::io::AsyncWriteExt as _;
     use tokio::net::TcpListener;
     use warifu_protocol::AnchorKind;
+    use warifu_testkit::http::{self, Message};
     use warifu_testkit::{Ca, NOW};
 
     use super::*;
@@ -204,16 +205,14 @@ mod tests {
         let address = listener.local_addr().expect("an address");
         tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.expect("a caller");
-            let mut request = [0; 1024];
-            let _ = stream.read(&mut request).await;
+            let _ = Message::receive(&mut stream).await;
             let _ = stream.write_all(&answer).await;
         });
         format!("http://{address}/list.crl")
     }
 
-    fn response(status: &str, body: &[u8]) -> Vec<u8> {
-        let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", body.len());
-        [head.as_bytes(), body].concat()
+    fn response(status: u16, body: &[u8]) -> Vec<u8> {
+        http::response(status, &["connection: close"], body)
     }
 
     async fn fetch_crls(source: &str) -> Result<Vec<FetchedCrl>, FetchError> {
@@ -227,16 +226,12 @@ mod tests {
         let web = Web::new(Some(proxy.parse().expect("a proxy")), &[]).expect("no file is read");
         let requests = tokio::spawn(async move {
             let mut requests = Vec::new();
-            for answer in [response("200 OK", &list()), response("403 Forbidden", b""), response("403 Forbidden", b"")]
-            {
+            for answer in [response(200, &list()), response(403, b""), response(403, b"")] {
                 let (mut stream, _) = listener.accept().await.expect("a caller");
-                while !requests.ends_with(b"\r\n\r\n") {
-                    requests.push(stream.read_u8().await.expect("a whole request"));
-                }
-                requests.push(b'|');
+                requests.push(Message::receive(&mut stream).await.expect("a whole request").head);
                 stream.write_all(&answer).await.expect("answers");
             }
-            String::from_utf8(requests).expect("text")
+            requests.join("|")
         });
         super::fetch_crls("http://ca.invalid/a.crl", &web).await.expect("a list");
         for source in ["http://ca.invalid/b.crl", "https://ca.invalid/c.crl"] {
@@ -253,7 +248,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_https_source_under_a_private_ca_needs_its_file() {
-        use std::io::{Read as _, Write as _};
+        use std::io::Write as _;
 
         use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -274,7 +269,7 @@ mod tests {
             for stream in listener.incoming().take(2).flatten() {
                 let connection = rustls::ServerConnection::new(config.clone()).expect("TLS");
                 let mut stream = rustls::StreamOwned::new(connection, stream);
-                let _ = stream.read(&mut [0; 1024]).and_then(|_| stream.write_all(&response("200 OK", &list())));
+                let _ = Message::read(&mut stream).and_then(|_| stream.write_all(&response(200, &list())));
             }
         });
         let error = fetch_crls(&source).await.err().expect("no public CA knows it");
@@ -294,9 +289,7 @@ mod tests {
         let path = directory.path().join("list.crl");
         std::fs::write(&path, &der).expect("writes");
         let file = format!(" \"{}\" ", path.to_str().expect("a path in Unicode"));
-        for source in
-            [must_serve(response("200 OK", &der)).await, must_serve(response("200 OK", text.as_bytes())).await, file]
-        {
+        for source in [must_serve(response(200, &der)).await, must_serve(response(200, text.as_bytes())).await, file] {
             let fetched = fetch_crls(&source).await.expect("a list");
             let [FetchedCrl { der: found, crl }] = &fetched[..] else { panic!("{} CRLs", fetched.len()) };
             assert_eq!((found, crl.number()), (&der, 7.into()), "{source}");
@@ -305,11 +298,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_crl_that_moved_is_found() {
-        let moved = |to: &str| {
-            format!("HTTP/1.1 301 Moved\r\nLocation: {to}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-                .into_bytes()
-        };
-        let there = must_serve(response("200 OK", &list())).await;
+        let moved = |to: &str| http::response(301, &[&format!("location: {to}"), "connection: close"], b"");
+        let there = must_serve(response(200, &list())).await;
         let between = must_serve(moved(&there)).await;
         assert_eq!(fetch_crls(&must_serve(moved(&between)).await).await.expect("a list")[0].crl.number(), 7.into());
 
@@ -318,7 +308,7 @@ mod tests {
         let answer = moved("/list.crl");
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = circle.accept().await {
-                let _ = stream.read(&mut [0; 1024]).await;
+                let _ = Message::receive(&mut stream).await;
                 let _ = stream.write_all(&answer).await;
             }
         });
@@ -341,27 +331,23 @@ mod tests {
     #[tokio::test]
     async fn whatever_is_no_crl_is_refused_with_its_reason() {
         type Refused = fn(&FetchError) -> bool;
-        let mut cut = response("200 OK", &list());
+        let mut cut = response(200, &list());
         cut.truncate(cut.len() - 9);
         let cases: [(String, Refused); 8] = [
             ("LDAP://ca.example/cn=list".to_owned(), |error| error.to_string().contains("LDAP is not supported")),
             ("ftp://ca.example/list.crl".to_owned(), |error| matches!(error, FetchError::Address { .. })),
             ("http://".to_owned(), |error| matches!(error, FetchError::Address { .. })),
             ("/nowhere/list.crl".to_owned(), |error| matches!(error, FetchError::File(_))),
-            (must_serve(response("404 Not Found", b"")).await, |error| {
-                matches!(error, FetchError::Status { status: 404, .. })
-            }),
-            (must_serve(response("302 Found", b"")).await, |error| {
-                matches!(error, FetchError::Status { status: 302, .. })
-            }),
-            (must_serve(response("200 OK", b"<html>")).await, |error| error.to_string().contains("it is a web page")),
+            (must_serve(response(404, b"")).await, |error| matches!(error, FetchError::Status { status: 404, .. })),
+            (must_serve(response(302, b"")).await, |error| matches!(error, FetchError::Status { status: 302, .. })),
+            (must_serve(response(200, b"<html>")).await, |error| error.to_string().contains("it is a web page")),
             (must_serve(cut).await, |error| matches!(error, FetchError::Unreachable { .. })),
         ];
         for (source, expected) in cases {
             let Err(error) = fetch_crls(&source).await else { panic!("{source} was taken") };
             assert!(expected(&error), "{source}: {error}");
         }
-        let large = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", FILE_BYTES_MAX + 1);
+        let large = http::response_head(200, &[], FILE_BYTES_MAX + 1);
         let source = must_serve(large.into_bytes()).await;
         assert!(matches!(fetch_crls(&source).await, Err(FetchError::Unreachable { .. })), "too large");
     }
