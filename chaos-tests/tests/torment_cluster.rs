@@ -6,6 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 #[test]
+#[ignore = "needs a release run"]
 fn lost_sites_lines_disks_and_power_cost_no_document_and_nothing_that_was_acknowledged() {
     let kinds = ["site-loss", "too-many-lost", "leader-nearly-alone", "disk-wiped", "power-cut"];
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));

@@ -113,14 +113,14 @@ fn the_released_commands_work_with_todays_sites_and_coordinator() {
 }
 
 #[test]
-#[ignore = "needs WARIFU_RELEASED"]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
 fn sites_and_coordinators_of_the_first_release_work_beside_todays() {
     must_open(FIRST, &Released { sites: &[2, 3], coordinator: true, client: false });
     must_open(FIRST, &Released { sites: &[2, 3], coordinator: false, client: true });
 }
 
 #[test]
-#[ignore = "needs WARIFU_RELEASED"]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
 fn sites_and_coordinators_of_the_second_release_work_beside_todays() {
     must_open(SECOND, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
     must_open(SECOND, &Released { sites: &[4, 5], coordinator: false, client: false });
@@ -130,7 +130,7 @@ fn sites_and_coordinators_of_the_second_release_work_beside_todays() {
 
 /// The script ends by signing with sites 1 to 3 alone, so those have both releases wherever the sites do.
 #[test]
-#[ignore = "needs WARIFU_RELEASED"]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
 fn sites_and_coordinators_of_the_third_release_work_beside_todays() {
     must_open(THIRD, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
     must_open(THIRD, &Released { sites: &[2, 4], coordinator: false, client: true });

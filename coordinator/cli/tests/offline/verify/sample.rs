@@ -57,7 +57,7 @@ fn the_rsa_sample_chains_to_its_signing_ca_and_over_it_to_the_root() {
 }
 
 #[test]
-#[ignore = "needs WARIFU_SAMPLES"]
+#[ignore = "needs WARIFU_SAMPLES and a release run"]
 fn the_rsa_sample_is_refused_after_a_change_to_any_signed_byte() {
     let xml = public_sample("prescription-004-signed-rsa.xml");
     for name in ["PrescriptionDocument", "xs:KeyInfo", "xa:SignedProperties", "xs:SignedInfo", "xs:SignatureValue"] {
