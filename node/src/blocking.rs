@@ -17,6 +17,11 @@ thread_local! {
 /// Does it on a thread that may wait, as [`tokio::task::spawn_blocking`] does. Stores are read in here, and on threads
 /// that are no runtime's.
 pub fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    run_boxed(Box::new(work))
+}
+
+/// Takes a box, so that Tokio's task is compiled once for each type of result and not for each caller.
+fn run_boxed<T: Send + 'static>(work: Box<dyn FnOnce() -> T + Send>) -> JoinHandle<T> {
     tokio::task::spawn_blocking(move || {
         // A thread that may wait now may run async code later.
         let _end = End(MAY_WAIT.replace(true));
