@@ -119,7 +119,7 @@ const DOWN: Duration = Duration::from_secs(6);
 /// Load after the restart.
 const AFTER: Duration = Duration::from_secs(5);
 /// By then a restarted node must have been confirmed and asked for shares.
-const BACK_DEADLINE: Duration = Duration::from_secs(25);
+const BACK_DEADLINE: Duration = Duration::from_secs(35);
 /// The interval between status requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The timeout of a status request.

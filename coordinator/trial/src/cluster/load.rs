@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
@@ -13,12 +14,19 @@ use warifu_protocol::{DocumentId, DocumentKind};
 
 use crate::cluster::{Call, LoadGenerator, LocalClusterError, OpenSession};
 
-/// An open-loop load: each document is sent at its scheduled time, whether or not the previous one is signed.
+/// An open-loop load: each document is sent at its scheduled time, unless too many are unanswered.
 #[derive(Debug)]
 pub struct Load(LoadGenerator<Outcome>);
 
-/// The number of sets of nodes that the coordinator tried for a document, or the error.
-type Outcome = Result<u32, String>;
+/// A signed document, or the error.
+type Outcome = Result<Signed, String>;
+
+#[derive(Debug)]
+struct Signed {
+    sent: Instant,
+    /// The number of sets of nodes that the coordinator tried.
+    sets: u32,
+}
 
 /// The statistics of a load.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
@@ -31,7 +39,7 @@ pub struct LoadSummary {
     pub failed: u64,
     /// Documents for which the coordinator had to try more than one set of nodes.
     pub retried: u64,
-    /// Documents that came and were signed while nodes were down.
+    /// Documents that were sent and signed while nodes were down.
     pub signed_during_outage: u64,
     /// Longest time between one success and the next, in milliseconds.
     pub longest_gap_millis: f64,
@@ -55,10 +63,15 @@ impl Load {
         let first_seq = session.file.take_seqs(RATE * SECONDS_MAX, now())?;
         let mut seqs = first_seq..first_seq + RATE * SECONDS_MAX;
         let session = Arc::new(session);
+        let places = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
         Ok(Self(LoadGenerator::open_loop(Duration::from_secs(1) / RATE, move || {
             let seq = seqs.next()?;
             let session = Arc::clone(&session);
-            Some(async move { sign(&session, seq).await.map_err(|error| chain(&error)) })
+            let places = Arc::clone(&places);
+            Some(async move {
+                let _place = places.acquire().await;
+                sign(&session, seq).await.map_err(|error| chain(&error))
+            })
         })))
     }
 
@@ -79,12 +92,13 @@ impl Load {
     }
 }
 
-async fn sign(session: &OpenSession, seq: u32) -> Result<u32, LocalClusterError> {
+async fn sign(session: &OpenSession, seq: u32) -> Result<Signed, LocalClusterError> {
+    let sent = Instant::now();
     let draft =
         Draft { reference: Some(document_id()), ..Draft::new(sample::new_prescription(), DocumentKind::Prescription) };
     let secret = &session.file.secret;
     let prepared = Prepared::of(draft, session.session(), seq, &secret.key, now())?;
-    Ok(prepared.sign(&session.client, &session.anchors).await?.attempts)
+    Ok(Signed { sent, sets: prepared.sign(&session.client, &session.anchors).await?.attempts })
 }
 
 /// A random UUID (version 4).
@@ -111,9 +125,9 @@ fn summarize(attempts: Vec<Call<Outcome>>, (from, until): (Instant, Instant)) ->
                 summary.failed += 1;
                 summary.first_failure.get_or_insert_with(|| reason.clone());
             }
-            Ok(sets) => {
+            Ok(Signed { sent, sets }) => {
                 summary.retried += u64::from(*sets > 1);
-                summary.signed_during_outage += u64::from(attempt.scheduled >= from && attempt.ended <= until);
+                summary.signed_during_outage += u64::from(*sent >= from && attempt.ended <= until);
                 successes.push(attempt.ended);
                 latencies.push(attempt.ended - attempt.scheduled);
             }
@@ -139,6 +153,9 @@ fn millis(duration: Option<Duration>) -> f64 {
 
 /// Documents a second.
 pub const RATE: u32 = 25;
+/// Further documents wait for their turn, which counts towards their latency. On a machine that cannot sign at [`RATE`],
+/// they would otherwise pile up at the coordinator and fail at its deadline.
+const IN_FLIGHT_MAX: usize = 8;
 /// Longest load in seconds: numbers of the session are reserved for so long.
 pub const SECONDS_MAX: u32 = 50;
 
@@ -156,7 +173,11 @@ mod tests {
     fn figures_follow_from_what_became_of_each_document() {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
-        let attempt = |scheduled, ended, outcome| Call { scheduled: at(scheduled), ended: at(ended), outcome };
+        let attempt = |scheduled, ended, sets: Result<u32, String>| Call {
+            scheduled: at(scheduled),
+            ended: at(ended),
+            outcome: sets.map(|sets| Signed { sent: at(scheduled), sets }),
+        };
         let attempts = vec![
             attempt(0, 10, Ok(1)),
             attempt(100, 115, Ok(1)),
