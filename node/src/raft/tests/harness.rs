@@ -476,10 +476,9 @@ impl Cluster {
     }
 
     pub(super) async fn eventually(&self, what: &str, mut holds: impl FnMut() -> bool) {
-        let start = Instant::now();
+        let wait = warifu_testkit::Wait::at_most(PATIENCE);
         while !holds() {
-            assert!(start.elapsed() < PATIENCE, "never: {what}; {:#?}", self.statuses().collect::<Vec<_>>());
-            sleep(Duration::from_millis(50)).await;
+            assert!(wait.pause().await.is_ok(), "never: {what}; {:#?}", self.statuses().collect::<Vec<_>>());
         }
     }
 }
