@@ -4,8 +4,8 @@
 may_install() {
     local answer=
     echo "This needs to install $1." >&2
-    [[ -n ${ASK_BEFORE_INSTALLING:-} && -z ${CI:-} ]] || return 0
-    [ ! -t 0 ] || read -rp "Go on? [y/N] " answer
+    [[ -n ${ASK_BEFORE_INSTALLING:-} && ${CI:-false} == @(false|0) ]] || return 0
+    [ ! -t 0 ] || read -rp "Go on? [y/N] " answer || echo >&2
     [[ ${answer,,} != @(y|yes) ]] || return 0
     echo "FAILED: nothing of that was installed; agree at a terminal or by CI=true, or run .ci/quick-tests, which needs none of it" >&2
     exit 2
@@ -24,8 +24,11 @@ install_missing() {
     fi
     [ "$(id -u)" = 0 ] || as_root=(sudo)
     may_install "Debian packages as root, which may start services: ${missing[*]}"
-    "${as_root[@]}" apt-get update -q
-    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"
+    "${as_root[@]}" apt-get update -q &&
+        "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}" &&
+        return
+    echo "FAILED: apt-get could not install ${missing[*]}; its error is above" >&2
+    return 1
 }
 
 TOOLS="${XDG_CACHE_HOME:-$HOME/.cache}/warifu-tools"
