@@ -16,6 +16,7 @@ pub(super) struct KeyProgress {
 impl KeyProgress {
     pub(super) fn start() -> Self {
         tell("The search for the doctor's RSA key takes about 8 batches of candidates, and sometimes over 20.");
+        tell("The last batch takes longest, because the nodes then test and finish the key.");
         Self { shown: Mutex::default() }
     }
 }

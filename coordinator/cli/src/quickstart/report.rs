@@ -115,12 +115,14 @@ fn text(report: &QuickstartReport) -> String {
             line(label, path.display().to_string());
         }
     }
+    // After `cargo run`, the program is not on the PATH.
+    let program = word(&PathBuf::from(std::env::args_os().next().unwrap_or_else(|| "warifu".into())));
     if let (Some(dispensing), Some(trust)) = (&report.dispensing, &report.trust) {
-        line("verify with", format!("warifu verify {} --trust {}", word(dispensing), word(trust)));
+        line("verify with", format!("{program} verify {} --trust {}", word(dispensing), word(trust)));
     }
     if let (Some(evidence), Some(document), Some(genesis)) = (&report.evidence, &report.prescription, &report.genesis) {
         let [evidence, document, genesis] = [evidence, document, genesis].map(|path| word(path));
-        line("", format!("warifu audit verify {evidence} --document {document} --genesis {genesis}"));
+        line("", format!("{program} audit verify {evidence} --document {document} --genesis {genesis}"));
     }
     if let Some(directory) = &report.directory {
         line("files", directory.display().to_string());
