@@ -1,10 +1,16 @@
 //! Links that deliver everything, but late.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::error::RPCError;
+use openraft::network::RPCOption;
+use openraft::raft::AppendEntriesRequest;
+use openraft::{RaftNetworkFactory as _, RaftNetworkV2 as _, Vote};
 use tokio::time::sleep;
 
 use super::harness::{Cluster, keep_leader};
+use crate::raft::network::Network;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_round_trip_longer_than_the_heartbeat_costs_no_leader_and_a_repeated_large_command_is_logged_once() {
@@ -38,4 +44,23 @@ async fn a_leader_that_reaches_everybody_slowly_hands_over() {
     }
     cluster.must_propose(slow, b"after").await;
     cluster.must_agree_and_have(&[b"after"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unanswered_heartbeat_does_not_hold_up_the_next() {
+    let cluster = Cluster::start(keep_leader).await;
+    let leader = cluster.leader().await;
+    let follower = cluster.follower_of(leader);
+    let status = cluster.status(leader);
+    let members = status.members.expect("a leader has members");
+    let client = cluster.nodes[&leader].client.clone();
+    let mut network = Network { me: leader, client, slow_appends: Arc::default(), renewal: Arc::default() };
+    let mut caller = network.new_heartbeat_client(follower.get().into(), &members.nodes[&follower]).await;
+
+    cluster.lines.delay(|_, _| Duration::from_secs(600));
+    let vote = Vote::new_committed(status.term, leader.get().into());
+    let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+    let interval = Duration::from_millis(10);
+    let outcome = caller.append_entries(heartbeat, RPCOption::new(interval)).await;
+    assert!(matches!(&outcome, Err(RPCError::Timeout(late)) if late.timeout == interval), "{outcome:?}");
 }
