@@ -2,6 +2,7 @@
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::{
     AuthenticatorKind, Binding, BoundCardApproval, Challenge, CredentialId, OrderCommand, Purpose, SessionOpening,
     Statement, UnixMillis,
@@ -89,10 +90,23 @@ impl World {
         }
         let is_known = record.authenticators.iter().any(|bound| bound.card == hash);
         if !is_known && !record.pending.iter().any(|pending| pending.authenticator.card == hash) {
+            if self.is_quiet && self.make_room_for_card(number, record) {
+                return false;
+            }
             let how = if record.ever_bound { How::WithNotice } else { How::First };
             self.bind(number, &card, how);
         }
         false
+    }
+
+    /// Unbinds the oldest card if lost and ended ones fill the credential. Returns true if it has ordered that.
+    fn make_room_for_card(&mut self, number: usize, record: &CredentialRecord) -> bool {
+        if record.authenticators.len() < AUTHENTICATORS_MAX {
+            return false;
+        }
+        let credential = self.workload.holders[number].credential;
+        self.order(Some(number), OrderCommand::UnbindAuthenticator { credential, card: record.authenticators[0].card });
+        true
     }
 
     /// What the terminal and the card say to open a session with a key of its own.
