@@ -63,16 +63,26 @@ impl Load {
         let first_seq = session.file.take_seqs(RATE * SECONDS_MAX, now())?;
         let mut seqs = first_seq..first_seq + RATE * SECONDS_MAX;
         let session = Arc::new(session);
-        let places = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
-        Ok(Self(LoadGenerator::open_loop(Duration::from_secs(1) / RATE, move || {
+        Ok(Self::of(move || {
             let seq = seqs.next()?;
             let session = Arc::clone(&session);
+            Some(async move { sign(&session, seq).await.map_err(|error| chain(&error)) })
+        }))
+    }
+
+    fn of<F>(mut next_document: impl FnMut() -> Option<F> + Send + 'static) -> Self
+    where
+        F: Future<Output = Outcome> + Send + 'static,
+    {
+        let places = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+        Self(LoadGenerator::open_loop(Duration::from_secs(1) / RATE, move || {
+            let document = next_document()?;
             let places = Arc::clone(&places);
             Some(async move {
                 let _place = places.acquire().await;
-                sign(&session, seq).await.map_err(|error| chain(&error))
+                document.await
             })
-        })))
+        }))
     }
 
     /// Counts the documents that were signed or have failed so far.
@@ -196,6 +206,30 @@ mod tests {
         assert_eq!((summary.latency_p50_millis, summary.latency_p99_millis), (20.0, 300.0));
         assert_eq!((summary.outage_seconds, summary.first_failure.as_deref()), (0.2, Some("refused")));
         assert_eq!(summarize(Vec::new(), (start, start)).attempted, 0);
+    }
+
+    #[tokio::test]
+    async fn further_documents_wait_while_too_many_are_unanswered() {
+        const DOCUMENTS: usize = 2 * IN_FLIGHT_MAX;
+        let answers = Arc::new(Semaphore::new(0));
+        let capacity = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+        let mut due = 0;
+        let load = Load::of(move || {
+            if due == DOCUMENTS {
+                answers.add_permits(DOCUMENTS);
+                return None;
+            }
+            due += 1;
+            let answers = Arc::clone(&answers);
+            let capacity = Arc::clone(&capacity);
+            Some(async move {
+                let _busy = capacity.try_acquire().map_err(|_| "overloaded".to_owned())?;
+                let _answer = answers.acquire().await;
+                Ok(Signed { sent: Instant::now(), sets: 1 })
+            })
+        });
+        let calls = load.0.join().await.expect("no panic");
+        assert_eq!(calls.iter().filter(|call| call.outcome.is_ok()).count(), DOCUMENTS);
     }
 
     #[test]
