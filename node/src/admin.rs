@@ -392,7 +392,9 @@ impl AdminService {
             },
             AdminRequest::Roster => {
                 let state = self.state.clone();
-                let read = move || anyhow::Ok(RosterFile { orders: state.view()?.roster_orders(0, usize::MAX)? });
+                let read = move || {
+                    anyhow::Ok(RosterFile { orders: state.view()?.roster_orders(0, usize::MAX)?, consents: Vec::new() })
+                };
                 look(move || read().map_or_else(refused, AdminReply::Roster)).await
             }
             AdminRequest::RosterPin => {

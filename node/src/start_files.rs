@@ -136,7 +136,7 @@ pub(crate) fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 
 fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<RosterChain> {
     let refused = || format!("the roster {} is refused", path.display());
-    let RosterFile { orders } = RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
+    let RosterFile { orders, .. } = RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
     let beside = ConsentsFile::beside(path);
     let ConsentsFile { consents } = if beside.exists() {
         serde_json::from_str(&read_bounded(&beside, "consents file")?)

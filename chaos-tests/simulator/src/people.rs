@@ -52,6 +52,7 @@ impl People {
         });
         let body = GenesisBody {
             name: "simulated".parse()?,
+            key_rules: None,
             threshold: Threshold(plan.threshold),
             liars: plan.liars,
             minority_threshold: plan.minority,

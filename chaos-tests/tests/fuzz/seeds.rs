@@ -218,7 +218,13 @@ pub(crate) fn seeds() -> Seeds {
         ),
         ("key_file", key_files(ground).expect("keys can be made")),
         ("backup", backups()),
-        ("roster_file", vec![json(&RosterFile { orders: Vec::new() }), json(&RosterFile { orders: revisions })]),
+        (
+            "roster_file",
+            vec![
+                json(&RosterFile { orders: Vec::new(), consents: Vec::new() }),
+                json(&RosterFile { orders: revisions, consents: Vec::new() }),
+            ],
+        ),
         ("roster_entry", roster_entries(ground)),
         (
             "checkpoint_note",

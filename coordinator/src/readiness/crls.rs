@@ -34,6 +34,7 @@ pub(super) fn refused(cluster: &ClusterRecord, crls: &[CrlView], now: UnixMillis
         let purpose = match anchor.kind {
             AnchorKind::HpkiSigning => Use::Signing,
             AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => Use::Cards,
+            AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => continue,
         };
         // Every node has parsed it before it was pinned.
         if let Ok(certificate) = Certificate::parse(anchor.certificate.as_slice()) {

@@ -35,7 +35,7 @@ impl StoreArchive {
     pub fn describe(&self, genesis: &Genesis, orders: Vec<Order>, retention: &Retention) -> Result<(), ArchiveError> {
         self.create()?;
         files::write(&self.directory().join(GENESIS_FILE), SHARED, genesis.document().to_toml().as_bytes())?;
-        self.write_json(ROSTER_FILE, &RosterFile { orders })?;
+        self.write_json(ROSTER_FILE, &RosterFile { orders, consents: Vec::new() })?;
         self.write_retention(retention)
     }
 

@@ -64,7 +64,7 @@ pub fn shortages_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<S
     if let OrderCommand::UpdateRoster { officers, .. } = command {
         shortages(&cluster.policy, officers)
     } else if let OrderCommand::UpdatePolicy { policy } = command {
-        shortages(policy, &cluster.officers)
+        shortages(&cluster.effective_policy(policy), &cluster.officers)
     } else {
         Vec::new()
     }

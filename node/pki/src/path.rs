@@ -328,7 +328,8 @@ pub fn named_issuers<'a>(
 #[must_use]
 pub const fn end_entity_usage(kind: AnchorKind) -> KeyUsage {
     match kind {
-        AnchorKind::HpkiSigning => KeyUsage::NON_REPUDIATION,
+        AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => KeyUsage::NON_REPUDIATION,
+        AnchorKind::ApplicantJpki => KeyUsage::JPKI_SIGNATURE,
         AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => KeyUsage::DIGITAL_SIGNATURE,
     }
 }
@@ -348,7 +349,7 @@ fn check_end_entity(
         return Err(PathError::EndEntityUsage { certificate: hash, expected });
     }
     let purpose = match kind {
-        AnchorKind::HpkiSigning => ID_KP_DOCUMENT_SIGNING,
+        AnchorKind::HpkiSigning | AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => ID_KP_DOCUMENT_SIGNING,
         AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => rfc5912::ID_KP_CLIENT_AUTH,
     };
     match certificate.extended_key_usage() {

@@ -3,6 +3,8 @@
 //! The order that replaces a store has no consents in it, so officers alone can sign a chain that names machines of
 //! their own, and a coordinator can serve it. A **roster pin** is the hash of a chain that the asker got from the sites.
 //! A chain must go through the pin, and every later replacement needs the consents of t sites, which travel beside it.
+//!
+//! Once a chain is [strict](crate::strict), it does not verify without those consents, so a strict genesis needs no pin.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::canonical::{TAG_CONSENT_DEMAND, TAG_ROSTER_CHAIN, postcard_message, sha256};
 use crate::{
     ClusterId, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, NodeStatement, Order, OrderCommand, OrderId,
-    RosterChainError, Sha256,
+    Refusal, RosterChainError, Sha256, UnconsentedReplacement,
 };
 
 /// Returns the hash of the chain of these orders. Without orders it is the cluster's identifier.
@@ -25,6 +27,18 @@ fn link(before: Sha256, order: Sha256) -> Sha256 {
     Sha256::new(sha256(&postcard_message(TAG_ROSTER_CHAIN, &(before, order))))
 }
 
+/// Checks that a conversion names the chain before it, so that nobody can graft it onto another one.
+pub(crate) fn check_converted_chain(genesis: &Genesis, orders: &[Order]) -> Result<(), RosterChainError> {
+    let first = orders.iter().enumerate().find_map(|(place, order)| Some((place, order.body.command.conversion()?)));
+    match first {
+        Some((place, conversion)) if conversion.chain != chain_hash(genesis.cluster(), &orders[..place]) => {
+            let refusal = Refusal::RosterRefused { reason: "the conversion names another roster chain".to_owned() };
+            Err(RosterChainError { position: place as u64 + 1, order: orders[place].body.id, refusal })
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
 /// The orders that changed a cluster, each verified under the roster before it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RosterChain {
@@ -33,8 +47,7 @@ pub struct RosterChain {
     hashes: Vec<Sha256>,
     /// The valid consents to its replacements.
     consents: Vec<NodeSigned<Consent>>,
-    /// The latest replacement that fewer than t sites consented to, with the revision that it led to.
-    unconsented: Option<(usize, PinError)>,
+    unconsented: Vec<UnconsentedReplacement>,
     cluster: ClusterRecord,
 }
 
@@ -59,7 +72,7 @@ impl RosterChain {
             orders: Vec::new(),
             hashes: vec![chain_hash(genesis.cluster(), &[])],
             consents: Vec::new(),
-            unconsented: None,
+            unconsented: Vec::new(),
             cluster: ClusterRecord::founded(genesis),
         }
     }
@@ -68,25 +81,36 @@ impl RosterChain {
     /// to no replacement in the chain, do not count.
     ///
     /// # Errors
-    /// [`RosterChainError`] with the first order that does not follow.
+    /// [`RosterChainError`] with the first order that does not follow. In a strict cluster, a replacement with fewer
+    /// than t consents is such an order.
     pub fn verify(
         genesis: &Genesis,
         orders: Vec<Order>,
         consents: &[NodeSigned<Consent>],
     ) -> Result<Self, RosterChainError> {
+        check_converted_chain(genesis, &orders)?;
         let mut by_order = BTreeMap::<Sha256, Vec<_>>::new();
         consents.iter().for_each(|consent| by_order.entry(consent.body.order).or_default().push(consent));
         let mut chain = Self::founded(genesis);
         for (order, revision) in orders.iter().zip(1..) {
             let (id, digest) = (order.body.id, order.body.digest());
-            let invalid = |refusal| RosterChainError { position: revision as u64, order: id, refusal };
+            let invalid = |refusal| RosterChainError { position: revision, order: id, refusal };
             let next = chain.cluster.follow(order).map_err(invalid)?;
             if let OrderCommand::ReplaceStore { node, .. } = &order.body.command {
                 let valid = chain.cluster.valid_consents(digest, by_order.remove(&digest).unwrap_or_default());
-                let (present, needed) = (valid.len(), chain.cluster.threshold.0);
-                if present < usize::from(needed) {
-                    let error = PinError::Unconsented { order: id, node: node.id, present, needed };
-                    chain.unconsented = Some((revision, error));
+                let present = valid.len() as u8;
+                let needed = chain.cluster.threshold.0;
+                if present < needed {
+                    if chain.cluster.is_strict() {
+                        return Err(invalid(Refusal::ConsentsMissing { needed, present }));
+                    }
+                    chain.unconsented.push(UnconsentedReplacement {
+                        revision,
+                        order: id,
+                        node: node.id,
+                        address: node.address.clone(),
+                        consents: present,
+                    });
                 }
                 chain.consents.extend(valid);
             }
@@ -113,6 +137,12 @@ impl RosterChain {
         &self.consents
     }
 
+    /// The replacements that fewer than t sites consented to, oldest first.
+    #[must_use]
+    pub fn unconsented(&self) -> &[UnconsentedReplacement] {
+        &self.unconsented
+    }
+
     /// The hash of the whole chain.
     #[must_use]
     pub fn hash(&self) -> Sha256 {
@@ -128,8 +158,13 @@ impl RosterChain {
     /// Checks that the chain goes through a pin, and that t sites consented to every replacement after it.
     pub fn check_pin(&self, pin: Sha256) -> Result<(), PinError> {
         let pinned = self.hashes.iter().position(|hash| *hash == pin).ok_or(PinError::NotReached { pin })?;
-        match &self.unconsented {
-            Some((revision, error)) if *revision > pinned => Err(error.clone()),
+        match self.unconsented.last() {
+            Some(last) if last.revision > pinned as u64 => Err(PinError::Unconsented {
+                order: last.order,
+                node: last.node,
+                present: last.consents.into(),
+                needed: self.cluster.threshold.0,
+            }),
             Some(_) | None => Ok(()),
         }
     }
@@ -152,7 +187,7 @@ impl ClusterRecord {
     }
 }
 
-/// The sites' consents to the replacements in a roster file (JSON). They have a file of their own, because released
+/// The sites' consents to the replacements in a legacy cluster's roster file (JSON). They have a file of their own, because released
 /// programs refuse a roster file with more in it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::chain::check_converted_chain;
 use crate::genesis::{Agreement, GenesisError};
 use crate::limits::APPROVALS_MAX;
 use crate::wire::ObjectRef;
 use crate::{
-    AnchorEntry, ClusterId, CommandClass, CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, ObjectVersion,
-    OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, Refusal, SpkiHash,
-    Threshold,
+    AnchorEntry, ClusterId, CommandClass, Consent, CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, NodeSigned,
+    ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, Refusal,
+    RosterChain, SpkiHash, Strictness, Threshold,
 };
 
 /// Nodes, coordinators, officers, policy and pinned CAs, each part with its version; the genesis is version 1 of each.
@@ -37,6 +38,10 @@ pub struct ClusterRecord {
     pub anchors_version: ObjectVersion,
     /// Keys of nodes that were removed or replaced; they never come back.
     pub retired: Vec<RetiredNode>,
+    /// `None` in a legacy cluster. The released encoding has no room for it, so whoever stores the record stores this
+    /// beside it.
+    #[serde(skip)]
+    pub strict: Option<Strictness>,
 }
 
 /// A node's keys that count no more.
@@ -60,7 +65,7 @@ impl ClusterRecord {
             threshold: body.threshold,
             liars: body.liars,
             minority_threshold: body.minority_threshold,
-            policy: body.policy.clone(),
+            policy: body.effective_policy(),
             nodes: body.nodes.clone(),
             coordinators: body.coordinators.clone(),
             officers: body.officers.clone(),
@@ -69,6 +74,7 @@ impl ClusterRecord {
             policy_version: ObjectVersion(1),
             anchors_version: ObjectVersion(1),
             retired: Vec::new(),
+            strict: body.key_rules.map(|key_rules| Strictness { since: 0, key_rules }),
         }
     }
 
@@ -114,7 +120,9 @@ impl ClusterRecord {
     /// Number of orders that changed it since the genesis.
     #[must_use]
     pub const fn revision(&self) -> u64 {
-        self.roster_version.0 + self.policy_version.0 + self.anchors_version.0 - 3
+        let raised = self.roster_version.0 + self.policy_version.0 + self.anchors_version.0 - 3;
+        // A conversion raises all three versions.
+        if self.is_converted() { raised.saturating_sub(2) } else { raised }
     }
 
     /// The version that an order must name; `None` if it does not change the cluster record.
@@ -149,8 +157,9 @@ impl ClusterRecord {
             let officer = self
                 .officer(&approval.officer)
                 .ok_or_else(|| Refusal::OfficerUnknown { officer: approval.officer.clone() })?;
+            let role = self.counted_role(officer.role, class);
             if let Some(first) = rules.first()
-                && rules.iter().all(|rule| rule.role != officer.role)
+                && rules.iter().all(|rule| rule.role != role)
             {
                 return Err(Refusal::OfficerRole { officer: approval.officer.clone(), needs: first.role });
             }
@@ -161,7 +170,7 @@ impl ClusterRecord {
                 return Err(Refusal::SignatureInvalid { signer: format!("officer {}", approval.officer) });
             }
             // At most APPROVALS_MAX are counted.
-            *by_role.entry(officer.role).or_default() += 1;
+            *by_role.entry(role).or_default() += 1;
         }
         for rule in rules {
             let present = by_role.get(&rule.role).copied().unwrap_or_default();
@@ -229,7 +238,7 @@ impl ClusterRecord {
         let mut revised = self.clone();
         match &order.command {
             OrderCommand::UpdatePolicy { policy } => {
-                revised.policy = policy.clone();
+                revised.policy = self.effective_policy(policy);
                 revised.policy_version.0 += 1;
                 revised.check().map_err(|error| Refusal::PolicyRefused { reason: error.to_string() })?;
             }
@@ -276,6 +285,17 @@ impl ClusterRecord {
                 revised.retire(old);
                 revised.check_retired()?;
             }
+            #[cfg(feature = "version-5")]
+            OrderCommand::MakeStrict(conversion) => return self.converted(conversion),
+            #[cfg(feature = "version-5")]
+            OrderCommand::SetKeyRules { rules } => {
+                let Some(strict) = &mut revised.strict else {
+                    let reason = "a legacy cluster has no rules on keys; make it strict first".to_owned();
+                    return Err(Refusal::PolicyRefused { reason });
+                };
+                strict.key_rules = *rules;
+                revised.policy_version.0 += 1;
+            }
             _ => {
                 return Err(Refusal::Malformed {
                     what: "the order".to_owned(),
@@ -300,8 +320,9 @@ impl ClusterRecord {
         self.revised(&order.body)
     }
 
-    fn check(&self) -> Result<(), GenesisError> {
+    pub(crate) fn check(&self) -> Result<(), GenesisError> {
         Agreement {
+            is_strict: self.is_strict(),
             threshold: self.threshold,
             liars: self.liars,
             minority_threshold: self.minority_threshold,
@@ -375,9 +396,14 @@ pub struct RosterChainError {
 /// A shorter chain is as valid as a longer one, and an order with every signature that was never applied cannot be told
 /// from one that was: the result says whom to talk to, and what f + 1 of those say is what stands.
 ///
+/// # Security
+/// The consents to replacements are not checked, so officers alone can forge such a chain. A chain from somebody else
+/// goes through [`RosterChain::verify`].
+///
 /// # Errors
 /// [`RosterChainError`] with the first order that does not follow.
 pub fn verify_roster_chain(genesis: &Genesis, orders: &[Order]) -> Result<ClusterRecord, RosterChainError> {
+    check_converted_chain(genesis, orders)?;
     follow_all(ClusterRecord::founded(genesis), orders)
 }
 
@@ -393,6 +419,7 @@ pub fn follow_all(start: ClusterRecord, orders: &[Order]) -> Result<ClusterRecor
 
 /// As [`verify_roster_chain`], but returns the cluster as it was founded and after each order.
 pub fn revisions(genesis: &Genesis, orders: &[Order]) -> Result<Vec<ClusterRecord>, RosterChainError> {
+    check_converted_chain(genesis, orders)?;
     let mut records = vec![ClusterRecord::founded(genesis)];
     for (place, order) in orders.iter().enumerate() {
         let invalid = |refusal| RosterChainError { position: place as u64 + 1, order: order.body.id, refusal };
@@ -408,6 +435,9 @@ pub struct RosterFile {
     /// Every order that changed nodes, coordinators, officers, policy or anchors, in the order in which they were
     /// applied.
     pub orders: Vec<Order>,
+    /// The consents to its replacements. A legacy cluster has them in a [`ConsentsFile`](crate::ConsentsFile) instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consents: Vec<NodeSigned<Consent>>,
 }
 
 /// Largest roster file that is read: hundreds of rosters of fifteen nodes.
@@ -434,6 +464,13 @@ pub enum RosterFileError {
 }
 
 impl RosterFile {
+    /// Returns the file for a chain. That of a legacy cluster keeps the form that released programs read.
+    #[must_use]
+    pub fn of(chain: &RosterChain) -> Self {
+        let consents = if chain.cluster().is_strict() { chain.consents().to_vec() } else { Vec::new() };
+        Self { orders: chain.orders().to_vec(), consents }
+    }
+
     /// Reads JSON. The orders are not verified.
     ///
     /// # Errors
@@ -450,6 +487,7 @@ impl RosterFile {
     /// # Errors
     /// [`RosterFileError`].
     pub fn follow(text: &str, genesis: &Genesis) -> Result<ClusterRecord, RosterFileError> {
-        Ok(verify_roster_chain(genesis, &Self::parse(text)?.orders)?)
+        let Self { orders, consents } = Self::parse(text)?;
+        Ok(RosterChain::verify(genesis, orders, &consents)?.cluster().clone())
     }
 }

@@ -6,15 +6,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_GENESIS, json_message, sha256};
 use crate::{
-    AnchorEntry, Blob, ClusterId, CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, Policy, PolicyError,
-    PublicKey, Threshold, UnixMillis,
+    AnchorEntry, Blob, ClusterId, CoordinatorEntry, KeyRules, Name, NodeEntry, NodeId, OfficerEntry, Policy,
+    PolicyError, PublicKey, Threshold, UnixMillis,
 };
+
+/// The format of a legacy cluster's genesis.
+pub const FORMAT_LEGACY: u32 = 1;
+/// The format of a [strict cluster](crate::strict)'s genesis. Programs before version 0.5.0 refuse it.
+pub const FORMAT_STRICT: u32 = 2;
 
 /// Everything that the founders agree on.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GenesisBody {
-    /// Format of this document: 1.
+    /// [`FORMAT_LEGACY`] or [`FORMAT_STRICT`].
     pub format: u32,
     /// Name for people.
     pub name: Name,
@@ -37,6 +42,9 @@ pub struct GenesisBody {
     pub officers: Vec<OfficerEntry>,
     /// Pinned CAs.
     pub anchors: Vec<AnchorEntry>,
+    /// The rules on keys, which exactly a strict genesis has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_rules: Option<KeyRules>,
 }
 
 /// One officer's signature over the body.
@@ -87,11 +95,15 @@ pub enum GenesisError {
         size: usize,
     },
     /// Another format number.
-    #[error("genesis format {format} is not supported: this version reads format 1")]
+    #[error("genesis format {format} is not supported: this version reads formats 1 and 2")]
     UnknownFormat {
         /// Number found.
         format: u32,
     },
+    #[error("a strict genesis has format 2 and `key_rules`, and a legacy one has neither; draft the genesis again")]
+    PartlyStrict,
+    #[error("only a strict cluster can pin the CAs of applicants; leave them out, or make the cluster strict")]
+    ApplicantCaInLegacy,
     /// n or t out of range.
     #[error("a cluster needs 2 <= t <= n-1 and n <= 15, not t = {threshold}, n = {nodes}")]
     Threshold { threshold: u8, nodes: usize },
@@ -148,19 +160,41 @@ impl GenesisBody {
         ClusterId::new(sha256(&self.message()))
     }
 
+    /// Makes this the genesis of a strict cluster.
+    pub fn make_strict(&mut self, key_rules: KeyRules) {
+        self.format = FORMAT_STRICT;
+        self.key_rules = Some(key_rules);
+        self.policy = self.effective_policy();
+    }
+
+    #[must_use]
+    pub const fn is_strict(&self) -> bool {
+        self.key_rules.is_some()
+    }
+
+    /// Returns the policy with which the cluster begins.
+    #[must_use]
+    pub fn effective_policy(&self) -> Policy {
+        if self.is_strict() { self.policy.clone().with_strict_defaults() } else { self.policy.clone() }
+    }
+
     /// Checks everything but the signatures.
     ///
     /// # Errors
     /// Names the first rule that is broken.
     pub fn check(&self) -> Result<(), GenesisError> {
-        if self.format != 1 {
+        if ![FORMAT_LEGACY, FORMAT_STRICT].contains(&self.format) {
             return Err(GenesisError::UnknownFormat { format: self.format });
         }
+        if self.is_strict() != (self.format == FORMAT_STRICT) {
+            return Err(GenesisError::PartlyStrict);
+        }
         Agreement {
+            is_strict: self.is_strict(),
             threshold: self.threshold,
             liars: self.liars,
             minority_threshold: self.minority_threshold,
-            policy: &self.policy,
+            policy: &self.effective_policy(),
             nodes: &self.nodes,
             coordinators: &self.coordinators,
             officers: &self.officers,
@@ -172,6 +206,7 @@ impl GenesisBody {
 
 /// The rules that the genesis and every later change of it must satisfy.
 pub(crate) struct Agreement<'a> {
+    pub(crate) is_strict: bool,
     pub(crate) threshold: Threshold,
     pub(crate) liars: u8,
     pub(crate) minority_threshold: bool,
@@ -208,6 +243,9 @@ impl Agreement<'_> {
         }
         if self.anchors.iter().any(|anchor| anchor.policies.is_empty()) {
             return Err(GenesisError::Missing { what: "accepted policy of an anchor" });
+        }
+        if !self.is_strict && self.anchors.iter().any(|anchor| anchor.kind.is_for_applicants()) {
+            return Err(GenesisError::ApplicantCaInLegacy);
         }
         self.check_distinct()?;
         self.policy.check(self.officers)?;

@@ -282,12 +282,16 @@ impl ClusterRecord {
     /// Returns the officer who signed a message about the inbox.
     ///
     /// # Errors
-    /// If the officer is unknown or an auditor, or the signature is invalid.
+    /// If the officer is unknown or may not use the inbox, or the signature is invalid.
     pub fn verify_officer(&self, by: &OfficerSignature, message: &[u8]) -> Result<&OfficerEntry, Refusal> {
         let id = &by.officer;
         let officer = self.officer(id).ok_or_else(|| Refusal::OfficerUnknown { officer: id.clone() })?;
         if officer.role == OfficerRole::Auditor {
             return Err(Refusal::InboxRefused { reason: format!("officer {id} is an auditor, who may only read") });
+        }
+        if self.only_loads_crls(officer.role) {
+            let reason = format!("officer {id} is an administrator, who may only load CRLs");
+            return Err(Refusal::InboxRefused { reason });
         }
         let invalid = |_| Refusal::SignatureInvalid { signer: format!("officer {id}") };
         officer.key.verify(message, by.signature.as_slice()).map_err(invalid)?;
@@ -297,7 +301,7 @@ impl ClusterRecord {
     /// Returns true if approvals by this role count for the class.
     #[must_use]
     pub fn role_approves(&self, role: OfficerRole, class: CommandClass) -> bool {
-        self.policy.rules_for(class).iter().any(|rule| rule.role == role)
+        self.policy.rules_for(class).iter().any(|rule| rule.role == self.counted_role(role, class))
     }
 
     /// Removes the approvals and consents that would make the nodes refuse the order, such as those of an officer who
@@ -319,9 +323,10 @@ impl ClusterRecord {
     /// Returns the approvals that an order still needs. Its signatures are not verified.
     #[must_use]
     pub fn approvals_missing(&self, order: &Order) -> Vec<ApprovalRule> {
-        let mut rules = self.policy.rules_for(order.body.command.class());
+        let class = order.body.command.class();
+        let mut rules = self.policy.rules_for(class);
         for officer in order.approvals.iter().filter_map(|approval| self.officer(&approval.officer)) {
-            for rule in rules.iter_mut().filter(|rule| rule.role == officer.role) {
+            for rule in rules.iter_mut().filter(|rule| rule.role == self.counted_role(officer.role, class)) {
                 rule.count = rule.count.saturating_sub(1);
             }
         }

@@ -54,6 +54,7 @@ pub mod secret_file;
 pub mod session;
 pub mod since;
 pub mod stop;
+pub mod strict;
 pub mod subject;
 pub mod text;
 #[cfg(feature = "transport")]
@@ -97,6 +98,7 @@ pub use session::{
 };
 pub use since::FeatureGate;
 pub use stop::*;
+pub use strict::{Conversion, KeyRule, KeyRules, Strictness, UnconsentedReplacement};
 pub use subject::*;
 pub use versions::{LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, log_entry_version};
 pub use witness::{CheckpointOffer, CosignedCheckpoint, LogFault, LogId, WitnessAnswer, WitnessedLog};

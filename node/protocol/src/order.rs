@@ -233,6 +233,12 @@ pub enum OrderCommand {
         /// Length of each modulus: 2048 or 3072.
         bits: u16,
     },
+    /// Makes a legacy cluster strict, for good. Since version 5.
+    #[cfg(feature = "version-5")]
+    MakeStrict(crate::Conversion),
+    /// Replaces a strict cluster's rules on keys. Since version 5.
+    #[cfg(feature = "version-5")]
+    SetKeyRules { rules: crate::KeyRules },
 }
 
 /// A bound card's approval of an additional card.
@@ -348,6 +354,16 @@ impl OrderBody {
 }
 
 impl OrderCommand {
+    /// Returns the conversion, if the order makes the cluster strict.
+    #[must_use]
+    pub const fn conversion(&self) -> Option<&crate::Conversion> {
+        #[cfg(feature = "version-5")]
+        if let Self::MakeStrict(conversion) = self {
+            return Some(conversion);
+        }
+        None
+    }
+
     /// Announces this CRL, with the certificate of its CA where that is not pinned. The CRL is not looked at.
     #[must_use]
     pub fn update_crl(der: &[u8], number: u64, issuer: Option<Blob>) -> Self {

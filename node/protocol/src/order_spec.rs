@@ -178,9 +178,10 @@ impl OrderCommand {
                 let object = OrderObject::Existing(ObjectRef::Policy);
                 spec("policy-updated", first, CommandClass::Policy, object, Chained)
             }
-            Self::UpdateAnchors { .. } => {
+            Self::UpdateAnchors { anchors } => {
+                let since = if anchors.iter().any(|anchor| anchor.kind.is_for_applicants()) { 5 } else { first };
                 let object = OrderObject::Existing(ObjectRef::Anchors);
-                spec("anchors-updated", first, CommandClass::Anchors, object, Chained)
+                spec("anchors-updated", since, CommandClass::Anchors, object, Chained)
             }
             Self::UpdateRoster { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
@@ -212,6 +213,14 @@ impl OrderCommand {
             Self::SetMinorityThreshold { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
                 spec("minority-threshold-set", 2, CommandClass::Roster, object, Chained)
+            }
+            #[cfg(feature = "version-5")]
+            Self::MakeStrict(_) => {
+                spec("made-strict", 5, CommandClass::Roster, OrderObject::Existing(ObjectRef::Roster), Chained)
+            }
+            #[cfg(feature = "version-5")]
+            Self::SetKeyRules { .. } => {
+                spec("key-rules-set", 5, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
             }
             Self::UpdateCrls { .. } => spec("crl-set-announced", 2, CommandClass::UpdateCrl, Unversioned, Superseded),
             Self::Retention(order) => spec(order.kind(), 3, order.class(), Unversioned, Applied),

@@ -509,6 +509,18 @@ pub enum Refusal {
     /// An order for new RSA keys, or a dealing that does not match it.
     #[error("the keys cannot be dealt: {reason}")]
     DealingRefused { reason: String },
+    /// A strict cluster does not take keys in this way.
+    #[cfg(feature = "version-5")]
+    #[error(
+        "the cluster's key rule `{rule}` forbids this order; let the sites generate an RSA key, or have the security officers and the sites change the rule"
+    )]
+    KeyRuleForbids { rule: crate::KeyRule },
+    /// A revocation in a strict cluster has too few approvals.
+    #[cfg(feature = "version-5")]
+    #[error(
+        "the revocation has {present} of {needed} approvals, and has stopped nothing; suspend the credential now, then collect the other approvals"
+    )]
+    RevocationIncomplete { needed: u8, present: u8 },
 }
 
 impl Refusal {
@@ -609,6 +621,8 @@ impl Refusal {
             | Self::InboxRefused { .. }
             | Self::DealingRefused { .. }
             | Self::NotStopping => Fault::Order,
+            #[cfg(feature = "version-5")]
+            Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } => Fault::Order,
             Self::CertificateMoved
             | Self::SignerSet { .. }
             | Self::CommitmentsChanged

@@ -40,7 +40,7 @@ pub struct CoordinatorEntry {
 pub enum OfficerRole {
     /// Decides on keys, roster, policy and anchors.
     SecurityOfficer,
-    /// Runs the machines.
+    /// Loads CRLs in a strict cluster.
     Administrator,
     /// Enrols holders, installs certificates, binds cards and revokes credentials.
     Operator,
@@ -82,6 +82,24 @@ pub enum AnchorKind {
     HpkiAuthentication,
     /// JPKI user-authentication CA of My Number Cards.
     JpkiUserAuthentication,
+    /// JPKI CA of the signature certificates with which applicants sign. Only a strict cluster pins one.
+    #[cfg(feature = "version-5")]
+    ApplicantJpki,
+    /// HPKI CA of the signature certificates with which applicants sign. Only a strict cluster pins one.
+    #[cfg(feature = "version-5")]
+    ApplicantHpki,
+}
+
+impl AnchorKind {
+    /// Returns true if the CA vouches only for applications. Nodes accept no card, certificate or CRL under it.
+    #[must_use]
+    pub const fn is_for_applicants(self) -> bool {
+        match self {
+            Self::HpkiSigning | Self::HpkiAuthentication | Self::JpkiUserAuthentication => false,
+            #[cfg(feature = "version-5")]
+            Self::ApplicantJpki | Self::ApplicantHpki => true,
+        }
+    }
 }
 
 /// A pinned CA certificate. Several generations may be pinned at once.

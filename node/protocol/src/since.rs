@@ -62,6 +62,13 @@ pub const LARGE_REPAIRS_SINCE: u16 = 4;
 /// [`crate::limits::INBOX_ORDERS_PER_OFFICER_MAX`]. It goes by the version in use.
 pub const OPEN_ORDERS_COUNTED_SINCE: u16 = 4;
 
+/// Version of log entries that a [strict cluster](crate::strict) uses at least.
+pub const STRICT_SINCE: u16 = 5;
+
+/// The oldest version of a single entry that a strict cluster applies; see [`Command::entry_version`]. A Byzantine leader
+/// could otherwise switch off a [`FeatureGate`] by its choice of the version.
+pub const STRICT_ENTRY_VERSION_MIN: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 ///
 /// A gate of version 5 on logins, orders or CRLs also needs an exception in [`Command::entry_version`].

@@ -94,9 +94,10 @@ impl Ca {
     /// The policy that its certificates name and its anchor accepts.
     pub const fn policy(&self) -> &'static str {
         match self.kind {
-            AnchorKind::HpkiSigning => "1.2.392.100495.1.5.1.1.0.1",
+            AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => "1.2.392.100495.1.5.1.1.0.1",
             AnchorKind::HpkiAuthentication => "1.2.392.100495.1.5.1.2.0.1",
             AnchorKind::JpkiUserAuthentication => "1.2.392.200149.8.5.1.3.30",
+            AnchorKind::ApplicantJpki => "1.2.392.200149.8.5.1.1.20",
         }
     }
 

@@ -35,6 +35,7 @@ impl Officers {
             self.0.iter().map(|(id, role, key)| OfficerEntry { id: name(id), role: *role, key: key.public() });
         GenesisBody {
             format: 1,
+            key_rules: None,
             name: name("trial"),
             created: NOW,
             threshold: Threshold(3),

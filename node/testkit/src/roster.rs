@@ -67,5 +67,6 @@ pub fn cluster_record(cluster: ClusterId) -> ClusterRecord {
         policy_version: ObjectVersion(1),
         anchors_version: ObjectVersion(1),
         retired: Vec::new(),
+        strict: None,
     }
 }

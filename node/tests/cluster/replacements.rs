@@ -71,7 +71,7 @@ fn takeover(cluster: &TestCluster, site: u8) -> Order {
 
 fn roster_file(cluster: &TestCluster, name: &str, orders: &[Order]) -> anyhow::Result<PathBuf> {
     let path = cluster.directory.path().join(name);
-    std::fs::write(&path, serde_json::to_vec(&RosterFile { orders: orders.to_vec() })?)?;
+    std::fs::write(&path, serde_json::to_vec(&RosterFile { orders: orders.to_vec(), consents: Vec::new() })?)?;
     Ok(path)
 }
 

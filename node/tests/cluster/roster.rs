@@ -56,7 +56,7 @@ pub(crate) async fn export(cluster: &TestCluster, from: u8, to: &Path) -> anyhow
             other => bail!("no orders: {other:?}"),
         }
     }
-    std::fs::write(to, serde_json::to_vec(&RosterFile { orders: orders.clone() })?)?;
+    std::fs::write(to, serde_json::to_vec(&RosterFile { orders: orders.clone(), consents: Vec::new() })?)?;
     let read = OrderCall::Read(Read::RosterConsents { after: 0 });
     if let OrderReply::View(Some(View::RosterConsents(kept))) = cluster.call(node_id(from), &read).await?
         && !kept.is_empty()

@@ -47,8 +47,9 @@ use http::HeaderValue;
 /// gets the coordinator's newest.
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
-/// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
-pub const INTERFACE_VERSION: InterfaceVersion = InterfaceVersion::V5;
+/// The newest version, which [`ApiClient`](crate::ApiClient) asks for. It is 4 without the feature `version-5`.
+pub const INTERFACE_VERSION: InterfaceVersion =
+    if cfg!(feature = "version-5") { InterfaceVersion::V5 } else { InterfaceVersion::V4 };
 
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -151,7 +152,7 @@ mod tests {
         }
         assert_eq!(
             InterfaceVersion::asked_for(&HeaderValue::from(INTERFACE_VERSION.number() + 1)),
-            Some(INTERFACE_VERSION)
+            Some(InterfaceVersion::V5)
         );
     }
 }

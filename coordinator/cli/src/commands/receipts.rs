@@ -123,7 +123,7 @@ fn load_revision(
     revision: Option<u64>,
 ) -> Result<ClusterRecord, CommandError> {
     let Some(path) = roster else { return Ok(ClusterRecord::founded(genesis)) };
-    let RosterFile { mut orders } = files::read_json(path, "roster", ROSTER_FILE_BYTES_MAX)?;
+    let RosterFile { mut orders, .. } = files::read_json(path, "roster", ROSTER_FILE_BYTES_MAX)?;
     if let Some(revision) = revision {
         let count = usize::try_from(revision).unwrap_or(usize::MAX);
         if count > orders.len() {

@@ -152,7 +152,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 &files::json_bytes(&ConsentsFile { consents }),
                 MODE_PUBLIC,
             )?;
-            files::replace(&roster_out, &files::json_bytes(&RosterFile { orders }), MODE_PUBLIC)?;
+            files::replace(&roster_out, &files::json_bytes(&RosterFile { orders, consents: Vec::new() }), MODE_PUBLIC)?;
             files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
             console.print(format!(
                 "next: each named site runs `warifu-node recover apply`, and each coordinator gets {}",

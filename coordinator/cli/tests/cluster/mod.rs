@@ -27,6 +27,7 @@ mod rsa_keys;
 mod sessions;
 mod setup;
 mod stopping;
+mod strict;
 mod terminal;
 mod token;
 mod versions;

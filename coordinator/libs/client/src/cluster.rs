@@ -70,7 +70,7 @@ impl Trust {
     pub fn of(genesis: Genesis, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
         let Some(path) = roster else { return Ok(Self { pin, ..Self::founded(genesis) }) };
         let invalid = |source| ClusterFileError::Roster { path: path.to_owned(), source };
-        let RosterFile { orders } =
+        let RosterFile { orders, .. } =
             RosterFile::parse(&files::read_text(path, "roster", ROSTER_FILE_BYTES_MAX)?).map_err(invalid)?;
         let beside = ConsentsFile::beside(path);
         let ConsentsFile { consents } = match pin {

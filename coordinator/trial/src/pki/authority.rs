@@ -41,8 +41,10 @@ impl Authority {
         let make = |source| TrialPkiError::Make { what: "CA certificate", source };
         let key = rsa_key()?;
         let (certificate, root) = match kind {
-            AnchorKind::JpkiUserAuthentication => (params.self_signed(&key).map_err(make)?, None),
-            AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication => {
+            AnchorKind::JpkiUserAuthentication | AnchorKind::ApplicantJpki => {
+                (params.self_signed(&key).map_err(make)?, None)
+            }
+            AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication | AnchorKind::ApplicantHpki => {
                 let (root_key, root_params) = (rsa_key()?, profile::hpki_root(now)?);
                 let root = root_params.self_signed(&root_key).map_err(make)?;
                 let issuer = Issuer::new(root_params, root_key);

@@ -40,8 +40,10 @@ pub(super) fn load(kind: AnchorKind, params: CertificateParams, directory: &Path
     let key = read_key(&directory.join(KEY_FILE))?;
     let certificate = read_certificate(&directory.join(CERTIFICATE_FILE))?;
     let root = match kind {
-        AnchorKind::JpkiUserAuthentication => None,
-        AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication => Some(read_certificate(&directory.join(ROOT_FILE))?),
+        AnchorKind::JpkiUserAuthentication | AnchorKind::ApplicantJpki => None,
+        AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication | AnchorKind::ApplicantHpki => {
+            Some(read_certificate(&directory.join(ROOT_FILE))?)
+        }
     };
     let same_key = matches!(certificate.key(), CertificateKey::Rsa { pkcs1, .. } if pkcs1 == key.der_bytes());
     if !same_key {

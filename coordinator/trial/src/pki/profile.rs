@@ -39,17 +39,19 @@ const CA_LIFE_MILLIS: u64 = 3652 * DAY_MILLIS;
 /// cards otherwise, which have no test policy of their own.
 pub(super) const fn policy(kind: AnchorKind) -> &'static str {
     match kind {
-        AnchorKind::HpkiSigning => "1.2.392.100495.1.5.1.1.0.1",
+        AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => "1.2.392.100495.1.5.1.1.0.1",
         AnchorKind::HpkiAuthentication => "1.2.392.100495.1.5.1.2.3.1",
         AnchorKind::JpkiUserAuthentication => "1.2.392.200149.8.5.1.3.30",
+        AnchorKind::ApplicantJpki => JPKI_SIGNATURE_POLICY,
     }
 }
 
 /// Parameters of a CA's own certificate, from which also its name is taken when it issues.
 pub(super) fn authority(kind: AnchorKind, now: UnixMillis) -> Result<CertificateParams, TrialPkiError> {
     let name = match kind {
-        AnchorKind::HpkiSigning => hpki_name("TRIAL HPKI-01 SignCA-forNonRepudiation"),
+        AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => hpki_name("TRIAL HPKI-01 SignCA-forNonRepudiation"),
         AnchorKind::HpkiAuthentication => hpki_name("TRIAL HPKI-01 AuthCA-forAuthentication"),
+        AnchorKind::ApplicantJpki => named_in("TRIAL JPKI"),
         AnchorKind::JpkiUserAuthentication => {
             let mut name = named_in("TRIAL JPKI");
             name.push(DnType::OrganizationalUnitName, "TRIAL JPKI for user authentication");
@@ -88,7 +90,9 @@ pub(super) fn end_entity(
     key: &impl PublicKeyData,
 ) -> Result<CertificateParams, TrialPkiError> {
     let usage = match kind {
-        AnchorKind::HpkiSigning => KeyUsagePurpose::ContentCommitment,
+        AnchorKind::HpkiSigning | AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => {
+            KeyUsagePurpose::ContentCommitment
+        }
         AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => KeyUsagePurpose::DigitalSignature,
     };
     end_entity_with(vec![usage], policy(kind), subject, serial, validity, key)

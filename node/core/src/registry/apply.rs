@@ -9,10 +9,10 @@ use super::crl::uploads;
 use super::reader::{Registry, encode, key, table};
 use super::records::ClusterRecord;
 use super::state_root;
-use super::store::{Changes, Overlay, StateStore, StateStoreError};
+use super::store::{Overlay, StateStore, StateStoreError};
 use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
-use super::{due, history, inbox, nodes, orders, plan, replacements, sessions};
+use super::{due, history, inbox, nodes, orders, plan, replacements, sessions, strict};
 
 /// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,8 +37,8 @@ pub struct EntryOutcome {
 /// When the store fails.
 pub fn found<S: StateStore>(state: &mut Overlay<'_, S>, genesis: &Genesis) -> Result<Sha256, StateStoreError> {
     let record = ClusterRecord::founded(genesis);
-    let changes = Changes::from([
-        (key(table::CLUSTER, &[]), Some(encode(&record))),
+    let mut changes = strict::cluster_records(&record);
+    changes.extend([
         (key(table::TIME, &[]), Some(encode(&genesis.body().created))),
         (key(table::MEMBERSHIP_PLAN, &[]), Some(encode(&plan::found(&record)))),
     ]);

@@ -28,6 +28,7 @@ mod sessions;
 pub mod state_root;
 mod stops;
 mod store;
+mod strict;
 mod verified_card;
 mod versions;
 mod workplaces;
@@ -62,5 +63,6 @@ pub use replacements::{LoggedConsents, consent_rule, logged_consents, replacemen
 pub use roster::{check_rsa_fits, rsa_misfit};
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};
+pub use strict::{check_conversion, cluster_records};
 pub use verified_card::VerifiedCard;
 pub use versions::{ProgramOutdated, log_version};

@@ -3,8 +3,8 @@
 use warifu_protocol::since::NAMED_HOLDERS_SINCE;
 use warifu_protocol::wire::{Applied, ObjectRef};
 use warifu_protocol::{
-    Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, Sha256, TerminalId,
-    UnixMillis,
+    CommandClass, Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, Sha256,
+    TerminalId, UnixMillis,
 };
 
 use super::bindings::{self, BindingEvidence};
@@ -59,11 +59,19 @@ pub(super) fn remember<S: StateStore>(state: &mut Overlay<'_, S>, digest: Sha256
     state.put(key(table::ORDER_EXPIRY, &[&not_after.0.to_be_bytes(), digest.as_ref()]), Vec::new());
 }
 
-/// Checks the approvals and consents.
+/// Checks the approvals, the consents and the rules on keys.
 pub(super) fn check_authority(context: &Context<'_>, order: &Order) -> Result<(), Refusal> {
     let class = order.body.command.class();
-    context.cluster.check_approvals(order, class)?;
-    context.cluster.check_consents(order, class)
+    let approved = context.cluster.check_approvals(order, class);
+    if let Err(Refusal::ApprovalsMissing { needed, present, .. }) = approved
+        && class == CommandClass::Revoke
+        && context.cluster.is_strict()
+    {
+        return Err(Refusal::RevocationIncomplete { needed, present });
+    }
+    approved?;
+    context.cluster.check_consents(order, class)?;
+    context.cluster.check_key_rules(&order.body.command)
 }
 
 /// Refuses an order that names a holder, if the state knows its credential as anything but that holder's newest.
@@ -171,6 +179,8 @@ pub(super) fn carry_out<S: StateStore>(
         | OrderCommand::UpdateAnchors { .. }
         | OrderCommand::UpdateRoster { .. }
         | OrderCommand::SetMinorityThreshold { .. }
+        | OrderCommand::MakeStrict(_)
+        | OrderCommand::SetKeyRules { .. }
         | OrderCommand::ReplaceStore { .. } => roster::revise(state, context, order),
     }
 }

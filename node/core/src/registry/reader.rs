@@ -54,8 +54,9 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails or holds no genesis.
     fn cluster(&self) -> Result<ClusterRecord, StateStoreError> {
-        read(self, &key(table::CLUSTER, &[]))?
-            .ok_or_else(|| StateStoreError { reason: "the state has no genesis".to_owned() })
+        let record: ClusterRecord = read(self, &key(table::CLUSTER, &[]))?
+            .ok_or_else(|| StateStoreError { reason: "the state has no genesis".to_owned() })?;
+        Ok(ClusterRecord { strict: super::strict::strictness(self)?, ..record })
     }
 
     /// The orders that changed the cluster after a revision, in the order in which they were applied.

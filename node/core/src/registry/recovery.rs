@@ -191,7 +191,7 @@ fn admit_stores<S: StateStore>(
     let nodes = plan::members(cluster, &BTreeMap::new(), recovery.digest);
     let current = MembershipPlan { number: context.index, voters: recovery.sites(), nodes };
     plan::write(state, &MembershipPlans { current, previous: None, reached: true });
-    state.put(vec![table::CLUSTER], encode(cluster));
+    state.absorb(super::cluster_records(cluster));
     state.put(vec![table::TIME], encode(&context.now));
     state.put(vec![table::RECOVERED], encode(&context.now));
     state.put(vec![table::DEALING_EPOCH], encode(&Epoch(u32::from(recovery.number) << 24)));

@@ -27,12 +27,14 @@ type Consents = Vec<NodeSigned<Consent>>;
 /// When the store fails.
 pub fn consent_rule<S: StateStore>(state: &S) -> Result<ConsentRule, StateStoreError> {
     let mut demanded_by = Vec::new();
-    for node in state.cluster()?.nodes {
+    let cluster = state.cluster()?;
+    for node in &cluster.nodes {
         let identity: Option<PublicKey> = read(state, &key(table::CONSENT_DEMAND, &[&[node.id.get()]]))?;
         demanded_by.extend((identity == Some(node.identity)).then_some(node.id));
     }
     demanded_by.sort_unstable();
-    Ok(ConsentRule { holds: state.get(&key(table::CONSENT_DEMAND, &[]))?.is_some(), demanded_by })
+    let holds = cluster.is_strict() || state.get(&key(table::CONSENT_DEMAND, &[]))?.is_some();
+    Ok(ConsentRule { holds, demanded_by })
 }
 
 /// Returns the valid consents that sites of the roster have logged for the order with this digest.

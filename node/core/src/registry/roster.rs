@@ -7,7 +7,7 @@
 
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
+    AnchorEntry, BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
 };
 
 use super::ceremony::{ed25519, refreshes_due, rsa};
@@ -15,7 +15,7 @@ use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{nodes, plan, replacements, versions};
+use super::{nodes, plan, replacements, strict, versions};
 use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
@@ -29,11 +29,10 @@ pub(super) fn revise<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let revised = context.cluster.revised(&order.body)?;
     match &order.body.command {
-        OrderCommand::UpdateAnchors { anchors } => {
-            for anchor in anchors {
-                TrustAnchor::from_entry_in(context.profile(), anchor)
-                    .map_err(|error| Refusal::AnchorsRefused { reason: error.to_string() })?;
-            }
+        OrderCommand::UpdateAnchors { anchors } => check_anchors(context, anchors)?,
+        OrderCommand::MakeStrict(conversion) => {
+            strict::check_conversion(state, conversion)??;
+            check_anchors(context, &conversion.applicant_cas)?;
         }
         OrderCommand::UpdateRoster { .. } => {
             plan::follow(state, &revised, order.body.digest(), None)??;
@@ -72,9 +71,17 @@ pub(super) fn revise<S: StateStore>(
     }
     rsa::generation::cluster_revised(state, context, &revised)?;
     state.put(key(table::ROSTER_ORDER, &[&revised.revision().to_be_bytes()]), encode(order));
-    state.put(key(table::CLUSTER, &[]), encode(&revised));
+    state.absorb(strict::cluster_records(&revised));
     versions::settle(state)?;
     Ok(Applied::Done)
+}
+
+fn check_anchors(context: &Context<'_>, anchors: &[AnchorEntry]) -> Result<(), Refusal> {
+    for anchor in anchors {
+        TrustAnchor::from_entry_in(context.profile(), anchor)
+            .map_err(|error| Refusal::AnchorsRefused { reason: error.to_string() })?;
+    }
+    Ok(())
 }
 
 /// A node leaves the roster, or its store is lost, in the middle of whatever is under way. `context` has the cluster

@@ -8,18 +8,22 @@
 //! roster, and never goes back. A node that finds out that a version is in use which it does not know appends and
 //! applies nothing more, stays up, closes its gate and names both versions; under the newer program it goes on.
 
+use warifu_protocol::since::{STRICT_ENTRY_VERSION_MIN, STRICT_SINCE};
 use warifu_protocol::{LOG_ENTRY_VERSION_FIRST, NodeId, Refusal, log_entry_version};
 
 use super::context::ApplyAbort;
 use super::reader::{Registry, encode, key, read, table};
 use super::store::{Overlay, StateStore, StateStoreError};
+use super::strict::strictness;
 
-/// The newest version that entries may have. It never falls.
+/// The newest version that entries may have. It never falls, and a strict cluster does not wait for its nodes to report
+/// version 5.
 ///
 /// # Errors
 /// When the store fails.
 pub fn log_version<S: StateStore>(state: &S) -> Result<u16, StateStoreError> {
-    Ok(read(state, &key(table::LOG_VERSION, &[]))?.unwrap_or(LOG_ENTRY_VERSION_FIRST))
+    let settled = read(state, &key(table::LOG_VERSION, &[]))?.unwrap_or(LOG_ENTRY_VERSION_FIRST);
+    Ok(if settled < STRICT_SINCE && strictness(state)?.is_some() { STRICT_SINCE } else { settled })
 }
 
 /// Entries that are in use need a newer program than this one.
@@ -59,6 +63,9 @@ pub(super) fn judge<S: StateStore>(state: &S, version: u16) -> Result<ByVersion,
     let (active, knows) = (log_version(state)?, log_entry_version());
     Ok(if !(LOG_ENTRY_VERSION_FIRST..=active).contains(&version) {
         ByVersion::Refused(Refusal::LogVersionUnused { found: version, active })
+    } else if version < STRICT_ENTRY_VERSION_MIN && strictness(state)?.is_some() {
+        let reason = format!("a strict cluster takes no entry of version {version}");
+        ByVersion::Refused(Refusal::Malformed { what: "log entry".to_owned(), reason })
     } else if version > knows {
         ByVersion::Outdated(ProgramOutdated { needs: version, knows })
     } else {

@@ -463,7 +463,7 @@ fn whoever_has_the_genesis_and_the_orders_comes_to_the_same_cluster() {
         (followed.revision(), orders[2..].to_vec())
     );
 
-    let text = serde_json::to_string(&RosterFile { orders: orders.clone() }).unwrap();
+    let text = serde_json::to_string(&RosterFile { orders: orders.clone(), consents: Vec::new() }).unwrap();
     assert_eq!(RosterFile::follow(&text, &world.genesis), Ok(followed));
     assert!(RosterFile::follow("{\"orders\":[{}]}", &world.genesis).is_err());
     let facility = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });

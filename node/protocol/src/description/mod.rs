@@ -9,6 +9,8 @@ mod fact;
 mod holders;
 mod orders;
 mod sources;
+#[cfg(feature = "version-5")]
+mod strict;
 pub mod terms;
 #[cfg(test)]
 mod tests;

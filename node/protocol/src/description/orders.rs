@@ -53,6 +53,8 @@ static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("anchors-updated", text!("信頼する認証局の変更", "Change pinned CAs")),
         ("minority-threshold-set", text!("しきい値の条件の変更", "Change threshold rule")),
         ("store-replaced", text!("ノードのストアの交換", "Replace a node's store")),
+        ("made-strict", text!("厳格クラスターへの移行", "Make the cluster strict")),
+        ("key-rules-set", text!("鍵の規則の変更", "Change key rules")),
         ("retention-set", text!("保存規則の変更", "Change retention rule")),
         ("cards-erased", text!("カード証明書の消去", "Erase cards' certificates")),
         ("log-erased", text!("監査ログの消去", "Erase audit log")),
@@ -276,6 +278,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
              take hours",
         ),
         OrderCommand::UpdatePolicy { policy } => {
+            let policy = &sources.cluster().map_or_else(|| policy.clone(), |old| old.effective_policy(policy));
             Description::new(text!("ポリシー全体を置き換えます。", "UPDATE THE POLICY; the complete new policy is:"))
                 .fact(cluster::english_listing(&cluster::policy(policy, sources)))
                 .change(sources, |old| cluster::policy_change(&old.policy, policy, sources))
@@ -335,6 +338,10 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
                 .change(sources, |old| Change::new(cluster::minority_threshold(old.minority_threshold), new))
                 .caution(cluster_caution())
         }
+        #[cfg(feature = "version-5")]
+        OrderCommand::MakeStrict(conversion) => super::strict::conversion(conversion, sources),
+        #[cfg(feature = "version-5")]
+        OrderCommand::SetKeyRules { rules } => super::strict::key_rules(*rules, sources).caution(cluster_caution()),
         OrderCommand::Retention(RetentionOrder::Set { rule }) => retention_rule(*rule),
         OrderCommand::Retention(RetentionOrder::EraseCards { through }) => Description::new(text!(
             "{through} までのカードの証明書を消去します。該当する署名の証拠は不完全になります。",

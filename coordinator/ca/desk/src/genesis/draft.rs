@@ -39,6 +39,7 @@ impl Draft {
         self.nodes.sort_by_key(|node| node.id);
         let genesis = GenesisBody {
             format: GENESIS_FORMAT,
+            key_rules: None,
             name: self.name,
             created: self.created,
             threshold: self.threshold,

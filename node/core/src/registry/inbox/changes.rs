@@ -83,6 +83,7 @@ fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, postin
         return endorse(state, context, found, &order.approvals, &order.consents);
     }
     check_time(context, order)?;
+    context.cluster.check_key_rules(&order.body.command)?;
     if state.order_applied(digest)? {
         return Err(refused(format!("order {} was applied already", order.body.id)));
     }

@@ -22,6 +22,7 @@ pub(super) fn tables(facts: &Facts) -> Markup {
             AnchorKind::HpkiSigning => both("HPKI 署名用", "HPKI signing"),
             AnchorKind::HpkiAuthentication => both("HPKI カード", "HPKI cards"),
             AnchorKind::JpkiUserAuthentication => both("マイナンバーカード", "My Number Cards"),
+            AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => both("申請者", "Applicants"),
         };
         html! { td.word { (purpose) } td.long { (plain(&anchor.subject)) } td { (time(anchor.not_after)) } }
     });

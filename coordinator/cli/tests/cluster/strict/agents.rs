@@ -1,0 +1,1 @@
+//! Agents and gateways follow the roster chain.

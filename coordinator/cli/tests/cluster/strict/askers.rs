@@ -1,0 +1,1 @@
+//! What desks and registrars believe of a strict cluster's roster.

@@ -1,0 +1,1 @@
+//! Evidence and reports about replaced stores.

@@ -1,0 +1,7 @@
+//! Strict clusters.
+
+mod agents;
+mod askers;
+mod audit;
+mod founding;
+mod orders;

@@ -1,0 +1,1 @@
+//! The policy with which a strict cluster begins.

@@ -1,0 +1,242 @@
+//! Strict clusters, in which no setting of any machine can weaken the threat model.
+//!
+//! A cluster is strict by its genesis or by a [`Conversion`], and stays so. Its log has at least version 5, every
+//! replacement of a store needs the consent of t sites, and it begins with a narrower policy. Any other cluster is a
+//! legacy cluster.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    AnchorEntry, ApprovalRule, ClusterRecord, CommandClass, KeyMaking, Name, NodeId, OfficerRole, OrderCommand,
+    OrderId, Policy, Sha256,
+};
+
+/// What a strict cluster has beside the released [`ClusterRecord`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Strictness {
+    /// The revision that the conversion led to; 0 for a strict genesis.
+    pub since: u64,
+    pub key_rules: KeyRules,
+}
+
+/// The ways in which a strict cluster may get a key. Generating an RSA key at the sites is always allowed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(default, deny_unknown_fields)]
+pub struct KeyRules {
+    /// True if existing keys may be imported.
+    pub imports: bool,
+    /// True if an officer's machine may generate new keys and deal them.
+    pub dealers: bool,
+    /// True if new keys may be Ed25519 keys.
+    pub ed25519: bool,
+}
+
+/// One field of [`KeyRules`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KeyRule {
+    Imports,
+    Dealers,
+    Ed25519,
+}
+
+/// The order that makes a legacy cluster strict.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Conversion {
+    /// The hash of the roster chain before this order.
+    pub chain: Sha256,
+    /// Every replacement in that chain that fewer than t sites consented to. Each node compares this list with its own.
+    pub unconsented: Vec<UnconsentedReplacement>,
+    /// The CAs of applicants' signature certificates, which join the pinned CAs.
+    pub applicant_cas: Vec<AnchorEntry>,
+    /// The operators who become administrators, such as the unattended key that loads CRLs.
+    pub administrators: Vec<Name>,
+}
+
+/// A replacement of a store that fewer than t sites consented to.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct UnconsentedReplacement {
+    /// The order's place in the roster chain, from 1.
+    pub revision: u64,
+    pub order: OrderId,
+    pub node: NodeId,
+    /// The address that the order gave the node.
+    pub address: String,
+    /// The number of sites that did consent.
+    pub consents: u8,
+}
+
+impl Default for KeyRules {
+    /// Allows only imports, because a CA must be able to move in.
+    fn default() -> Self {
+        Self { imports: true, dealers: false, ed25519: false }
+    }
+}
+
+impl KeyRules {
+    /// What a legacy cluster allows.
+    pub const ALLOW_ALL: Self = Self { imports: true, dealers: true, ed25519: true };
+
+    #[must_use]
+    pub const fn allows(self, rule: KeyRule) -> bool {
+        match rule {
+            KeyRule::Imports => self.imports,
+            KeyRule::Dealers => self.dealers,
+            KeyRule::Ed25519 => self.ed25519,
+        }
+    }
+
+    /// Returns the rule that forbids an order, if there is one.
+    #[must_use]
+    pub fn forbidding(self, command: &OrderCommand) -> Option<KeyRule> {
+        KeyRule::ALL.into_iter().find(|rule| !self.allows(*rule) && rule.covers(command))
+    }
+}
+
+impl KeyRule {
+    pub const ALL: [Self; 3] = [Self::Imports, Self::Dealers, Self::Ed25519];
+
+    fn covers(self, command: &OrderCommand) -> bool {
+        match command {
+            OrderCommand::Enrol { .. } => self == Self::Ed25519,
+            OrderCommand::Import { .. } => self == Self::Imports,
+            OrderCommand::NewRsaKeys { .. } | OrderCommand::DealNewKeys { .. } => self == Self::Dealers,
+            OrderCommand::DealKeys { keys } => keys.iter().any(|key| match key.made {
+                KeyMaking::Imported => self == Self::Imports,
+                KeyMaking::Dealt => self == Self::Dealers,
+            }),
+            _ => false,
+        }
+    }
+}
+
+impl fmt::Display for KeyRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Imports => "imports",
+            Self::Dealers => "dealers",
+            Self::Ed25519 => "ed25519",
+        })
+    }
+}
+
+/// A revocation is permanent, so it takes a second person. A suspension stops signing as fast, and takes one.
+pub const STRICT_REVOCATION: ApprovalRule = ApprovalRule { role: OfficerRole::Operator, count: 2 };
+
+impl Policy {
+    /// Returns the policy as a strict cluster reads it: an omitted approval row means the strict default.
+    #[must_use]
+    pub fn with_strict_defaults(mut self) -> Self {
+        self.approvals.entry(CommandClass::Revoke).or_insert(STRICT_REVOCATION);
+        self
+    }
+
+    /// Returns the classes other than CRLs that the policy lets administrators approve.
+    pub fn administrators_classes(&self) -> impl Iterator<Item = CommandClass> {
+        let rows = self.approvals.iter().filter(|(_, rule)| rule.role == OfficerRole::Administrator);
+        rows.map(|(class, _)| *class).filter(|class| *class != CommandClass::UpdateCrl)
+    }
+}
+
+impl ClusterRecord {
+    #[must_use]
+    pub const fn is_strict(&self) -> bool {
+        self.strict.is_some()
+    }
+
+    /// Returns true if an order made the cluster strict, so that its genesis does not say so.
+    #[must_use]
+    pub const fn is_converted(&self) -> bool {
+        matches!(self.strict, Some(Strictness { since: 1.., .. }))
+    }
+
+    #[must_use]
+    pub fn key_rules(&self) -> KeyRules {
+        self.strict.map_or(KeyRules::ALLOW_ALL, |strict| strict.key_rules)
+    }
+
+    /// Returns the pinned CAs of cards and of holders' certificates. Only these need CRLs at the nodes.
+    pub fn node_anchors(&self) -> impl Iterator<Item = &AnchorEntry> {
+        self.anchors.iter().filter(|anchor| !anchor.kind.is_for_applicants())
+    }
+
+    /// Returns the policy that would hold if this cluster adopted `policy`.
+    #[must_use]
+    pub fn effective_policy(&self, policy: &Policy) -> Policy {
+        if self.is_strict() { policy.clone().with_strict_defaults() } else { policy.clone() }
+    }
+
+    /// Returns the role for which an officer's approval counts. In a strict cluster, administrators load CRLs in the
+    /// place of operators.
+    #[must_use]
+    pub fn counted_role(&self, role: OfficerRole, class: CommandClass) -> OfficerRole {
+        let stands_in = self.is_strict()
+            && (role, class) == (OfficerRole::Administrator, CommandClass::UpdateCrl)
+            && self.policy.approvals_for(class).role == OfficerRole::Operator;
+        if stands_in { OfficerRole::Operator } else { role }
+    }
+
+    /// Returns true if this role can do nothing but load CRLs.
+    #[must_use]
+    pub fn only_loads_crls(&self, role: OfficerRole) -> bool {
+        self.is_strict() && role == OfficerRole::Administrator && self.policy.administrators_classes().next().is_none()
+    }
+}
+
+#[cfg(feature = "version-5")]
+mod orders {
+    use super::{Conversion, KeyRules, STRICT_REVOCATION, Strictness};
+    use crate::{ClusterRecord, CommandClass, OfficerRole, OrderCommand, Refusal};
+
+    impl ClusterRecord {
+        /// Refuses an order that the rules on keys forbid.
+        pub fn check_key_rules(&self, command: &OrderCommand) -> Result<(), Refusal> {
+            self.key_rules().forbidding(command).map_or(Ok(()), |rule| Err(Refusal::KeyRuleForbids { rule }))
+        }
+
+        /// Returns the cluster after its conversion. The caller compares the conversion with the roster chain.
+        pub(crate) fn converted(&self, conversion: &Conversion) -> Result<Self, Refusal> {
+            let refused = |reason: String| Refusal::RosterRefused { reason };
+            if self.is_strict() {
+                return Err(refused("the cluster is strict already".to_owned()));
+            }
+            if conversion.applicant_cas.iter().any(|anchor| !anchor.kind.is_for_applicants()) {
+                let reason = "a conversion adds only the CAs of applicants".to_owned();
+                return Err(Refusal::AnchorsRefused { reason });
+            }
+            let mut converted = self.clone();
+            converted.strict = Some(Strictness { since: self.revision() + 1, key_rules: KeyRules::default() });
+            converted.anchors.extend_from_slice(&conversion.applicant_cas);
+            for id in &conversion.administrators {
+                let mut operators = converted.officers.iter_mut().filter(|one| one.role == OfficerRole::Operator);
+                let operator = operators.find(|one| one.id == *id).ok_or_else(|| {
+                    refused(format!("{id} cannot become an administrator: name only operators, each once"))
+                })?;
+                operator.role = OfficerRole::Administrator;
+            }
+
+            // An unattended key must not inherit what the old policy gave to administrators.
+            let rows = &mut converted.policy.approvals;
+            for class in self.policy.administrators_classes() {
+                rows.entry(class).and_modify(|rule| rule.role = class.default_approvals().role);
+            }
+            let revocation = rows.entry(CommandClass::Revoke).or_insert(STRICT_REVOCATION);
+            revocation.count = revocation.count.max(STRICT_REVOCATION.count);
+
+            // All three parts change, so no order that was kept back can undo one of them.
+            converted.roster_version.0 += 1;
+            converted.policy_version.0 += 1;
+            converted.anchors_version.0 += 1;
+            converted.check().map_err(|error| refused(error.to_string()))?;
+            Ok(converted)
+        }
+    }
+}
