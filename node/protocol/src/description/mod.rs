@@ -7,6 +7,7 @@ mod certificates;
 mod cluster;
 mod fact;
 mod holders;
+mod legacy;
 mod orders;
 mod sources;
 #[cfg(feature = "version-5")]
@@ -16,6 +17,7 @@ pub mod terms;
 mod tests;
 
 pub use cluster::node_change;
+pub use legacy::legacy_notice;
 pub use orders::order_kinds;
 pub use sources::{CertificateFacts, KnownHolder, NoSources, Sources};
 

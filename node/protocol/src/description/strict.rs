@@ -4,7 +4,7 @@ use super::fact::Fact;
 use super::sources::Sources;
 use super::{Change, Description, cluster};
 use crate::language::{Text, text};
-use crate::{ClusterRecord, Conversion, KeyRule, KeyRules, UnconsentedReplacement};
+use crate::{ClusterRecord, Conversion, KeyRule, KeyRules};
 
 pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Description {
     let Conversion { chain, unconsented, applicant_cas, administrators } = conversion;
@@ -19,7 +19,7 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
         "MAKE THE CLUSTER STRICT: this cannot be undone",
     ))
     .fact(text!("現在までの名簿（ハッシュ {chain}）を正しいものと認めます。", "it accepts the roster chain with hash {chain}"))
-    .facts(unconsented.iter().map(replacement))
+    .facts(unconsented.iter().map(|one| Fact { is_warning: true, ..one.describe().into() }))
     .facts(unconsented.is_empty().then(|| {
         text!("拠点の同意なしに交換されたストアはありません。", "that chain replaces no store without the sites' consent")
     }))
@@ -69,14 +69,6 @@ pub(super) fn key_rules(rules: KeyRules, sources: &dyn Sources) -> Description {
     ))
     .facts(rule_facts(rules))
     .change(sources, |old| Change::new(rule_facts(old.key_rules()), rule_facts(rules)))
-}
-
-fn replacement(UnconsentedReplacement { order, node, address, consents, .. }: &UnconsentedReplacement) -> Fact {
-    let text = text!(
-        "ノード {node} のストア（{address:?}）は、必要な同意なしに交換されました（指示 {order}、同意 {consents} 拠点）。",
-        "WITHOUT CONSENT: order {order} replaced the store of node {node}, at {address:?}; {consents} site(s) consented",
-    );
-    Fact { is_warning: true, ..text.into() }
 }
 
 fn rule_facts(rules: KeyRules) -> Vec<Fact> {
