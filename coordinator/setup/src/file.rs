@@ -9,7 +9,7 @@ use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::AnchorArgument;
-use warifu_protocol::{AnchorEntry, AnchorKind, Name, NodeId, OfficerRole, Policy};
+use warifu_protocol::{AnchorEntry, AnchorKind, KeyRules, Name, NodeId, OfficerRole, Policy};
 
 use crate::address::Address;
 use crate::error::SetupError;
@@ -24,7 +24,8 @@ pub const TRIAL_EXAMPLE: &str = include_str!("trial.toml");
 pub enum Mode {
     /// Each person generates their keys on their own machine. The paths are those of the Debian package.
     Real,
-    /// All files stay in one directory, with relative paths. These CAs replace those of the set-up file.
+    /// All files stay in one directory, with relative paths. These CAs replace those of the set-up file; a legacy
+    /// cluster leaves out those of applicants.
     Trial(Vec<AnchorEntry>),
 }
 
@@ -37,7 +38,11 @@ pub struct Setup {
     pub(crate) liars: Option<u8>,
     #[serde(default)]
     pub(crate) minority_threshold: bool,
-    /// Gives every site the setting of this name, and everybody else the genesis as the roster pin.
+    /// True for a strict cluster. A released file lacks the field, and founds a legacy cluster.
+    #[serde(default)]
+    pub strict: bool,
+    pub(crate) key_rules: Option<KeyRules>,
+    /// Gives every site of a legacy cluster the setting of this name, and everybody else the roster pin.
     #[serde(default)]
     pub replacements_need_consent: bool,
     #[serde(deserialize_with = "sites")]
@@ -82,7 +87,7 @@ pub struct Client {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table with `kind`, `certificate` and `policies`")]
 pub(crate) struct Ca {
-    kind: AnchorKind,
+    pub(crate) kind: AnchorKind,
     certificate: PathBuf,
     policies: Vec<String>,
 }
@@ -101,8 +106,12 @@ impl Setup {
         let document = toml::Deserializer::parse(&text).map_err(|error| syntax_error(file, &text, &error))?;
         let setup: Self = serde_path_to_error::deserialize(document).map_err(|error| field_error(file, &error))?;
         let mut setup = Self { file: file.to_owned(), text, is_trial: matches!(mode, Mode::Trial(_)), ..setup };
+        // A strict cluster has the rule without any setting or pin.
+        setup.replacements_need_consent &= !setup.strict;
         setup.anchors = match mode {
-            Mode::Trial(anchors) => anchors,
+            Mode::Trial(anchors) => {
+                anchors.into_iter().filter(|anchor| setup.strict || !anchor.kind.is_for_applicants()).collect()
+            }
             Mode::Real => setup.cas.iter().map(|(name, ca)| setup.read_ca(name, ca)).collect::<Result<_, _>>()?,
         };
         setup.check()?;

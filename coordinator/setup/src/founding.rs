@@ -25,6 +25,7 @@ pub(crate) fn draft(setup: &Setup, entries: Entries) -> Result<GenesisDocument, 
         coordinators: entries.coordinators,
         officers: entries.officers,
         anchors: setup.anchors.clone(),
+        key_rules: setup.strict.then(|| setup.key_rules.unwrap_or_default()),
     }
     .into_document()
 }
@@ -61,6 +62,8 @@ fn difference(found: &GenesisBody, planned: &GenesisBody, entries: &Entries) -> 
     }
     let GenesisBody { name, threshold, liars, minority_threshold, policy, anchors, .. } = planned;
     let agreements = [
+        ("strict", found.is_strict() == planned.is_strict()),
+        ("key_rules", found.key_rules == planned.key_rules),
         ("name", found.name == *name),
         ("sites", agree(&found.nodes, &planned.nodes, &entries.nodes, |node| (node.id, node.address.clone()))),
         ("threshold", found.threshold == *threshold),

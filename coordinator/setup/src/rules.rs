@@ -28,6 +28,7 @@ const ANY_POLICY: &str = "2.5.29.32.0";
 
 impl Setup {
     pub(crate) fn check(&self) -> Result<(), SetupError> {
+        self.check_strictness()?;
         self.check_names()?;
         self.check_addresses()?;
         self.check_cas()?;
@@ -46,7 +47,7 @@ impl Setup {
         let mut warnings = Vec::from_iter(no_rsa.map(|error| {
             format!("this cluster cannot have RSA keys, which the national service requires, because {error}")
         }));
-        if !self.replacements_need_consent {
+        if !self.strict && !self.replacements_need_consent {
             warnings.push(
                 "stores can be replaced without the consent of sites, so two security officers can collect every key; \
                  put `replacements_need_consent = true` at the top of the set-up file"
@@ -84,6 +85,23 @@ impl Setup {
             ));
         }
         warnings
+    }
+
+    /// Refuses the fields that a legacy cluster would ignore.
+    fn check_strictness(&self) -> Result<(), SetupError> {
+        if self.strict {
+            return Ok(());
+        }
+        let remedy = "put `strict = true` at the top of the set-up file";
+        if self.key_rules.is_some() {
+            return Err(self.refuse("key_rules", "only a strict cluster has rules on keys", remedy));
+        }
+        match self.cas.iter().find(|(_, ca)| ca.kind.is_for_applicants()) {
+            Some((name, _)) => {
+                Err(self.refuse(format!("cas.{name}.kind"), "only a strict cluster pins the CAs of applicants", remedy))
+            }
+            None => Ok(()),
+        }
     }
 
     fn check_names(&self) -> Result<(), SetupError> {
@@ -134,7 +152,8 @@ impl Setup {
     /// One root may vouch for both kinds of HPKI certificate, but no CA belongs to both HPKI and JPKI.
     fn check_cas(&self) -> Result<(), SetupError> {
         let cas = self.cas.keys().zip(&self.anchors);
-        let (jpki, hpki): (Vec<_>, Vec<_>) = cas.partition(|(_, ca)| ca.kind == AnchorKind::JpkiUserAuthentication);
+        let (jpki, hpki): (Vec<_>, Vec<_>) =
+            cas.partition(|(_, ca)| matches!(ca.kind, AnchorKind::JpkiUserAuthentication | AnchorKind::ApplicantJpki));
         for (name, ca) in jpki {
             if let Some((other, _)) = hpki.iter().find(|(_, other)| other.certificate == ca.certificate) {
                 let problem = format!("`cas.{other}` has the same certificate, as a CA of HPKI");

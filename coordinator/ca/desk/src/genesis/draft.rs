@@ -5,9 +5,10 @@ use std::str::FromStr;
 
 use warifu_client::files;
 use warifu_pki::TrustAnchor;
+use warifu_protocol::genesis::FORMAT_LEGACY;
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, Blob, CoordinatorEntry, GenesisBody, GenesisDocument, Name, NodeEntry, OfficerEntry,
-    Policy, Threshold, UnixMillis,
+    AnchorEntry, AnchorKind, Blob, CoordinatorEntry, GenesisBody, GenesisDocument, KeyRules, Name, NodeEntry,
+    OfficerEntry, Policy, Threshold, UnixMillis,
 };
 
 use super::error::FoundingError;
@@ -28,6 +29,8 @@ pub struct Draft {
     pub officers: Vec<OfficerEntry>,
     /// The pinned CAs.
     pub anchors: Vec<AnchorEntry>,
+    /// The rules on keys of a strict cluster, or `None` for a legacy cluster.
+    pub key_rules: Option<KeyRules>,
 }
 
 impl Draft {
@@ -37,8 +40,8 @@ impl Draft {
     /// [`FoundingError::Draft`] names the first rule that is broken.
     pub fn into_document(mut self) -> Result<GenesisDocument, FoundingError> {
         self.nodes.sort_by_key(|node| node.id);
-        let genesis = GenesisBody {
-            format: GENESIS_FORMAT,
+        let mut genesis = GenesisBody {
+            format: FORMAT_LEGACY,
             key_rules: None,
             name: self.name,
             created: self.created,
@@ -51,6 +54,9 @@ impl Draft {
             officers: self.officers,
             anchors: self.anchors,
         };
+        if let Some(key_rules) = self.key_rules {
+            genesis.make_strict(key_rules);
+        }
         genesis.check().map_err(|source| FoundingError::Draft { source })?;
         Ok(GenesisDocument { genesis, signatures: Vec::new() })
     }
@@ -109,9 +115,12 @@ impl FromStr for AnchorArgument {
             "hpki-signing" => AnchorKind::HpkiSigning,
             "hpki-authentication" => AnchorKind::HpkiAuthentication,
             "jpki-user-authentication" => AnchorKind::JpkiUserAuthentication,
+            "applicant-jpki" => AnchorKind::ApplicantJpki,
+            "applicant-hpki" => AnchorKind::ApplicantHpki,
             other => {
                 return Err(format!(
-                    "`{other}` is not one of hpki-signing, hpki-authentication and jpki-user-authentication"
+                    "`{other}` is not one of hpki-signing, hpki-authentication, jpki-user-authentication, \
+                     applicant-jpki and applicant-hpki"
                 ));
             }
         };
@@ -119,9 +128,6 @@ impl FromStr for AnchorArgument {
         if file.is_empty() { Err(form()) } else { Ok(anchor) }
     }
 }
-
-/// The only format of a genesis.
-const GENESIS_FORMAT: u32 = 1;
 
 #[cfg(test)]
 mod tests {

@@ -162,6 +162,7 @@ fn new(args: &NewArgs, console: Console) -> Result<(), CommandError> {
     };
     let nodes = args.nodes.iter().map(|path| read_toml(path, "node's entry")).collect::<Result<Vec<_>, _>>()?;
     let document = Draft {
+        key_rules: None,
         name: args.name.clone(),
         created: now(),
         threshold: Threshold(args.threshold),
