@@ -12,7 +12,7 @@ use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_client::terminal::{LoginTerms, prepare};
 use warifu_measure::Spent;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
-use warifu_protocol::{CredentialId, NodeId, OrderCommand, Policy, SessionOpening, SubjectFields};
+use warifu_protocol::{CredentialId, KeyRules, NodeId, OrderCommand, Policy, SessionOpening, SubjectFields};
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
 
@@ -64,6 +64,7 @@ impl Fixture {
             nodes,
             threshold,
             policy: Policy { session_signatures_max: SESSION_SIGNATURES_MAX, ..Policy::default() },
+            key_rules: Some(KeyRules::ALLOW_ALL),
             program: program.to_owned(),
         };
         let cluster = tokio::task::spawn_blocking(move || {

@@ -20,7 +20,7 @@ use warifu_document::sample;
 use warifu_node::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::config::{KekProviderName, KekSection, NodeConfig};
 use warifu_node::local::BackupSummary;
-use warifu_protocol::{CredentialId, DocumentKind, NodeId, OrderCommand, Policy, SubjectFields};
+use warifu_protocol::{CredentialId, DocumentKind, KeyRules, NodeId, OrderCommand, Policy, SubjectFields};
 use warifu_testkit::until;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NODE_COMMAND, NewHolder};
 
@@ -147,6 +147,7 @@ fn found(directory: &Path, program: &Path) -> anyhow::Result<LocalCluster> {
         nodes: 3,
         threshold: 2,
         policy: Policy::default(),
+        key_rules: Some(KeyRules::ALLOW_ALL),
         program: starter.clone(),
     };
     let cluster = LocalCluster::found(&options)?;

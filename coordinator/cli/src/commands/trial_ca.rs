@@ -7,8 +7,7 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_pki::CertificateSerial;
 use warifu_trial::pki::{
-    JPKI_SIGNATURE_POLICY, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, create_https, list_times,
-    signing_validity,
+    TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, create_https, list_times, signing_validity,
 };
 
 use crate::console::Console;
@@ -121,8 +120,9 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                     ca.anchor().policies
                 }
                 TrialKind::JpkiSignature => {
-                    TrialJpkiSignature::new(now())?.save(&dir)?;
-                    vec![JPKI_SIGNATURE_POLICY.to_owned()]
+                    let ca = TrialJpkiSignature::new(now())?;
+                    ca.save(&dir)?;
+                    ca.anchor().policies
                 }
             };
             Created { written: dir.join("ca.crt"), policy: policies.into_iter().next() }

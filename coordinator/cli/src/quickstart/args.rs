@@ -9,7 +9,7 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::interrupt::interrupted;
 use warifu_document::sample;
-use warifu_protocol::{NodeId, Policy};
+use warifu_protocol::{KeyRules, NodeId, Policy};
 use warifu_trial::cluster::{LocalClusterOptions, TrialGateway};
 
 use super::agent::start_agent;
@@ -27,10 +27,13 @@ use crate::invitations::invite_on_enter;
     and restarts nodes under load to show that signing continues. It ends with the evidence for the prescription and \
     a report for an assessor.\n\n\
     Examples:\n  \
-    warifu quickstart\n  \
-    warifu quickstart --nodes 3 --document prescription.xml --out signed.xml\n  \
-    warifu quickstart --keep --dir /tmp/warifu")]
+    warifu quickstart --strict\n  \
+    warifu quickstart --strict --nodes 3 --document prescription.xml --out signed.xml\n  \
+    warifu quickstart --strict --keep --dir /tmp/warifu")]
 pub(crate) struct QuickstartArgs {
+    /// Found a strict cluster, as a real one should be [default: a legacy cluster]
+    #[arg(long)]
+    pub(crate) strict: bool,
     /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 5)]
     pub(crate) nodes: u8,
@@ -79,6 +82,7 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
         nodes: args.nodes,
         threshold,
         policy: Policy::default(),
+        key_rules: args.strict.then(|| KeyRules { ed25519: true, ..KeyRules::default() }),
         program: program.clone(),
     };
     let mut recorder = Recorder::new(console);

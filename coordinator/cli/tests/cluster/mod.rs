@@ -41,7 +41,7 @@ use tokio::sync::Mutex;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::{CredentialId, Policy, SubjectFields, Threshold};
+use warifu_protocol::{CredentialId, KeyRules, Policy, SubjectFields, Threshold};
 use warifu_testkit::{cluster_directory, trial_key};
 use warifu_threshold::rsa::SecretKey;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
@@ -70,7 +70,13 @@ struct Running {
 }
 
 async fn running() -> anyhow::Result<Running> {
-    running_under(Policy::default()).await
+    running_with(Some(KeyRules::ALLOW_ALL)).await
+}
+
+/// Starts a strict cluster with these rules on keys, or a legacy cluster.
+async fn running_with(key_rules: Option<KeyRules>) -> anyhow::Result<Running> {
+    let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
+    Running::start(LocalCluster::found(&LocalClusterOptions { key_rules, ..options })?, directory).await
 }
 
 /// A policy under which a request may be sent again for a long time.
@@ -84,7 +90,7 @@ async fn running_under(policy: Policy) -> anyhow::Result<Running> {
 }
 
 impl Running {
-    /// Returns a new directory and the options to found a cluster in it.
+    /// Returns a new directory and the options to found a strict cluster in it, which allows the cheap kinds of key.
     fn options(nodes: u8, threshold: u8) -> anyhow::Result<(tempfile::TempDir, LocalClusterOptions)> {
         let directory = cluster_directory()?;
         let options = LocalClusterOptions {
@@ -92,6 +98,7 @@ impl Running {
             nodes,
             threshold,
             policy: Policy::default(),
+            key_rules: Some(KeyRules::ALLOW_ALL),
             program: PathBuf::from(env!("CARGO_BIN_EXE_warifu")),
         };
         Ok((directory, options))

@@ -16,8 +16,8 @@ use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
-    TerminalId,
+    AuthenticatorKind, Blob, ClusterRecord, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey,
+    SubjectFields, TerminalId,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
@@ -80,10 +80,9 @@ impl LocalCluster {
     async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
         let (genesis, desk) = (self.genesis(), self.desk(timeout));
         let mut plan = desk.plan(request, &Silent).await?;
-        for rule in genesis.body().policy.rules_for(plan.orders()[0].0.body.command.class()) {
-            for officer in self.officers.of_role(rule.role, usize::from(rule.count)) {
-                desk.approve(&mut plan, officer)?;
-            }
+        let class = plan.orders()[0].0.body.command.class();
+        for officer in self.officers.approvers(&ClusterRecord::founded(genesis), class) {
+            desk.approve(&mut plan, officer)?;
         }
         let sites = desk.sites().map_err(OrderError::from)?;
         match plan.submit(sites, StopWait::No, &Silent).await.map_err(|failure| failure.error) {

@@ -15,7 +15,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_daemon::LogSettings;
 use warifu_node::config::{BackgroundSection, ListenSection, NodeConfig, NodeSection};
 use warifu_node::keys::NodeKeys;
-use warifu_protocol::{Genesis, NodeEntry, NodeId, Policy};
+use warifu_protocol::{Genesis, KeyRules, NodeEntry, NodeId, Policy};
 use warifu_setup::GENESIS_FILE;
 
 use super::EXIT_WITH_STDIN;
@@ -35,6 +35,8 @@ pub struct LocalClusterOptions {
     pub threshold: u8,
     /// The policy; its defaults are those of a real cluster.
     pub policy: Policy,
+    /// The rules on keys of a strict cluster, or `None` for a legacy cluster.
+    pub key_rules: Option<KeyRules>,
     /// The `warifu` binary, built with the feature `embedded`.
     pub program: PathBuf,
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{OfficerKey, Passphrase};
-use warifu_protocol::{OfficerEntry, OfficerRole};
+use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole};
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;
@@ -30,6 +30,19 @@ impl Officers {
     /// The first `count` officers of a role.
     pub fn of_role(&self, role: OfficerRole, count: usize) -> impl Iterator<Item = &OfficerKey> {
         self.keys.iter().filter(move |key| key.officer().role == role).take(count)
+    }
+
+    /// Returns as many officers as an order of this class needs. An administrator goes first wherever she counts.
+    #[must_use]
+    pub fn approvers(&self, cluster: &ClusterRecord, class: CommandClass) -> Vec<&OfficerKey> {
+        let mut keys = Vec::from_iter(&self.keys);
+        keys.sort_by_key(|key| key.officer().role != OfficerRole::Administrator);
+        let mut approvers = Vec::new();
+        for rule in cluster.policy.rules_for(class) {
+            let counted = keys.iter().filter(|key| cluster.counted_role(key.officer().role, class) == rule.role);
+            approvers.extend(counted.copied().take(rule.count.into()));
+        }
+        approvers
     }
 }
 

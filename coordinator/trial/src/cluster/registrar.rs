@@ -11,10 +11,11 @@ use warifu_pki::CertificateSerial;
 use super::error::LocalClusterError;
 use super::local::LocalCluster;
 use super::ports::free_addresses;
+use super::setup::APPLICANTS_CA_DIRECTORY;
 use crate::pki::{JPKI_SIGNATURE_POLICY, TrialJpkiSignature, create_https, list_times};
 
-/// A registrar that is configured but not started. The clinic is its portal, the CA's desk is its desk, the trial CA
-/// certifies, and the second security officer deals the keys.
+/// A registrar that is configured but not started. The clinic is its portal, the CA's desk is its desk, and the trial CA
+/// certifies. The second security officer deals the keys if the cluster allows dealers, and else the sites generate them.
 #[derive(Debug)]
 pub struct TrialRegistrar {
     pub directory: PathBuf,
@@ -30,24 +31,33 @@ pub struct TrialRegistrar {
     pub issuer: TrialJpkiSignature,
 }
 
+pub(super) const REGISTRAR_DIRECTORY: &str = "registrar";
+const KEYS_DEALT: &str = "dealer = \"security-2\"";
+const KEYS_AT_SITES: &str = "at_sites = true";
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 
 impl TrialRegistrar {
     /// Writes the registrar's files into the cluster's directory. `register` is the licence register as CSV, and
     /// `program` is the `warifu` binary.
     pub fn create(cluster: &LocalCluster, program: &Path, register: &str) -> Result<Self, LocalClusterError> {
-        let (directory, address) = (cluster.directory().join("registrar"), free_addresses(1)?[0]);
+        let directory = cluster.directory().join(REGISTRAR_DIRECTORY);
+        let address = free_addresses(1)?[0];
+        let genesis = cluster.genesis().body();
+        // A strict cluster got this CA at its founding.
+        if !genesis.is_strict() {
+            TrialJpkiSignature::new(now())?.save(&directory.join(APPLICANTS_CA_DIRECTORY))?;
+        }
+        let keys = if genesis.key_rules.is_none_or(|rules| rules.dealers) { KEYS_DEALT } else { KEYS_AT_SITES };
         let registrar = Self {
             config_file: directory.join("registrar.toml"),
             register_file: directory.join("licences.csv"),
             anchors_file: cluster.officers.passphrase_file.with_file_name("application-anchors.toml"),
             url: format!("https://{address}"),
             ca_file: directory.join("https-ca.pem"),
-            issuer: TrialJpkiSignature::new(now())?,
+            issuer: TrialJpkiSignature::load(&directory.join(APPLICANTS_CA_DIRECTORY))?,
             directory,
         };
         let inside = |name: &str| registrar.directory.join(name);
-        registrar.issuer.save(&inside("trial-jpki-signature"))?;
         registrar.publish_crl(1, &[])?;
         create_https(&[address.ip().to_string()], &registrar.ca_file, &inside("https.pem"), &inside("https.key"))?;
         files::write_new(&registrar.register_file, register.as_bytes(), MODE_SECRET)?;
@@ -63,6 +73,7 @@ impl TrialRegistrar {
             portal = portal.spki,
             desk = desk.spki,
             policy = JPKI_SIGNATURE_POLICY,
+            keys = keys,
             program = quoted(program),
         );
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;

@@ -15,10 +15,11 @@ use super::clients::ClientFiles;
 use super::error::LocalClusterError;
 use super::local::write_toml;
 use super::officers::{PASSPHRASE_FILE, shared_passphrase};
-use crate::pki::{HttpsCa, TrialHpki, TrialJpki};
+use crate::pki::{HttpsCa, TrialHpki, TrialJpki, TrialJpkiSignature};
 
 pub(super) const HPKI_DIRECTORY: &str = "trial-hpki";
 pub(super) const JPKI_DIRECTORY: &str = "trial-jpki";
+pub(super) const APPLICANTS_CA_DIRECTORY: &str = "trial-jpki-signature";
 /// The CAs that verify the coordinators.
 pub(super) const HTTPS_CA_FILE: &str = "https-ca.pem";
 /// The largest certificate file that is read.
@@ -43,7 +44,14 @@ pub(super) fn set_up_with_keys(
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
     let hpki = if hpki_directory.exists() { TrialHpki::load(&hpki_directory) } else { TrialHpki::new(now()) }?;
     let jpki = if jpki_directory.exists() { TrialJpki::load(&jpki_directory) } else { TrialJpki::new(now()) }?;
-    let (mode, earlier) = (Mode::Trial(vec![hpki.anchor(), jpki.anchor()]), directory.join(SETUP_FILE));
+    let applicants_directory = directory.join(APPLICANTS_CA_DIRECTORY);
+    let applicants = if applicants_directory.exists() {
+        TrialJpkiSignature::load(&applicants_directory)
+    } else {
+        TrialJpkiSignature::new(now())
+    }?;
+    let mode = Mode::Trial(vec![hpki.anchor(), jpki.anchor(), applicants.anchor()]);
+    let earlier = directory.join(SETUP_FILE);
     let setup = match file {
         Some(file) => Setup::read(file, mode),
         None if earlier.exists() => Setup::read(&earlier, mode),
@@ -56,6 +64,9 @@ pub(super) fn set_up_with_keys(
     }
     if !jpki_directory.exists() {
         jpki.save(&jpki_directory)?;
+    }
+    if setup.strict && !applicants_directory.exists() {
+        applicants.save(&applicants_directory)?;
     }
     let mut people = setup.people();
     people.retain(|person| first.missing_entries.contains(&person.entry()));

@@ -29,27 +29,16 @@ pub(super) struct Authority {
 impl Authority {
     /// Creates a CA: self-signed for JPKI, under a new root for HPKI. The root's key is discarded at once.
     pub(super) fn new(kind: AnchorKind, now: UnixMillis) -> Result<Self, TrialPkiError> {
-        Self::with_params(kind, profile::authority(kind, now)?, now)
-    }
-
-    /// As [`Self::new`], with another name and policy than those of its kind.
-    pub(super) fn with_params(
-        kind: AnchorKind,
-        params: CertificateParams,
-        now: UnixMillis,
-    ) -> Result<Self, TrialPkiError> {
+        let params = profile::authority(kind, now)?;
         let make = |source| TrialPkiError::Make { what: "CA certificate", source };
         let key = rsa_key()?;
-        let (certificate, root) = match kind {
-            AnchorKind::JpkiUserAuthentication | AnchorKind::ApplicantJpki => {
-                (params.self_signed(&key).map_err(make)?, None)
-            }
-            AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication | AnchorKind::ApplicantHpki => {
-                let (root_key, root_params) = (rsa_key()?, profile::hpki_root(now)?);
-                let root = root_params.self_signed(&root_key).map_err(make)?;
-                let issuer = Issuer::new(root_params, root_key);
-                (params.signed_by(&key, &issuer).map_err(make)?, Some(root.der().to_vec()))
-            }
+        let (certificate, root) = if profile::has_root(kind) {
+            let (root_key, root_params) = (rsa_key()?, profile::hpki_root(now)?);
+            let root = root_params.self_signed(&root_key).map_err(make)?;
+            let issuer = Issuer::new(root_params, root_key);
+            (params.signed_by(&key, &issuer).map_err(make)?, Some(root.der().to_vec()))
+        } else {
+            (params.self_signed(&key).map_err(make)?, None)
         };
         Ok(Self { kind, key, certificate: certificate.der().to_vec(), root, params })
     }
@@ -120,7 +109,7 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// Defines the methods that the three public CA types share.
+/// Defines the methods that the public CA types share.
 macro_rules! authority_methods {
     ($name:ident, $kind:expr) => {
         impl $name {

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::authority::Authority;
 use super::error::TrialPkiError;
+use super::profile;
 
 /// PKCS#8 PEM of the CA's key, mode 0600.
 const KEY_FILE: &str = "ca.key";
@@ -39,12 +40,7 @@ pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialP
 pub(super) fn load(kind: AnchorKind, params: CertificateParams, directory: &Path) -> Result<Authority, TrialPkiError> {
     let key = read_key(&directory.join(KEY_FILE))?;
     let certificate = read_certificate(&directory.join(CERTIFICATE_FILE))?;
-    let root = match kind {
-        AnchorKind::JpkiUserAuthentication | AnchorKind::ApplicantJpki => None,
-        AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication | AnchorKind::ApplicantHpki => {
-            Some(read_certificate(&directory.join(ROOT_FILE))?)
-        }
-    };
+    let root = profile::has_root(kind).then(|| read_certificate(&directory.join(ROOT_FILE))).transpose()?;
     let same_key = matches!(certificate.key(), CertificateKey::Rsa { pkcs1, .. } if pkcs1 == key.der_bytes());
     if !same_key {
         return Err(TrialPkiError::KeyMismatch { directory: directory.to_owned() });

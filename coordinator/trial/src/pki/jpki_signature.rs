@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
-use rcgen::{KeyUsagePurpose, SanType};
+use rcgen::SanType;
 use warifu_application::{Date, JPKI_NAMES};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AnchorKind, UnixMillis};
 
-use super::authority::{Authority, SubjectKey, random, random_serial};
+use super::authority::{Authority, SubjectKey, authority_methods, random, random_serial};
 use super::error::TrialPkiError;
 use super::files;
-use super::profile::{self, JPKI_SIGNATURE_POLICY, Validity};
+use super::profile::{self, Validity};
 
-/// A trial JPKI signature CA. Registrars trust it; no cluster pins it.
+/// A trial JPKI signature CA. Registrars trust it, and a strict cluster pins it for applicants.
 #[derive(Debug)]
 pub struct TrialJpkiSignature(Authority);
 
@@ -27,45 +27,15 @@ pub struct Resident {
     pub address: String,
 }
 
-/// Like the CA for user authentication, this one is self-signed.
-const TIER: AnchorKind = AnchorKind::JpkiUserAuthentication;
+authority_methods!(TrialJpkiSignature, AnchorKind::ApplicantJpki);
 
 impl TrialJpkiSignature {
-    /// Creates the CA with a new RSA-2048 key. It is valid for ten years from a day before `now`.
-    pub fn new(now: UnixMillis) -> Result<Self, TrialPkiError> {
-        Authority::with_params(TIER, profile::signature_authority(now)?, now).map(Self)
-    }
-
-    /// Writes key (mode 0600) and certificate into a directory, which is made when it is absent.
-    pub fn save(&self, directory: &Path) -> Result<(), TrialPkiError> {
-        files::save(&self.0, directory)
-    }
-
-    /// Reads what [`Self::save`] wrote.
-    pub fn load(directory: &Path) -> Result<Self, TrialPkiError> {
-        files::load(TIER, profile::signature_authority(UnixMillis(0))?, directory).map(Self)
-    }
-
-    /// Issues a CRL that lists these serials, for the certificates that name `point` or for all.
-    pub fn crl_at(
-        &self,
-        point: Option<&str>,
-        number: u64,
-        revoked: &[CertificateSerial],
-        this_update: UnixMillis,
-        next_update: UnixMillis,
-    ) -> Result<Vec<u8>, TrialPkiError> {
-        self.0.crl(point, number, revoked, this_update, next_update)
-    }
-
     /// Issues a signature certificate over a SubjectPublicKeyInfo (RSA-2048 or P-384). As in JPKI, its subject names
     /// nobody, and the person is in six otherNames.
     pub fn issue(&self, spki: &[u8], resident: &Resident, validity: Validity) -> Result<Vec<u8>, TrialPkiError> {
         let key = SubjectKey::of_card(spki)?;
         let subject = profile::anonymous(&hex::encode_upper(random()?))?;
-        let usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::ContentCommitment];
-        let mut params =
-            profile::end_entity_with(usages, JPKI_SIGNATURE_POLICY, subject, &random_serial()?, validity, &key)?;
+        let mut params = profile::end_entity(Self::KIND, subject, &random_serial()?, validity, &key)?;
         let other_name = |(arc, value): (u64, String)| {
             SanType::OtherName((JPKI_NAMES.arcs().map(u64::from).chain([arc]).collect(), value.into()))
         };

@@ -51,12 +51,8 @@ pub(super) fn authority(kind: AnchorKind, now: UnixMillis) -> Result<Certificate
     let name = match kind {
         AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => hpki_name("TRIAL HPKI-01 SignCA-forNonRepudiation"),
         AnchorKind::HpkiAuthentication => hpki_name("TRIAL HPKI-01 AuthCA-forAuthentication"),
-        AnchorKind::ApplicantJpki => named_in("TRIAL JPKI"),
-        AnchorKind::JpkiUserAuthentication => {
-            let mut name = named_in("TRIAL JPKI");
-            name.push(DnType::OrganizationalUnitName, "TRIAL JPKI for user authentication");
-            name
-        }
+        AnchorKind::JpkiUserAuthentication => jpki_name("TRIAL JPKI for user authentication"),
+        AnchorKind::ApplicantJpki => jpki_name("TRIAL JPKI for digital signature"),
     };
     let mut params = ca(name, BasicConstraints::Constrained(0), now)?;
     params.custom_extensions.push(policies(policy(kind))?);
@@ -66,13 +62,15 @@ pub(super) fn authority(kind: AnchorKind, now: UnixMillis) -> Result<Certificate
 /// The policy of JPKI's signature certificates.
 pub const JPKI_SIGNATURE_POLICY: &str = "1.2.392.200149.8.5.1.1.20";
 
-/// Parameters of the CA of JPKI's signature certificates.
-pub(super) fn signature_authority(now: UnixMillis) -> Result<CertificateParams, TrialPkiError> {
+fn jpki_name(unit: &str) -> DistinguishedName {
     let mut name = named_in("TRIAL JPKI");
-    name.push(DnType::OrganizationalUnitName, "TRIAL JPKI for digital signature");
-    let mut params = ca(name, BasicConstraints::Constrained(0), now)?;
-    params.custom_extensions.push(policies(JPKI_SIGNATURE_POLICY)?);
-    Ok(params)
+    name.push(DnType::OrganizationalUnitName, unit);
+    name
+}
+
+/// Returns true if a CA of this kind is under a root, as in HPKI. Those of JPKI are self-signed.
+pub(super) const fn has_root(kind: AnchorKind) -> bool {
+    !matches!(kind, AnchorKind::JpkiUserAuthentication | AnchorKind::ApplicantJpki)
 }
 
 /// Parameters of the root above the two HPKI CAs.
@@ -80,8 +78,7 @@ pub(super) fn hpki_root(now: UnixMillis) -> Result<CertificateParams, TrialPkiEr
     ca(hpki_name("TRIAL HPKI Root CA"), BasicConstraints::Unconstrained, now)
 }
 
-/// Parameters of an end entity's certificate: critical keyUsage of one bit, critical policy, key identifiers, no
-/// basicConstraints.
+/// Parameters of an end entity's certificate: critical keyUsage, critical policy, key identifiers, no basicConstraints.
 pub(super) fn end_entity(
     kind: AnchorKind,
     subject: DistinguishedName,
@@ -89,30 +86,17 @@ pub(super) fn end_entity(
     validity: Validity,
     key: &impl PublicKeyData,
 ) -> Result<CertificateParams, TrialPkiError> {
-    let usage = match kind {
-        AnchorKind::HpkiSigning | AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => {
-            KeyUsagePurpose::ContentCommitment
-        }
-        AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => KeyUsagePurpose::DigitalSignature,
+    let usages = match kind {
+        AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => vec![KeyUsagePurpose::ContentCommitment],
+        AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => vec![KeyUsagePurpose::DigitalSignature],
+        AnchorKind::ApplicantJpki => vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::ContentCommitment],
     };
-    end_entity_with(vec![usage], policy(kind), subject, serial, validity, key)
-}
-
-/// As [`end_entity`], with these usages and this policy.
-pub(super) fn end_entity_with(
-    usages: Vec<KeyUsagePurpose>,
-    policy: &str,
-    subject: DistinguishedName,
-    serial: &CertificateSerial,
-    validity: Validity,
-    key: &impl PublicKeyData,
-) -> Result<CertificateParams, TrialPkiError> {
     let mut params = base(subject, validity)?;
     params.serial_number = Some(SerialNumber::from_slice(serial.as_bytes()));
     params.key_usages = usages;
     let key_id = OctetString::new(params.key_identifier(key)).and_then(|key_id| key_id.to_der()).map_err(encoding)?;
     params.custom_extensions.push(extension(ID_CE_SUBJECT_KEY_IDENTIFIER, false, key_id));
-    params.custom_extensions.push(policies(policy)?);
+    params.custom_extensions.push(policies(policy(kind))?);
     Ok(params)
 }
 

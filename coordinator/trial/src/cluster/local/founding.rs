@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
-use warifu_protocol::{Name, NodeId};
+use warifu_protocol::{KeyRule, Name, NodeId};
 use warifu_setup::{
     ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE, SETUP_FILE, client_key,
 };
@@ -18,7 +18,8 @@ use crate::cluster::clients::{ClientFiles, ClientIdentity};
 use crate::cluster::error::LocalClusterError;
 use crate::cluster::officers::{Officers, PASSPHRASE_FILE};
 use crate::cluster::ports::free_addresses;
-use crate::cluster::setup::{HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, set_up_with_keys};
+use crate::cluster::registrar::REGISTRAR_DIRECTORY;
+use crate::cluster::setup::{APPLICANTS_CA_DIRECTORY, HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, set_up_with_keys};
 use crate::pki::{TrialHpki, TrialJpki};
 
 /// The officers' names and roles. Only some clusters have the last.
@@ -29,6 +30,8 @@ const OFFICERS: [(&str, &str); 5] = [
     ("security-2", "security-officer"),
     ("auditor", "auditor"),
 ];
+/// The last officer of a strict cluster.
+const CRL_LOADER: (&str, &str) = ("crl-loader", "administrator");
 const CLIENTS: [(&str, ClientRole, &[&str]); 4] = [
     (LocalCluster::CLIENT_CLINIC, ClientRole::Platform, &[LocalCluster::CLINIC]),
     (LocalCluster::CLIENT_PHARMACY, ClientRole::Platform, &[LocalCluster::PHARMACY]),
@@ -63,6 +66,7 @@ impl LocalCluster {
         officers: &[(&str, &str)],
     ) -> Result<Self, LocalClusterError> {
         let directory = empty_directory(&options.directory)?;
+        let officers = &[officers, options.key_rules.map(|_| CRL_LOADER).as_slice()].concat();
         let addresses = free_addresses(2 * (usize::from(options.nodes) + usize::from(coordinators)))?;
         let (sites, coordinators) = addresses.as_chunks().0.split_at(options.nodes.into());
         let (file, output) = (directory.join(SETUP_FILE), directory.join(OUTPUT));
@@ -71,6 +75,9 @@ impl LocalCluster {
         keys.sort_by_key(|key| officers.iter().position(|(name, _)| *name == key.officer().id.as_str()));
 
         let layout = Layout(&directory);
+        if options.key_rules.is_some() {
+            layout.take(APPLICANTS_CA_DIRECTORY, &format!("{REGISTRAR_DIRECTORY}/{APPLICANTS_CA_DIRECTORY}"))?;
+        }
         let (clients, entries): (Vec<_>, Vec<_>) =
             CLIENTS.into_iter().map(|client| layout.client(client)).collect::<Result<_, _>>()?;
         let nodes =
@@ -110,6 +117,10 @@ fn setup_file(
     lines.extend(CLIENTS.map(|(name, role, facilities)| {
         format!("clients.{name} = {{ role = '{}', facilities = {facilities:?} }}", role.word())
     }));
+    if let Some(rules) = options.key_rules {
+        lines.push("strict = true".to_owned());
+        lines.extend(KeyRule::ALL.map(|rule| format!("key_rules.{rule} = {}", rules.allows(rule))));
+    }
     lines.push(toml::to_string(&BTreeMap::from([("policy", &options.policy)])).expect("a policy is TOML in a genesis"));
     lines.join("\n")
 }
