@@ -1,15 +1,19 @@
 //! The genesis and roster files, from which a client knows its cluster.
 
+mod memory;
+
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
+use warifu_pages::{Text, text};
 use warifu_protocol::cluster::{ROSTER_FILE_BYTES_MAX, RosterFileError};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{
     ClusterRecord, ConsentsFile, Genesis, GenesisError, Order, PinError, RosterChain, RosterChainError, RosterFile,
-    Sha256,
+    Sha256, UnconsentedReplacement, chain_hash,
 };
 
+pub use self::memory::{ChainMemory, user_state_directory};
 use crate::files::{self, FileError};
 
 /// A genesis or roster file cannot be used.
@@ -31,15 +35,29 @@ pub enum ClusterFileError {
         #[source]
         source: RosterFileError,
     },
+    #[error(
+        "the roster that this machine remembers in `{}` cannot be read; restore that file, or have the machine forget it",
+        path.display()
+    )]
+    MemoryDamaged {
+        path: PathBuf,
+        #[source]
+        source: Box<Self>,
+    },
+    #[error(
+        "the roster has other orders than the one that this machine remembers in `{}`; ask the sites which is theirs",
+        path.display()
+    )]
+    MemoryDiverges { path: PathBuf },
 }
 
 /// What an officer, an auditor or the registrar believes before asking anybody.
 #[derive(Clone, Debug)]
 pub struct Trust {
     pub genesis: Genesis,
-    /// The chain of the local roster file, or else the genesis alone. It may be older than the pin.
+    /// The chain of the local roster file or of the memory, or else the genesis alone. It may be older than the pin.
     pub roster: RosterChain,
-    /// The roster pin, which t sites have printed alike.
+    /// The roster pin, which t sites have printed alike. A strict genesis is its own first pin.
     pub pin: Option<Sha256>,
 }
 
@@ -58,27 +76,70 @@ impl Trust {
     /// The genesis alone.
     #[must_use]
     pub fn founded(genesis: Genesis) -> Self {
-        Self { roster: RosterChain::founded(&genesis), genesis, pin: None }
+        let roster = RosterChain::founded(&genesis);
+        let pin = roster.cluster().is_strict().then(|| roster.hash());
+        Self { genesis, roster, pin }
     }
 
-    /// Reads a genesis, and a roster file with the consents beside it.
+    /// Reads a genesis, and a roster file with the consents in it or beside it.
     pub fn load(genesis: &Path, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
         Self::of(load_genesis(genesis)?, roster, pin)
     }
 
     /// As [`Self::load`], with a genesis that was read before.
     pub fn of(genesis: Genesis, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
-        let Some(path) = roster else { return Ok(Self { pin, ..Self::founded(genesis) }) };
-        let invalid = |source| ClusterFileError::Roster { path: path.to_owned(), source };
-        let RosterFile { orders, .. } =
-            RosterFile::parse(&files::read_text(path, "roster", ROSTER_FILE_BYTES_MAX)?).map_err(invalid)?;
+        let mut trust = Self::founded(genesis);
+        trust.pin = pin.or(trust.pin);
+        let Some(path) = roster else { return Ok(trust) };
+        let mut file = read_roster(path)?;
         let beside = ConsentsFile::beside(path);
-        let ConsentsFile { consents } = match pin {
-            Some(_) if beside.exists() => files::read_json(&beside, "consents", ROSTER_FILE_BYTES_MAX)?,
-            Some(_) | None => ConsentsFile::default(),
+        if file.consents.is_empty() && beside.exists() {
+            match files::read_json(&beside, "consents", ROSTER_FILE_BYTES_MAX) {
+                Ok(ConsentsFile { consents }) => file.consents = consents,
+                Err(error) if pin.is_some() => return Err(error.into()),
+                // Without a pin, that file only spares the reader a warning.
+                Err(_) => {}
+            }
+        }
+        trust.roster = verify_roster(&trust.genesis, file, path)?;
+        Ok(trust)
+    }
+
+    /// Takes the chain that this user's commands remember, if that is newer.
+    pub fn with_user_memory(mut self) -> Result<Self, ClusterFileError> {
+        if let Some(memory) = ChainMemory::of_user(self.genesis.cluster())
+            && let Some(newer) = memory.newer_than(&self.genesis, &self.roster)?
+        {
+            self.roster = newer;
+        }
+        Ok(self)
+    }
+
+    /// Returns true if the genesis or the local chain shows that the cluster is strict.
+    #[must_use]
+    pub const fn is_strict(&self) -> bool {
+        self.roster.cluster().is_strict()
+    }
+
+    /// Returns what the reader of a chain must be told: each replacement that neither t sites nor the pin vouch for, and
+    /// that a converted cluster needs a pin.
+    #[must_use]
+    pub fn warnings(&self, chain: &RosterChain) -> Vec<Text> {
+        let is_pin = |count: usize| self.pin == Some(chain_hash(self.genesis.cluster(), &chain.orders()[..count]));
+        let is_pinned = |one: &UnconsentedReplacement| {
+            self.pin.is_some_and(|pin| {
+                chain.check_pin(pin).is_ok() || (one.revision as usize..=chain.orders().len()).any(is_pin)
+            })
         };
-        let roster = RosterChain::verify(&genesis, orders, &consents).map_err(|error| invalid(error.into()))?;
-        Ok(Self { genesis, roster, pin })
+        let unvouched = chain.unconsented().iter().filter(|one| !is_pinned(one));
+        let mut warnings: Vec<Text> = unvouched.map(UnconsentedReplacement::describe).collect();
+        if self.pin.is_none() && chain.cluster().is_converted() {
+            warnings.push(text!(
+                "このクラスターは設立後に厳格クラスターになりましたが、この端末には名簿のピンがありません。偽の名簿を見分けるため、しきい値以上の拠点で一致するピンを設定してください。",
+                "this cluster became strict after its genesis, and this machine has no roster pin, so it could be shown a forged roster: set the pin that t sites print alike (runbook legacy-cluster)"
+            ));
+        }
+        warnings
     }
 
     /// Returns the cluster of the local roster, if that satisfies the pin. Shares are sealed and receipts are counted only
@@ -106,6 +167,16 @@ impl Trust {
         self.pin.map_or(Ok(()), |pin| newest.check_pin(pin))?;
         Ok(newest)
     }
+}
+
+fn read_roster(path: &Path) -> Result<RosterFile, ClusterFileError> {
+    let text = files::read_text(path, "roster", ROSTER_FILE_BYTES_MAX)?;
+    RosterFile::parse(&text).map_err(|source| ClusterFileError::Roster { path: path.to_owned(), source })
+}
+
+fn verify_roster(genesis: &Genesis, file: RosterFile, path: &Path) -> Result<RosterChain, ClusterFileError> {
+    RosterChain::verify(genesis, file.orders, &file.consents)
+        .map_err(|error| ClusterFileError::Roster { path: path.to_owned(), source: error.into() })
 }
 
 /// Reads and checks a genesis.
