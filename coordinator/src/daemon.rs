@@ -16,12 +16,12 @@ use warifu_https::{TlsError, serve, tls_config};
 use warifu_protocol::cluster::RosterFileError;
 use warifu_protocol::probe::ProbeError;
 use warifu_protocol::transport::{ClientError, IdentityError, TlsIdentity};
-use warifu_protocol::{ClusterId, ClusterRecord, Genesis, GenesisError, Name, RosterFile, SpkiHash, text};
+use warifu_protocol::{ClusterId, ClusterRecord, Genesis, GenesisError, Name, RosterChain, RosterFile, SpkiHash, text};
 
 use crate::config::{ClientEntry, Config, ConfigError, TlsFiles};
 use crate::http::{App, Clients, pages, router};
 use crate::metrics::Metrics;
-use crate::nodes::{CallNode, Nodes, QuicNodes, Stops};
+use crate::nodes::{CallNode, Nodes, QuicNodes, Roster, Stops};
 
 /// An error that keeps the coordinator from starting or running.
 #[derive(Debug, thiserror::Error)]
@@ -136,11 +136,12 @@ impl std::fmt::Debug for Stop {
 
 /// Runs a coordinator until `until_stopped` completes, then lets running requests finish.
 pub(crate) async fn run(config: Config, until_stopped: impl AsyncFnOnce(&Running)) -> Result<(), RunError> {
-    let cluster = read_cluster(&config)?;
-    let identity = identity(&config, &cluster)?;
-    let client = Arc::new(QuicNodes::new(&cluster, config.addresses(), &identity)?);
+    let (genesis, chain) = read_roster(&config)?;
+    let cluster = chain.cluster();
+    let identity = identity(&config, cluster)?;
+    let client = Arc::new(QuicNodes::new(cluster, config.addresses(), &identity)?);
     let id = cluster.cluster;
-    let running = start(config, cluster, Arc::clone(&client) as _).await?;
+    let running = start(config, genesis, chain, Arc::clone(&client) as _).await?;
     tracing::info!(https = %running.https, metrics = %running.metrics, cluster = %id, "the coordinator started");
     until_stopped(&running).await;
     tracing::info!("the coordinator is shutting down");
@@ -153,7 +154,12 @@ pub(crate) async fn run(config: Config, until_stopped: impl AsyncFnOnce(&Running
 ///
 /// # Errors
 /// [`RunError`] when files cannot be used or addresses are taken.
-pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNode>) -> Result<Running, RunError> {
+pub async fn start(
+    config: Config,
+    genesis: Genesis,
+    roster: RosterChain,
+    calls: Arc<dyn CallNode>,
+) -> Result<Running, RunError> {
     let background = CancellationToken::new();
     let tasks = TaskTracker::new();
     let clients = Arc::new(Clients::new(&config.clients));
@@ -166,9 +172,12 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
     let pages_listener = listen(config.metrics).await?;
     let metrics_address = local(&pages_listener, config.metrics)?;
 
+    let cluster = roster.cluster().clone();
     let nodes = Nodes::start(cluster, config.name.clone(), calls, Arc::new(Metrics::new()), &background, &tasks);
     let stops = Stops::new(Arc::clone(&nodes), background.clone(), tasks.clone());
-    let app = Arc::new(App::new(nodes, stops, clients, &config.limits));
+    let roster = Arc::new(Roster::new(genesis, roster));
+    tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&roster).keep(Arc::clone(&nodes))));
+    let app = Arc::new(App::new(nodes, roster, stops, clients, &config.limits));
     app.nodes.metrics.set_config_bytes(config.file_bytes);
     app.set_https_chain(chain);
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app).log_readiness()));
@@ -242,24 +251,27 @@ impl Running {
 
 /// Reads every file that a start reads, and returns the cluster's id.
 pub(crate) fn check(config: &Config) -> Result<ClusterId, RunError> {
-    let cluster = read_cluster(config)?;
-    identity(config, &cluster)?;
+    let (genesis, chain) = read_roster(config)?;
+    identity(config, chain.cluster())?;
     tls_config(&config.https.certificate, &config.https.key, Some(Arc::new(Clients::new(&config.clients))))?;
     warifu_https::require_alt_name(&config.https.certificate)?;
-    Ok(cluster.cluster)
+    Ok(genesis.cluster())
 }
 
-fn read_cluster(config: &Config) -> Result<ClusterRecord, RunError> {
+fn read_roster(config: &Config) -> Result<(Genesis, RosterChain), RunError> {
     let read =
         |path: &Path| text::read_file(path).map_err(|source| ConfigError::File { path: path.to_owned(), source });
     let genesis = Genesis::from_toml(&read(&config.genesis)?)
         .map_err(|source| RunError::Genesis { path: config.genesis.clone(), source })?;
-    match &config.roster {
-        None => Ok(ClusterRecord::founded(&genesis)),
+    let chain = match &config.roster {
+        None => RosterChain::founded(&genesis),
         Some(path) => {
-            RosterFile::follow(&read(path)?, &genesis).map_err(|source| RunError::Roster { path: path.clone(), source })
+            let invalid = |source| RunError::Roster { path: path.clone(), source };
+            let RosterFile { orders, consents } = RosterFile::parse(&read(path)?).map_err(invalid)?;
+            RosterChain::verify(&genesis, orders, &consents).map_err(|error| invalid(error.into()))?
         }
-    }
+    };
+    Ok((genesis, chain))
 }
 
 fn identity(config: &Config, cluster: &ClusterRecord) -> Result<TlsIdentity, RunError> {

@@ -150,6 +150,13 @@ pub const CRLS_LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 
 /// Interval between checks for orders that changed the cluster.
 pub const ROSTER_EVERY: Duration = Duration::from_secs(2);
+/// Interval between reads of the consents while a replacement lacks them, as it does in a legacy cluster's roster file.
+pub const MISSING_CONSENTS_EVERY: Duration = Duration::from_secs(60);
+/// Platforms' queries of facts that are at the nodes at once. After a change of the roster every agent sends one, and
+/// stops and logins must still find a stream.
+pub const PLATFORM_FACTS_MAX: usize = 4;
+/// A further query waits this long for its turn, and then gets `busy`.
+pub const PLATFORM_FACTS_WAIT: Duration = Duration::from_secs(2);
 
 /// Sessions whose facts are kept, about 400 bytes each.
 pub const SESSION_CACHE_ENTRIES: u64 = 100_000;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_protocol::facts::Answers;
-use warifu_protocol::{Consent, ConsentRule, NodeId, NodeSigned};
+use warifu_protocol::{Consent, ConsentRule, NodeId, NodeSigned, Sha256};
 
 /// The nodes' answers to a query of facts. The client counts them itself.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -37,4 +37,13 @@ pub struct RosterConsentsAnswer {
 pub struct ConsentRuleAnswer {
     /// Absent until enough nodes report it.
     pub rule: Option<ConsentRule>,
+}
+
+/// The end of the roster chain that a coordinator follows. Nobody signs it: it only tells a client when to fetch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RosterHead {
+    /// The number of orders since the genesis.
+    pub revision: u64,
+    /// The hash of the chain.
+    pub chain: Sha256,
 }

@@ -35,7 +35,7 @@ pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry}
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };
-pub use facts::{ConsentRuleAnswer, FactsAnswer, FactsFailure, RosterConsentsAnswer};
+pub use facts::{ConsentRuleAnswer, FactsAnswer, FactsFailure, RosterConsentsAnswer, RosterHead};
 pub use generation::{GenerationAnswer, OriginsAnswer, OriginsBody};
 pub use holders::{CardShown, HolderCredential};
 pub use inbox::InboxChanged;

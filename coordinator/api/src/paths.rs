@@ -59,10 +59,12 @@ pub const CSR: &str = "/v1/credentials/{credential}/csr";
 /// `GET` (ca, operations, auditor): the version of an object, for the next order; `kind` is `credential`, `facility` or
 /// `terminal`.
 pub const OBJECT_VERSION: &str = "/v1/objects/{kind}/{id}/version";
-/// `GET` (ca, operations, auditor): orders that changed the cluster since the genesis; query `after`, a revision.
+/// `GET`: orders that changed the cluster since the genesis; query `after`, a revision.
 pub const ROSTER: &str = "/v1/roster";
-/// `GET` (ca, operations, auditor): the sites' consents to the replacements among those orders; query `after`, a revision.
+/// `GET`: the sites' consents to the replacements among those orders; query `after`, a revision.
 pub const ROSTER_CONSENTS: &str = "/v1/roster/consents";
+/// `GET`: the length and hash of the roster chain that the coordinator follows.
+pub const ROSTER_HEAD: &str = "/v1/roster/head";
 /// `GET`: whether replacing a store needs the consent of t sites.
 pub const CONSENT_RULE: &str = "/v1/consent-rule";
 /// `GET`: the queue of RSA keys that the nodes generate.
@@ -70,6 +72,7 @@ pub const GENERATION: &str = "/v1/generation";
 /// `POST`: the proofs of origin of generated RSA keys.
 pub const ORIGINS: &str = "/v1/origins";
 /// `POST` a `FactQuery` (ca, operations, auditor): the nodes' signed answers to questions.
+/// A platform may send a query without questions.
 pub const FACTS: &str = "/v1/facts";
 /// `GET` (ca, operations, auditor): the current officers, and the policy that sets how many approvals an order needs.
 pub const OFFICERS: &str = "/v1/officers";

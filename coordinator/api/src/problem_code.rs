@@ -112,5 +112,7 @@ codes! {
         StatementUsed = "statement-used",
         TerminalExists = "terminal-exists",
         TerminalUnknown = "terminal-unknown",
+        KeyRuleForbids = "key-rule-forbids",
+        RevocationIncomplete = "revocation-incomplete",
     }
 }

@@ -88,6 +88,8 @@ fn order_status(refusal: &Refusal) -> u16 {
         | Refusal::ApprovalDuplicate { .. }
         | Refusal::ApprovalsMissing { .. }
         | Refusal::BoundCardNeeded => 403,
+        #[cfg(feature = "version-5")]
+        Refusal::RevocationIncomplete { .. } => 403,
         _ => 409,
     }
 }
@@ -128,6 +130,10 @@ mod tests {
             (Refusal::OfficerUnknown { officer: "eve".parse().expect("a name") }, 403),
             (Refusal::CrlStale { issuer: "CA".to_owned() }, 503),
             (Refusal::NodeUnconfirmed, 503),
+            #[cfg(feature = "version-5")]
+            (Refusal::RevocationIncomplete { needed: 2, present: 1 }, 403),
+            #[cfg(feature = "version-5")]
+            (Refusal::KeyRuleForbids { rule: warifu_protocol::KeyRule::Imports }, 409),
         ];
         for (refusal, status) in table {
             let problem = Problem::from(&refusal);

@@ -13,13 +13,14 @@ use warifu_protocol::{Fault, Name};
 
 use super::clients::Clients;
 use crate::config::Limits;
-use crate::limits::{BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY, READINESS_LOGGED_EVERY};
-use crate::nodes::{Nodes, Stops};
+use crate::limits::{BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY, PLATFORM_FACTS_MAX, READINESS_LOGGED_EVERY};
+use crate::nodes::{Nodes, Roster, Stops};
 use crate::readiness::{Local, Readiness};
 use crate::signing::Views;
 
 pub(crate) struct App {
     pub(crate) nodes: Arc<Nodes>,
+    pub(crate) roster: Arc<Roster>,
     pub(crate) views: Arc<Views>,
     pub(crate) stops: Stops,
     pub(crate) clients: Arc<Clients>,
@@ -27,6 +28,8 @@ pub(crate) struct App {
     pub(crate) documents: Arc<Semaphore>,
     /// One permit for each login on its way into the log.
     pub(crate) logins: Semaphore,
+    /// One permit for each platform whose query of facts is at the nodes.
+    pub(crate) platform_facts: Semaphore,
     /// One permit for each body in memory.
     pub(crate) bodies: Arc<Semaphore>,
     rates: DefaultKeyedRateLimiter<Name>,
@@ -34,19 +37,27 @@ pub(crate) struct App {
 }
 
 impl App {
-    pub(crate) fn new(nodes: Arc<Nodes>, stops: Stops, clients: Arc<Clients>, limits: &Limits) -> Self {
+    pub(crate) fn new(
+        nodes: Arc<Nodes>,
+        roster: Arc<Roster>,
+        stops: Stops,
+        clients: Arc<Clients>,
+        limits: &Limits,
+    ) -> Self {
         let at_least_one = |number: u32| NonZeroU32::new(number).unwrap_or(NonZeroU32::MIN);
         let quota = Quota::per_second(at_least_one(limits.requests_per_second))
             .allow_burst(at_least_one(limits.requests_burst));
         Self {
             views: Arc::new(Views::new(Arc::clone(&nodes))),
             nodes,
+            roster,
             stops,
             clients,
             documents: Arc::new(Semaphore::new(
                 usize::try_from(limits.documents_in_flight).unwrap_or(Semaphore::MAX_PERMITS),
             )),
             logins: Semaphore::new(LOGINS_MAX),
+            platform_facts: Semaphore::new(PLATFORM_FACTS_MAX),
             bodies: Arc::new(Semaphore::new(BODIES_MAX * PARTS_PER_BODY)),
             rates: DefaultKeyedRateLimiter::keyed(quota),
             local: Mutex::default(),

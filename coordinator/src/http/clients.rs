@@ -20,6 +20,8 @@ pub(crate) struct Client {
     pub(crate) role: ClientRole,
     pub(crate) bodies: Arc<Semaphore>,
     pub(super) window: CallWindow,
+    /// Held during a platform's query of facts, so that one platform cannot take the turns of all.
+    pub(crate) facts_turn: tokio::sync::Mutex<()>,
     facilities: BTreeSet<Name>,
 }
 
@@ -53,6 +55,7 @@ impl Clients {
                 name: entry.name.clone(),
                 role: entry.role,
                 window: CallWindow::new(),
+                facts_turn: tokio::sync::Mutex::new(()),
                 bodies: Arc::new(Semaphore::new(BODIES_PER_CLIENT_MAX * PARTS_PER_BODY)),
                 facilities: entry.facilities.clone(),
             }),

@@ -101,7 +101,7 @@ fn issuers(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<SpkiH
     let mut authorities = shown.intermediates.iter().map(|der| parse(der.as_slice())).collect::<Result<Vec<_>, _>>()?;
     let cluster = app.nodes.cluster();
     authorities
-        .extend(cluster.anchors.iter().filter_map(|entry| Certificate::parse(entry.certificate.as_slice()).ok()));
+        .extend(cluster.node_anchors().filter_map(|entry| Certificate::parse(entry.certificate.as_slice()).ok()));
     let issuers = named_issuers(card, &authorities);
     if issuers.is_empty() {
         let reason = format!("its issuer `{}` is not a CA that the cluster knows", card.issuer());

@@ -20,6 +20,7 @@ mod orders;
 mod pages;
 mod problem_response;
 mod reads;
+mod roster;
 mod router;
 mod sessions;
 mod sign;

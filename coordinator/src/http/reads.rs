@@ -8,7 +8,7 @@ use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
     CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery, CrlsAnswer,
     CsrAnswer, HistoryAnswer, InterfaceVersion, OfficersAnswer, Problem, ProblemCode, RevocationsAnswer,
-    RevocationsBody, RosterAnswer, VersionAnswer,
+    RevocationsBody, VersionAnswer,
 };
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
@@ -182,34 +182,12 @@ fn unsound_queries() -> Problem {
     malformed(format!("the request must contain at most {REVOCATION_QUERIES_MAX} certificates, each in DER"))
 }
 
-/// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes.
-#[utoipa::path(get, path = "/v1/roster", tag = "registry", params(("after" = Option<u64>, Query)),
-    responses((status = 200, body = RosterAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
-pub(super) async fn roster(
-    State(app): State<Arc<App>>,
-    _: Caller<Reader>,
-    query: Result<Query<RosterQuery>, axum::extract::rejection::QueryRejection>,
-) -> Result<Json<RosterAnswer>, ProblemResponse> {
-    let Query(RosterQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
-    match read(&app, Read::RosterOrders { after }).await? {
-        Some(View::RosterOrders(orders)) => Ok(Json(RosterAnswer { orders })),
-        _ => Ok(Json(RosterAnswer { orders: Vec::new() })),
-    }
-}
-
 /// Returns the current officers and policy.
 #[utoipa::path(get, path = "/v1/officers", tag = "registry",
     responses((status = 200, body = OfficersAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn officers(State(app): State<Arc<App>>, _: Caller<Reader>) -> Json<OfficersAnswer> {
     let cluster = app.nodes.cluster();
     Json(OfficersAnswer { officers: cluster.officers.clone(), policy: cluster.policy.clone() })
-}
-
-/// The revision after which to list orders.
-#[derive(serde::Deserialize)]
-pub(super) struct RosterQuery {
-    #[serde(default)]
-    pub(super) after: u64,
 }
 
 pub(super) async fn read(app: &App, read: Read) -> Result<Option<View>, Problem> {

@@ -16,7 +16,8 @@ use super::caller::{Anyone, Caller};
 use super::description::complete;
 use super::problem_response::ProblemResponse;
 use super::{
-    audit, crls, dealings, directory, holders, imports, orders, reads, sessions, sign, status, stops, trace, version,
+    audit, crls, dealings, directory, holders, imports, orders, reads, roster, sessions, sign, status, stops, trace,
+    version,
 };
 
 #[derive(OpenApi)]
@@ -88,8 +89,9 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(reads::crls))
         .routes(routes!(crls::crl_details))
         .routes(routes!(crls::upload_crl_piece))
-        .routes(routes!(reads::roster))
-        .routes(routes!(super::facts::roster_consents))
+        .routes(routes!(roster::roster))
+        .routes(routes!(roster::roster_head))
+        .routes(routes!(roster::roster_consents))
         .routes(routes!(status::consent_rule))
         .routes(routes!(super::facts::facts))
         .routes(routes!(super::generation::generation))
@@ -160,6 +162,7 @@ mod tests {
             paths::CRL_DETAILS,
             paths::CRL_PIECE,
             paths::ROSTER,
+            paths::ROSTER_HEAD,
             paths::ROSTER_CONSENTS,
             paths::CONSENT_RULE,
             paths::FACTS,

@@ -23,7 +23,6 @@ use super::consent_rule::keep_consent_rule;
 use super::crls::keep_crls;
 use super::dealing_reads::DealingReads;
 use super::probe::keep_status;
-use super::roster::keep_roster;
 use super::rsa_keys::keep_rsa_keys;
 use crate::clock::Clock;
 use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
@@ -89,8 +88,7 @@ struct NodeWorker {
 }
 
 impl Nodes {
-    /// Starts the tasks that keep pools filled, batches going and the roster followed; they end when `stop` is
-    /// cancelled.
+    /// Starts the tasks that keep pools filled and batches going; they end when `stop` is cancelled.
     pub(crate) fn start(
         cluster: ClusterRecord,
         coordinator: Name,
@@ -123,7 +121,6 @@ impl Nodes {
             tasks: tasks.clone(),
         });
         nodes.work_for_members();
-        tasks.spawn(stop.clone().run_until_cancelled_owned(keep_roster(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_crls(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_rsa_keys(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_consent_rule(Arc::clone(&nodes))));

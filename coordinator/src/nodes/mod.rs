@@ -25,4 +25,5 @@ pub(crate) use call::QuicNodes;
 pub use call::{CallFailure, CallNode, NodeRequest};
 pub(crate) use fleet::Nodes;
 pub(crate) use reads::ReadError;
+pub(crate) use roster::Roster;
 pub(crate) use stops::Stops;

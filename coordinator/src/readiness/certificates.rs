@@ -38,7 +38,7 @@ pub(super) fn judge_https(chain: &[Validity], now: UnixMillis, readiness: &mut R
 pub(super) fn judge_anchors(cluster: &ClusterRecord, now: UnixMillis, readiness: &mut Readiness) {
     // A renewed certificate of a CA stands in for the old one.
     let mut best = BTreeMap::<(bool, String), Validity>::new();
-    for anchor in &cluster.anchors {
+    for anchor in cluster.node_anchors() {
         // Every node has parsed it before it was pinned.
         let Ok(certificate) = Certificate::parse(anchor.certificate.as_slice()) else { continue };
         let (subject, not_after) = (certificate.subject().to_string(), certificate.not_after());

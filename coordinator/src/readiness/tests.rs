@@ -400,6 +400,18 @@ fn an_expired_ca_of_cards_stops_its_logins_unless_its_renewal_is_pinned() {
 }
 
 #[test]
+fn a_ca_of_applicants_needs_no_crl_and_stands_in_for_no_ca_of_cards() {
+    let mut applicants = ca(None, "Applicants", -99, 99).anchor();
+    applicants.kind = AnchorKind::ApplicantJpki;
+    assert_eq!(counts(&readiness(|it| it.cluster.anchors.push(applicants.clone()))), (0, 0, 0));
+    let found = readiness(|it| {
+        it.cluster.anchors.truncate(1);
+        it.cluster.anchors.extend([ca(None, "Cards", -99, -1).anchor(), applicants.clone()]);
+    });
+    assert_eq!(counts(&found), (0, 1, 0));
+}
+
+#[test]
 fn a_stale_or_missing_list_stops_everybody_where_no_other_ca_serves_the_purpose() {
     let table = [
         ("Doctors", Some(NOW.minus(1)), (1, 1, 0)),

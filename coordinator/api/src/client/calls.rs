@@ -27,7 +27,7 @@ use crate::messages::{
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
     CrlPieceAnswer, FactsAnswer, HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody,
-    RosterConsentsAnswer, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
+    RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
 };
 
 /// # Errors
@@ -170,9 +170,18 @@ impl ApiClient {
     }
 
     /// Reads every order that changed the cluster since its genesis. The caller must verify them with
-    /// `warifu_protocol::verify_roster_chain`.
+    /// `warifu_protocol::RosterChain`.
     pub async fn roster(&self) -> Result<Vec<Order>, ApiError> {
-        let mut orders = Vec::new();
+        self.roster_from(Vec::new()).await
+    }
+
+    /// Reads the end of the coordinator's roster chain, unverified. Coordinators before version 5 respond with status 404.
+    pub async fn roster_head(&self) -> Result<RosterHead, ApiError> {
+        self.get(paths::ROSTER_HEAD).await
+    }
+
+    /// As [`Self::roster`], for a caller who has the first orders already.
+    pub async fn roster_from(&self, mut orders: Vec<Order>) -> Result<Vec<Order>, ApiError> {
         loop {
             let answer: RosterAnswer = self.get(&format!("{}?after={}", paths::ROSTER, orders.len())).await?;
             if answer.orders.is_empty() || orders.len() >= ROSTER_ORDERS_MAX {

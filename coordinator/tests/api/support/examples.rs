@@ -61,6 +61,7 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("get", paths::CRLS, Side::Answer, of::<api::CrlsAnswer>()),
         ("get", paths::ROSTER, Side::Answer, of::<api::RosterAnswer>()),
         ("get", paths::ROSTER_CONSENTS, Side::Answer, of::<api::RosterConsentsAnswer>()),
+        ("get", paths::ROSTER_HEAD, Side::Answer, of::<api::RosterHead>()),
         ("get", paths::CONSENT_RULE, Side::Answer, of::<api::ConsentRuleAnswer>()),
         ("get", paths::GENERATION, Side::Answer, of::<api::GenerationAnswer>()),
         ("post", paths::ORIGINS, Side::Body, of::<api::OriginsBody>()),

@@ -14,7 +14,7 @@ use warifu_coordinator::{Running, start};
 use warifu_document::{canonical_digest, sample};
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::{
-    AnchorKind, ClusterRecord, CredentialId, DocumentKind, Genesis, PublicKey, Request, SessionClosing, SessionOpening,
+    AnchorKind, CredentialId, DocumentKind, Genesis, PublicKey, Request, RosterChain, SessionClosing, SessionOpening,
     SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
 };
 use warifu_testkit::{Ca, HOUR, Officers, name, set_validity, statement, until};
@@ -104,8 +104,9 @@ pub async fn must_fixture_with(liars: u8, extra: &str, change: fn(&mut Config)) 
     );
     let mut config = Config::from_toml(&text).expect("a valid configuration");
     change(&mut config);
-    let running =
-        start(config, ClusterRecord::founded(&genesis), Arc::new(Link(Arc::clone(&sites)))).await.expect("starts");
+    let running = start(config, genesis.clone(), RosterChain::founded(&genesis), Arc::new(Link(Arc::clone(&sites))))
+        .await
+        .expect("starts");
     let session_key = SigningKey::from_bytes(&[5; 32]);
     let key = PublicKey::Ed25519(session_key.verifying_key().to_bytes());
     let usual = statement(genesis.cluster(), CREDENTIAL, key, UnixMillis(1_800_000_000_000));

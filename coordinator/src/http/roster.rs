@@ -1,0 +1,85 @@
+//! Handlers for the roster chain, which each client verifies itself.
+//!
+//! A platform gets the coordinator's own copy. Other clients get what f + 1 nodes agree on, since they must see an order
+//! as soon as it is applied.
+
+use std::sync::Arc;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::{Extension, Json};
+use warifu_api::{InterfaceVersion, Problem, ProblemCode, RosterAnswer, RosterConsentsAnswer, RosterHead};
+use warifu_protocol::Fault;
+use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
+use warifu_protocol::wire::{Read, View};
+
+use super::app::App;
+use super::caller::{Anyone, Caller};
+use super::problem_response::{ProblemResponse, malformed};
+use super::reads::read;
+use crate::config::ClientRole;
+
+/// The revision after which to list orders.
+#[derive(serde::Deserialize)]
+pub(super) struct RosterQuery {
+    #[serde(default)]
+    after: u64,
+}
+
+/// Returns the length and hash of the roster chain that this coordinator follows. The data is about two seconds old.
+#[utoipa::path(get, path = "/v1/roster/head", tag = "registry",
+    responses((status = 200, body = RosterHead), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn roster_head(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<RosterHead> {
+    let chain = app.roster.chain();
+    Json(RosterHead { revision: chain.cluster().revision(), chain: chain.hash() })
+}
+
+/// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes. The orders that only a strict
+/// cluster has need interface version 5.
+#[utoipa::path(get, path = "/v1/roster", tag = "registry", params(("after" = Option<u64>, Query)),
+    responses((status = 200, body = RosterAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn roster(
+    State(app): State<Arc<App>>,
+    caller: Caller<Anyone>,
+    Extension(version): Extension<InterfaceVersion>,
+    query: Result<Query<RosterQuery>, QueryRejection>,
+) -> Result<Json<RosterAnswer>, ProblemResponse> {
+    let Query(RosterQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
+    let orders = if caller.client.role == ClientRole::Platform {
+        app.roster.orders_after(after)
+    } else if let Some(View::RosterOrders(orders)) = read(&app, Read::RosterOrders { after }).await? {
+        orders
+    } else {
+        Vec::new()
+    };
+    // A chain that was cut short would pass for the current one. Orders up to version 4 go to every client.
+    let known = version.max(InterfaceVersion::V4).number();
+    if let Some(needed) = orders.iter().map(|order| order.body.command.since()).find(|since| *since > known) {
+        let detail = format!(
+            "the cluster is strict, and its roster has an order that this client cannot read; upgrade the client to one \
+             that asks for interface version {needed}"
+        );
+        return Err(Problem::of(409, ProblemCode::ApiVersion, Fault::Request, detail).into());
+    }
+    Ok(Json(RosterAnswer { orders }))
+}
+
+/// Returns the sites' consents to the replacements of stores after a revision. It needs nodes of version 4.
+#[utoipa::path(get, path = "/v1/roster/consents", tag = "registry", params(("after" = Option<u64>, Query, description = "A revision: the number of orders since the genesis")),
+    responses((status = 200, body = RosterConsentsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn roster_consents(
+    State(app): State<Arc<App>>,
+    caller: Caller<Anyone>,
+    query: Result<Query<RosterQuery>, QueryRejection>,
+) -> Result<Json<RosterConsentsAnswer>, ProblemResponse> {
+    let Query(RosterQuery { after }) = query.map_err(|rejection| malformed(rejection.body_text()))?;
+    let page = if caller.client.role == ClientRole::Platform {
+        app.roster.consents_after(after)
+    } else if let Some(View::RosterConsents(page)) = read(&app, Read::RosterConsents { after }).await? {
+        page
+    } else {
+        Vec::new()
+    };
+    let next = page.last().filter(|_| page.len() == ROSTER_CONSENTS_PER_REPLY_MAX).map(|(revision, _)| *revision);
+    Ok(Json(RosterConsentsAnswer { consents: page.into_iter().flat_map(|(_, consents)| consents).collect(), next }))
+}
