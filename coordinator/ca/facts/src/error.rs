@@ -9,7 +9,7 @@ use warifu_client::error::{ErrorKind, chain};
 use warifu_core::origin::OriginError;
 use warifu_pages::Explain;
 use warifu_protocol::facts::{AnswerFault, TallyError};
-use warifu_protocol::{CredentialId, Name};
+use warifu_protocol::{CredentialId, Name, Refusal};
 
 use crate::directory::DirectoryError;
 
@@ -60,6 +60,9 @@ pub enum FactsError {
     NoGenesis,
     #[error("the genesis that this machine remembers for the coordinator cannot be read: give the genesis again")]
     Memory(#[from] ClusterFileError),
+    /// The remembered chain is damaged, or the roster file contradicts it.
+    #[error("this machine cannot tell the sites' roster (runbook change-roster)")]
+    Remembered(#[source] ClusterFileError),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -98,6 +101,9 @@ impl Explain for FactsError {
                  セキュリティ責任者に報告してください。"
             ),
             Self::NoGenesis | Self::Memory(_) => "ジェネシスを読めません。指定して起動し直してください。".to_owned(),
+            Self::Remembered(_) => "このマシンが記憶している名簿が、壊れているか、名簿ファイルと矛盾します。\
+                 セキュリティ責任者に連絡してください。"
+                .to_owned(),
             Self::Connection(error) => error.japanese(),
         }
     }
@@ -111,7 +117,9 @@ impl FactsError {
             Self::Unsigned { kind, .. } => *kind,
             Self::Unconfirmed { .. } | Self::OtherCertificate { .. } | Self::OriginMissing { .. } => ErrorKind::Unknown,
             Self::NoGenesis => ErrorKind::Usage,
-            Self::Memory(_) | Self::NotGenerated { .. } | Self::OriginFalse { .. } => ErrorKind::Refused,
+            Self::Memory(_) | Self::Remembered(_) | Self::NotGenerated { .. } | Self::OriginFalse { .. } => {
+                ErrorKind::Refused
+            }
             Self::Directory(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),
@@ -124,19 +132,25 @@ impl FactsError {
         matches!(self, Self::Connection(_) | Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }))
     }
 
+    /// Returns true if a roster or a signature is false, and not merely missing.
+    #[must_use]
+    pub const fn is_refusal(&self) -> bool {
+        matches!(self, Self::Remembered(_) | Self::Unsigned { kind: ErrorKind::Refused | ErrorKind::Usage, .. })
+    }
+
     /// Combines the failures of all coordinators, of which there is at least one.
     pub(crate) fn of(mut failures: Vec<(String, Failure)>, memory: Option<PathBuf>) -> Self {
-        let reason = |(url, failure): &(String, Failure)| {
-            format!("the coordinator at {url} {}{}", chain(failure), failure.remedy())
-        };
-        let reasons = failures.iter().map(reason).collect();
+        let reasons = failures.iter().map(|(url, failure)| failure.describe(url)).collect();
         let is_false = failures.iter().all(|(_, failure)| failure.is_false());
         let memory = memory
             .filter(|_| failures.iter().any(|(_, failure)| failure.is_false() || matches!(failure, Failure::TooOld)));
         let is_plain = failures.iter().all(|(_, failure)| failure.is_plain());
         let kind = match failures.swap_remove(0).1 {
             Failure::Api(error) if is_plain => return error.into(),
-            Failure::Roster(RosterError::Chain(_)) => ErrorKind::Usage,
+            // The usual cause is another cluster's genesis.
+            Failure::Roster(RosterError::Chain(error)) if !matches!(error.refusal, Refusal::ConsentsMissing { .. }) => {
+                ErrorKind::Usage
+            }
             _ if is_false => ErrorKind::Refused,
             _ => ErrorKind::Unknown,
         };
@@ -153,6 +167,10 @@ pub(crate) enum Failure {
     TooOld,
     #[error("serves a roster that is refused")]
     Roster(#[from] RosterError),
+    #[error("serves a shorter roster than this machine knows, with {served} of its {known} orders")]
+    Shorter { served: usize, known: usize },
+    #[error("serves a roster that diverges from the one that this machine knows")]
+    Diverges,
     #[error("relays no fact: {error}{}", listed(.nodes))]
     Tally { error: TallyError, nodes: Vec<FactsFailure> },
     #[error("returns a CSR that does not have the holder's key and subject")]
@@ -160,13 +178,22 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    pub(crate) fn describe(&self, url: &str) -> String {
+        format!("the coordinator at {url} {}{}", chain(self), self.remedy())
+    }
+
+    /// Returns true if the nodes may only need a moment to apply the log.
+    pub(crate) fn may_pass(&self) -> bool {
+        matches!(self, Self::Shorter { .. }) || (matches!(self, Self::Tally { .. }) && !self.is_false())
+    }
+
     /// Returns true if nodes that are down or behind do not explain the failure.
     pub(crate) fn is_false(&self) -> bool {
         match self {
             Self::Tally { error: TallyError::TooFew { faults, .. }, .. } => {
                 faults.iter().any(|fault| !matches!(fault, AnswerFault::OtherChain(_)))
             }
-            Self::Roster(_) | Self::ForeignCsr => true,
+            Self::Roster(_) | Self::Shorter { .. } | Self::Diverges | Self::ForeignCsr => true,
             Self::Api(_) | Self::TooOld | Self::Tally { .. } => false,
         }
     }
@@ -187,6 +214,10 @@ impl Failure {
                 " (its administrator and the sites must upgrade; if they have, and all nodes have started, it lies: use another one)"
             }
             Self::ForeignCsr => " (report it to the security officers, and use another one)",
+            Self::Shorter { .. } | Self::Diverges => {
+                " (it may relay to retired stores: use another one, and have the security officers follow the runbook \
+                 change-roster)"
+            }
             _ if self.is_false() => {
                 " (check this machine's genesis, roster and roster pin; if they are right, report the coordinator to \
                  the security officers, and use another one)"

@@ -17,6 +17,7 @@ mod error;
 mod lookups;
 mod memory;
 mod origins;
+mod rosters;
 mod sites;
 
 pub use claims::Claim;
@@ -26,5 +27,5 @@ pub use error::FactsError;
 pub use lookups::Fact;
 pub use memory::Memory;
 pub use origins::{CheckedKey, Provenance};
-pub use sites::served_roster;
+pub use rosters::served_roster;
 pub use sites::{Fallback, Sites};

@@ -1,10 +1,10 @@
 //! The clusters from which this machine has had facts, so that a coordinator cannot feign an older version later.
 
-use std::env;
 use std::fs;
 use std::path::PathBuf;
 
 use warifu_api::ApiClient;
+use warifu_client::cluster::user_state_directory;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_protocol::{ClusterId, Genesis};
 
@@ -16,9 +16,7 @@ impl Memory {
     /// Returns `warifu` in the user's directory for state, if the user has one.
     #[must_use]
     pub fn of_user() -> Option<Self> {
-        let given = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let state = given("XDG_STATE_HOME").or_else(|| given("LOCALAPPDATA"));
-        Some(Self(state.or_else(|| Some(env::home_dir()?.join(".local/state")))?.join("warifu")))
+        user_state_directory().map(Self)
     }
 
     /// Returns the file in which imports keep what they know of this cluster's RSA keys.

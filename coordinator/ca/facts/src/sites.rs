@@ -1,5 +1,6 @@
 //! Asking the sites through one coordinator after the other, and the rule for clusters that sign no facts.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,14 +9,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, ApiError, FactsAnswer, ProblemCode};
-use warifu_client::cluster::Trust;
+use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
-use warifu_protocol::{Challenge, ClusterRecord, ConsentsFile, NodeId, RosterChain, Sha256};
+use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256};
 
 use crate::error::{FactsError, Failure};
 use crate::memory::Memory;
+use crate::rosters::{Served, roster_of};
 
 /// Further rounds through all coordinators while nodes are merely behind. The error is returned after the last.
 const REPEATS_MAX: u32 = 3;
@@ -29,18 +31,24 @@ pub struct Sites {
     client: ApiClient,
     /// The time for t nodes to show a change.
     pub(crate) timeout: Duration,
-    shared: Arc<Shared>,
+    pub(crate) chains: Option<ChainMemory>,
+    pub(crate) warn: fn(&str),
+    pub(crate) shared: Arc<Shared>,
 }
 
 #[derive(Debug)]
-struct Shared {
+pub(crate) struct Shared {
     /// Its roster is the newest under which nodes have signed facts, or else the local one.
-    trust: Mutex<Option<Arc<Trust>>>,
+    pub(crate) trust: Mutex<Option<Arc<Trust>>>,
     /// The file that the genesis is from, if it was remembered and not given.
     recalled: Option<PathBuf>,
     fallback: Fallback,
     has_had_facts: AtomicBool,
     has_fallen_back: AtomicBool,
+    /// True once a coordinator has served a strict chain, applied or not.
+    pub(crate) was_shown_strict: AtomicBool,
+    /// The warnings so far, so that each is given once.
+    pub(crate) warned: Mutex<BTreeSet<String>>,
 }
 
 /// The behaviour towards a cluster that is too old to sign facts.
@@ -48,8 +56,8 @@ struct Shared {
 pub enum Fallback {
     /// It is an error. This is for a service that nobody watches.
     Never,
-    /// The coordinator is believed, and `warn` is called once. It is still an error with a roster pin, or if `memory`
-    /// shows that the cluster has signed facts before.
+    /// The coordinator is believed, and `warn` is called once. It is still an error in a strict cluster, with a roster
+    /// pin, or if `memory` shows that the cluster has signed facts before.
     Warn { memory: Option<Memory>, warn: fn(&str) },
 }
 
@@ -82,8 +90,24 @@ impl Sites {
         recalled: Option<PathBuf>,
         fallback: Fallback,
     ) -> Self {
-        let (trust, has_had_facts, has_fallen_back) = (Mutex::new(trust.map(Arc::new)), false.into(), false.into());
-        Self { client, timeout, shared: Arc::new(Shared { trust, recalled, fallback, has_had_facts, has_fallen_back }) }
+        let chains = trust.as_ref().and_then(|trust| fallback.chains(trust));
+        let warn = fallback.warner();
+        let shared = Shared {
+            trust: Mutex::new(trust.map(Arc::new)),
+            recalled,
+            fallback,
+            has_had_facts: false.into(),
+            has_fallen_back: false.into(),
+            was_shown_strict: false.into(),
+            warned: Mutex::default(),
+        };
+        Self { client, timeout, chains, warn, shared: Arc::new(shared) }
+    }
+
+    /// Gives a service, which never falls back, its own memory of the chain and its own log.
+    #[must_use]
+    pub fn of_service(self, chains: ChainMemory, warn: fn(&str)) -> Self {
+        Self { chains: Some(chains), warn, ..self }
     }
 
     /// Returns the client, for requests whose answers are only shown or are verified in another way.
@@ -109,36 +133,11 @@ impl Sites {
         self.shared.recalled.as_deref()
     }
 
-    /// Fetches the roster, and verifies its signatures and the pin. This needs no facts, so the roster may be old, or end
-    /// in an order that was never applied.
-    pub async fn served_roster(&self) -> Result<RosterChain, FactsError> {
-        let trust = self.trust().ok_or(FactsError::NoGenesis)?;
-        served_roster(&self.client, &trust).await
-    }
-
-    /// Returns the roster that t nodes have applied. After a fallback it is [`Self::served_roster`].
-    pub async fn applied_roster(&self) -> Result<RosterChain, FactsError> {
-        match self.ask_part(&[]).await?.and_then(|_| self.trust()) {
-            Some(trust) => Ok(trust.roster.clone()),
-            None => self.served_roster().await,
-        }
-    }
-
     /// Returns true if t nodes have applied a roster with these nodes, so that shares may be sealed for them.
     pub async fn has_nodes_of(&self, cluster: &ClusterRecord) -> Result<bool, FactsError> {
         let is_same = || self.trust().is_some_and(|trust| trust.roster.cluster().nodes == cluster.nodes);
         let is_known = self.shared.has_had_facts.load(Ordering::Relaxed) && is_same();
         Ok(is_known || self.ask_part(&[]).await?.is_none() || is_same())
-    }
-
-    /// Returns the roster under which receipts count, or `None` without a genesis. It asks for no facts.
-    pub async fn roster_for_receipts(&self) -> Result<Option<ClusterRecord>, FactsError> {
-        let Some(trust) = self.trust_or_warn() else { return Ok(None) };
-        match self.served_roster().await {
-            Ok(roster) => Ok(Some(roster.cluster().clone())),
-            // The coordinator could as well have served this one.
-            Err(error) => trust.pinned().map(|cluster| Some(cluster.clone())).map_err(|_| error),
-        }
     }
 
     /// Returns whether enough sites have journalled these recent orders for them to outlast any recovery. It is `None`
@@ -167,21 +166,21 @@ impl Sites {
         Ok(Some(all))
     }
 
-    async fn ask_part(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
+    pub(crate) async fn ask_part(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
+        self.recall_chain()?;
         let Some(trust) = self.trust_or_warn() else { return Ok(None) };
         let mut repeats = 0;
         let failures = loop {
             let failures = match from_any(&self.client, |one| self.ask_one(one, &trust, questions)).await {
                 Ok(answers) => {
                     if !self.shared.has_had_facts.swap(true, Ordering::Relaxed) {
-                        self.shared.fallback.update(|memory| memory.remember(&self.client, &trust.genesis));
+                        self.remember_genesis(&trust);
                     }
                     return Ok(Some(answers));
                 }
                 Err(failures) => failures,
             };
-            let may_pass = |failure: &Failure| matches!(failure, Failure::Tally { .. }) && !failure.is_false();
-            if repeats == REPEATS_MAX || !failures.iter().any(|(_, failure)| may_pass(failure)) {
+            if repeats == REPEATS_MAX || !failures.iter().any(|(_, failure)| failure.may_pass()) {
                 break failures;
             }
             repeats += 1;
@@ -190,9 +189,10 @@ impl Sites {
         let Some((url, _)) = failures.iter().find(|(_, failure)| matches!(failure, Failure::TooOld)) else {
             return Err(self.error(failures));
         };
-        let Shared { fallback, recalled, has_had_facts, .. } = &*self.shared;
+        let Shared { fallback, recalled, has_had_facts, was_shown_strict, .. } = &*self.shared;
         let memory = recalled.clone().or_else(|| fallback.memory()?.of_cluster(trust.genesis.cluster()));
-        let has_signed = memory.is_some() || has_had_facts.load(Ordering::Relaxed);
+        let is_strict = trust.is_strict() || was_shown_strict.load(Ordering::Relaxed);
+        let has_signed = is_strict || memory.is_some() || has_had_facts.load(Ordering::Relaxed);
         if has_signed || trust.pin.is_some() || matches!(fallback, Fallback::Never) {
             return Err(FactsError::of(failures, memory));
         }
@@ -211,29 +211,35 @@ impl Sites {
         if trust.pinned().is_ok()
             && let Ok(answers) = tally(&trust.roster)
         {
+            self.adopt(trust, &trust.roster);
             return Ok(answers);
         }
         let is_known = signed.iter().all(|one| one.body.chain == trust.roster.hash()) && trust.pinned().is_ok();
-        let roster = if is_known { trust.roster.clone() } else { roster_of(client, trust).await? };
+        let Served { roster, shorter } = match is_known {
+            true => Served { roster: trust.roster.clone(), shorter: None },
+            false => roster_of(client, trust).await?,
+        };
         nodes.truncate(NodeId::MAX.into());
-        let answers = tally(&roster).map_err(|error| Failure::Tally { error, nodes })?;
-        let mut known = self.shared.trust.lock();
-        // A concurrent question may have found a newer one.
-        if known.as_ref().is_some_and(|known| roster.goes_through(known.roster.hash())) {
-            *known = Some(Arc::new(Trust { genesis: trust.genesis.clone(), roster, pin: trust.pin }));
-        }
+        let answers = tally(&roster).map_err(|error| shorter.unwrap_or(Failure::Tally { error, nodes }))?;
+        self.adopt(trust, &roster);
         Ok(answers)
     }
 
     pub(crate) fn error(&self, failures: Vec<(String, Failure)>) -> FactsError {
-        FactsError::of(failures, self.shared.recalled.clone())
+        let chain = self.chains.as_ref().map(|memory| memory.path().to_owned()).filter(|path| path.exists());
+        let goes_back = failures.iter().any(|(_, one)| matches!(one, Failure::Shorter { .. } | Failure::Diverges));
+        FactsError::of(failures, if goes_back { chain } else { self.shared.recalled.clone() })
+    }
+
+    pub(crate) fn remember_genesis(&self, trust: &Trust) {
+        self.shared.fallback.update(|memory| memory.remember(&self.client, &trust.genesis));
     }
 
     pub(crate) fn trust(&self) -> Option<Arc<Trust>> {
         self.shared.trust.lock().clone()
     }
 
-    fn trust_or_warn(&self) -> Option<Arc<Trust>> {
+    pub(crate) fn trust_or_warn(&self) -> Option<Arc<Trust>> {
         let trust = self.trust();
         if trust.is_none() {
             self.fall_back("no genesis is given, and this machine remembers none for the coordinator");
@@ -251,6 +257,21 @@ impl Sites {
 }
 
 impl Fallback {
+    /// Returns the memory of this cluster's chain.
+    #[must_use]
+    pub fn chains(&self, trust: &Trust) -> Option<ChainMemory> {
+        self.memory().map(|memory| ChainMemory::new(&memory.0, trust.genesis.cluster()))
+    }
+
+    /// Returns the function that warns the user, if there is a user.
+    #[must_use]
+    pub fn warner(&self) -> fn(&str) {
+        match self {
+            Self::Warn { warn, .. } => *warn,
+            Self::Never => |_| {},
+        }
+    }
+
     const fn memory(&self) -> Option<&Memory> {
         if let Self::Warn { memory, .. } = self { memory.as_ref() } else { None }
     }
@@ -281,24 +302,6 @@ pub(crate) async fn from_any<T, F: Future<Output = Result<T, Failure>>>(
         }
     }
     Err(failures)
-}
-
-/// As [`Sites::served_roster`], for an asker who needs no facts.
-pub async fn served_roster(client: &ApiClient, trust: &Trust) -> Result<RosterChain, FactsError> {
-    from_any(client, |one| roster_of(one, trust)).await.map_err(|failures| FactsError::of(failures, None))
-}
-
-async fn roster_of(client: ApiClient, trust: &Trust) -> Result<RosterChain, Failure> {
-    let orders = patiently(|| client.roster()).await?;
-    let mut consents = Vec::new();
-    if orders.iter().any(|order| order.body.command.replaces_store()) {
-        consents = match patiently(|| client.roster_consents()).await {
-            // Older clusters have no consents, and only a pin needs them.
-            Err(_) if trust.pin.is_none() => Vec::new(),
-            answer => answer?,
-        };
-    }
-    Ok(trust.newest(orders, ConsentsFile { consents })?)
 }
 
 fn is_too_old(error: &ApiError) -> bool {

@@ -21,6 +21,13 @@ pub(crate) struct RosterPinArg {
 }
 
 impl RosterPinArg {
+    /// Reads the genesis and the newer of the roster file and the remembered roster, and prints that one's warnings.
+    pub(crate) fn trust(self, genesis: &Path, roster: Option<&Path>) -> Result<Trust, CommandError> {
+        let trust = Trust::load(genesis, roster, self.roster_pin)?.with_user_memory()?;
+        trust.warnings(&trust.roster).iter().for_each(|text| Console::new(false).warn(&text.en));
+        Ok(trust)
+    }
+
     /// Reads the genesis and the roster, and returns a desk whose orders live as long as the policy allows.
     pub(crate) fn desk(
         self,

@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_client::cluster::{ClusterFileError, Trust, load_genesis};
+use warifu_client::cluster::Trust;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::orders::{stop_report, stop_text};
 use warifu_desk::receipts::{ProofLevel, ReceiptsFile, prove};
-use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
-use warifu_protocol::{ClusterRecord, Genesis, RosterFile, StopKind, verify_roster_chain};
+use warifu_protocol::{ClusterRecord, StopKind, verify_roster_chain};
 
 use crate::args::{ConnectionArgs, RosterPinArg, TrustArgs};
 use crate::console::Console;
@@ -28,11 +27,12 @@ pub(crate) enum ReceiptsCommand {
         /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// Roster file from `warifu roster export`, as of the time when the receipts were issued
+        /// Roster file from `warifu roster export`, as of the time when the receipts were issued [default: the
+        /// roster that this machine remembers]
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
         /// Apply only this many of the roster's orders, for receipts that predate the later ones
-        #[arg(long, value_name = "NUMBER", requires = "roster")]
+        #[arg(long, value_name = "NUMBER")]
         revision: Option<u64>,
         #[command(flatten)]
         pin: RosterPinArg,
@@ -57,10 +57,16 @@ pub(crate) enum ReceiptsCommand {
 pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, CommandError> {
     match command {
         ReceiptsCommand::Verify { file, genesis, roster, revision, pin } => {
-            if pin.roster_pin.is_some() {
-                Trust::load(&genesis, roster.as_deref(), pin.roster_pin)?.pinned()?;
+            // A roster file is the one of the receipts' time, and may be older than the remembered one.
+            let trust = Trust::load(&genesis, roster.as_deref(), pin.roster_pin)?;
+            let newest = pin.trust(&genesis, roster.as_deref())?;
+            let current = newest.pinned()?;
+            let cluster = at_revision(if roster.is_some() { &trust } else { &newest }, revision)?;
+            if cluster.nodes != current.nodes {
+                console.warn(
+                    "the nodes have changed since that roster: these receipts say nothing about the present ones",
+                );
             }
-            let cluster = load_revision(&load_genesis(&genesis)?, roster.as_deref(), revision)?;
             let proof = prove(&cluster, &read(&file)?)?;
             console.data(&proof, || proof.words());
             Ok(proof.level > ProofLevel::Nothing)
@@ -117,23 +123,14 @@ fn retire(
 }
 
 /// Returns the cluster after the first `revision` orders of the roster, or after all of them.
-fn load_revision(
-    genesis: &Genesis,
-    roster: Option<&Path>,
-    revision: Option<u64>,
-) -> Result<ClusterRecord, CommandError> {
-    let Some(path) = roster else { return Ok(ClusterRecord::founded(genesis)) };
-    let RosterFile { mut orders, .. } = files::read_json(path, "roster", ROSTER_FILE_BYTES_MAX)?;
-    if let Some(revision) = revision {
-        let count = usize::try_from(revision).unwrap_or(usize::MAX);
-        if count > orders.len() {
-            let reason = format!("there is no revision {revision}: the roster has only {} orders", orders.len());
-            return Err(CommandError::Usage(reason));
-        }
-        orders.truncate(count);
-    }
-    verify_roster_chain(genesis, &orders)
-        .map_err(|error| ClusterFileError::Roster { path: path.to_owned(), source: error.into() }.into())
+fn at_revision(trust: &Trust, revision: Option<u64>) -> Result<ClusterRecord, CommandError> {
+    let Some(revision) = revision else { return Ok(trust.roster.cluster().clone()) };
+    let orders = trust.roster.orders();
+    let Some(beginning) = usize::try_from(revision).ok().and_then(|count| orders.get(..count)) else {
+        let reason = format!("there is no revision {revision}: the roster has only {} orders", orders.len());
+        return Err(CommandError::Usage(reason));
+    };
+    Ok(verify_roster_chain(&trust.genesis, beginning).expect("a beginning of a verified chain verifies"))
 }
 
 fn read(path: &Path) -> Result<ReceiptsFile, CommandError> {

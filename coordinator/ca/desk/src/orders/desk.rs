@@ -1,18 +1,20 @@
 //! The first step of an order: a request becomes a plan.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use rand_core::OsRng;
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
+use warifu_client::error::chain;
 use warifu_pages::{Text, text};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{
     ClusterRecord, CredentialId, Enrolment, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, NamedHolder,
-    ObjectVersion, OfficerRole, OrderCommand, OrderId,
+    ObjectVersion, OfficerRole, OrderCommand, OrderId, RosterChain,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
@@ -25,17 +27,21 @@ use crate::facts::{FactsError, Fallback, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::KeysInMemory;
 
+/// The time for the roster where the work goes on without it: before a stop, and in a cluster that seems legacy.
+const ROSTER_DEADLINE: Duration = Duration::from_secs(2);
+
 /// A desk that writes orders for one cluster.
 #[derive(Clone, Debug)]
 pub struct Desk {
     pub trust: Trust,
-    /// The cluster's state according to the local roster, or to a newer one after [`Self::refreshed`].
+    /// The cluster's state according to the local or remembered roster, or to a newer one after [`Self::current`].
     pub cluster: ClusterRecord,
     /// The connection, which is used only by steps that need a coordinator.
     pub connection: Connection,
     /// The validity of new orders; the policy may shorten it.
     pub order_life_millis: u64,
     fallback: Fallback,
+    lacks_roster: bool,
     sites: Arc<OnceLock<Sites>>,
 }
 
@@ -74,9 +80,13 @@ impl Request {
 
 impl Desk {
     #[must_use]
-    pub fn new(trust: Trust, connection: Connection, fallback: Fallback, order_life_millis: u64) -> Self {
+    pub fn new(mut trust: Trust, connection: Connection, fallback: Fallback, order_life_millis: u64) -> Self {
+        // A damaged memory must not hold up a stop. It fails each step that needs the roster.
+        if let Ok(Some(newer)) = remembered(&trust, &fallback) {
+            trust.roster = newer;
+        }
         let cluster = trust.roster.cluster().clone();
-        Self { trust, cluster, connection, order_life_millis, fallback, sites: Arc::default() }
+        Self { trust, cluster, connection, order_life_millis, fallback, lacks_roster: false, sites: Arc::default() }
     }
 
     /// Returns the sites. Nothing is sent.
@@ -94,11 +104,81 @@ impl Desk {
         self.sites.get().is_some_and(Sites::is_unverified)
     }
 
-    /// Returns the desk with [the coordinator's roster](Sites::served_roster), if that is newer.
+    /// Returns the desk with the roster that a strict cluster has applied. If the sites cannot be asked, that is the
+    /// newest one that this machine knows. The desk of a legacy cluster keeps its roster.
+    ///
+    /// # Errors
+    /// If the coordinator's chain is forged, shorter or diverging, or the remembered one is damaged.
+    pub async fn current(&self) -> Result<Self, FactsError> {
+        let Ok(sites) = self.sites() else {
+            let desk = remembered(&self.trust, &self.fallback)?.map_or_else(|| self.clone(), |newer| self.under(newer));
+            desk.trust.warnings(&desk.trust.roster).iter().for_each(|text| self.fallback.warner()(&text.en));
+            return Ok(desk);
+        };
+        if !sites.known_roster()?.cluster().is_strict() {
+            let served = tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await;
+            if !matches!(served, Ok(Ok(roster)) if roster.cluster().is_strict()) {
+                return Ok(self.clone());
+            }
+        }
+        self.under_applied(sites, Box::pin(sites.applied_roster()).await)
+    }
+
+    /// As [`Self::current`], but it needs a coordinator, and takes [that one's roster](Sites::served_roster) in a legacy
+    /// cluster.
     pub async fn refreshed(&self) -> Result<Self, FactsError> {
-        let roster = self.sites()?.served_roster().await?;
-        let is_newer = roster.cluster().revision() > self.cluster.revision();
-        Ok(Self { cluster: if is_newer { roster.cluster() } else { &self.cluster }.clone(), ..self.clone() })
+        let sites = self.sites()?;
+        if !sites.known_roster()?.cluster().is_strict() {
+            let served = sites.served_roster().await?;
+            if !served.cluster().is_strict() {
+                return Ok(self.shown(&served));
+            }
+        }
+        match Box::pin(sites.applied_roster()).await {
+            Err(error @ FactsError::Api(_)) => Err(error),
+            applied => self.under_applied(sites, applied),
+        }
+    }
+
+    /// Returns the desk for orders that stop signing. They wait for no facts, and go out whatever roster is served.
+    pub async fn for_stop(&self) -> Self {
+        let Ok(sites) = self.sites() else { return self.clone() };
+        match tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await {
+            Ok(Ok(served)) => return self.shown(&served),
+            Ok(Err(error)) if error.is_refusal() => sites.warn_once(chain(&error)),
+            Ok(Err(_)) | Err(_) => {}
+        }
+        Self { lacks_roster: true, ..self.clone() }
+    }
+
+    /// Returns true if [`Self::for_stop`] got no roster, so that only the nodes can tell who is an officer.
+    #[must_use]
+    pub const fn lacks_roster(&self) -> bool {
+        self.lacks_roster
+    }
+
+    fn under_applied(&self, sites: &Sites, applied: Result<RosterChain, FactsError>) -> Result<Self, FactsError> {
+        match applied {
+            Ok(roster) => Ok(self.under(roster)),
+            Err(error) if error.is_refusal() => Err(error),
+            Err(error) => {
+                if !error.is_offline() {
+                    sites.warn_once(format!("NOT CHECKED whether this machine's roster is current: {}", chain(&error)));
+                }
+                Ok(self.under(sites.known_roster()?))
+            }
+        }
+    }
+
+    fn under(&self, roster: RosterChain) -> Self {
+        let mut desk = Self { cluster: roster.cluster().clone(), lacks_roster: false, ..self.clone() };
+        desk.trust.roster = roster;
+        desk
+    }
+
+    fn shown(&self, served: &RosterChain) -> Self {
+        let is_newer = served.cluster().revision() > self.cluster.revision();
+        Self { cluster: if is_newer { served.cluster() } else { &self.cluster }.clone(), ..self.clone() }
     }
 
     /// Returns the identifier of a credential. Only a holder's identifier needs the sites.
@@ -189,7 +269,7 @@ impl Desk {
             if away().await.is_none() {
                 return Ok(());
             }
-            tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+            tokio::time::sleep(Duration::from_millis(500)).await;
         }
         away().await.map_or(Ok(()), |node| Err(OrderError::SiteAway { node }))
     }
@@ -206,6 +286,11 @@ impl Desk {
         let (longest, skew) = (self.cluster.policy.order_millis_max, self.cluster.policy.clock_skew_millis_max);
         self.order_life_millis.min(longest - (2 * skew).min(longest / 2))
     }
+}
+
+fn remembered(trust: &Trust, fallback: &Fallback) -> Result<Option<RosterChain>, FactsError> {
+    let Some(memory) = fallback.chains(trust) else { return Ok(None) };
+    memory.newer_than(&trust.genesis, &trust.roster).map_err(FactsError::Remembered)
 }
 
 /// Generates an RSA key for each holder. A key takes up to seconds, so it is generated on a blocking thread.

@@ -1,5 +1,6 @@
 //! Waiting until a stop is complete. Only receipts that verify on this machine count.
 
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
 use warifu_api::retry::patiently;
@@ -7,7 +8,7 @@ use warifu_api::{ApiError, MissingReceipt, OrderAnswer, ProblemCode, StopReport,
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_pages::{Text, text};
-use warifu_protocol::{ClusterRecord, ReceiptQuorum, StopCommand, StopKind};
+use warifu_protocol::{ClusterRecord, ReceiptQuorum, RosterChain, StopCommand, StopKind};
 
 use super::error::OrderError;
 use super::faults::{ReceiptFault, RequestFault};
@@ -27,7 +28,13 @@ pub enum StopWait {
 /// Verifies the stops that were sent. It fetches the roster once, and only after the first of them is on its way.
 pub(super) struct StopVerifier<'a> {
     sites: &'a Sites,
-    roster: Option<Option<ClusterRecord>>,
+    roster: Option<Option<Arc<CountedRoster>>>,
+}
+
+/// The chain under which the stops of one submission are counted.
+struct CountedRoster {
+    chain: RosterChain,
+    remembered: Once,
 }
 
 /// A stop that was sent.
@@ -36,6 +43,7 @@ pub(crate) struct SentStop {
     pub(crate) report: StopReport,
     /// Absent without a genesis.
     counted: Option<StopProgress>,
+    roster: Option<Arc<CountedRoster>>,
     /// The error that ended the wait.
     failure: Option<OrderError>,
 }
@@ -67,18 +75,25 @@ impl<'a> StopVerifier<'a> {
             }
         }
         match report {
-            Some(report) if is_admitted || holds(&report) => Ok(SentStop::new(report, counted)),
+            Some(report) if is_admitted || holds(&report) => Ok(self.sent(report, counted)),
             report => Err(unproved(self.sites, report.as_ref())),
         }
+    }
+
+    fn sent(&self, report: StopReport, counted: Option<StopProgress>) -> SentStop {
+        let sent = SentStop { report, counted, roster: self.roster.clone().flatten(), failure: None };
+        sent.remember_roster(self.sites);
+        sent
     }
 
     async fn counter(&mut self, stop: StopCommand) -> Result<Option<StopProgress>, OrderError> {
         if self.roster.is_none() {
             let roster = self.sites.roster_for_receipts().await;
-            self.roster = Some(roster.map_err(|source| OrderError::StopUncounted { source })?);
+            let roster = roster.map_err(|source| OrderError::StopUncounted { source })?;
+            self.roster = Some(roster.map(|chain| Arc::new(CountedRoster { chain, remembered: Once::new() })));
         }
-        let Some(Some(cluster)) = &self.roster else { return Ok(None) };
-        StopProgress::new(rules(cluster), stop).map(Some).ok_or_else(|| RequestFault::NoStop.into())
+        let Some(Some(roster)) = &self.roster else { return Ok(None) };
+        StopProgress::new(rules(roster.chain.cluster()), stop).map(Some).ok_or_else(|| RequestFault::NoStop.into())
     }
 }
 
@@ -87,9 +102,10 @@ impl<'a> StopVerifier<'a> {
 pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<(StopReport, Option<ClusterRecord>), OrderError> {
     let claimed = sites.client().stop(stop.id()).await?;
     let mut verifier = StopVerifier::new(sites);
-    let mut sent = SentStop::new(claimed.clone(), verifier.counter(stop.clone()).await?);
+    let counted = verifier.counter(stop.clone()).await?;
+    let mut sent = verifier.sent(claimed.clone(), counted);
     sent.update(sites, claimed)?;
-    Ok((sent.report, verifier.roster.flatten()))
+    Ok((sent.report, sent.roster.map(|roster| roster.chain.cluster().clone())))
 }
 
 /// Waits until the stops are complete. They began together, so the others are complete or nearly so once the first is.
@@ -119,8 +135,16 @@ pub(super) async fn await_stops(sites: &Sites, stops: Vec<&mut SentStop>, progre
 }
 
 impl SentStop {
-    const fn new(report: StopReport, counted: Option<StopProgress>) -> Self {
-        Self { report, counted, failure: None }
+    /// Has the machine remember the chain, once enough receipts verify under it.
+    fn remember_roster(&self, sites: &Sites) {
+        if let (Some(counted), Some(roster)) = (&self.counted, &self.roster)
+            && !matches!(counted.state(now()), StopState::Incomplete)
+        {
+            roster.remembered.call_once(|| {
+                let signers = Vec::from_iter(counted.receipts().iter().map(|receipt| receipt.node));
+                sites.remember_receipts(&roster.chain, &signers);
+            });
+        }
     }
 
     /// Returns true if [`Self::into_answer`] fails.
@@ -171,6 +195,7 @@ impl SentStop {
     fn update(&mut self, sites: &Sites, claimed: StopReport) -> Result<(), OrderError> {
         let is_admitted = claimed.state == StopReportState::Incomplete;
         self.report = recount(self.counted.as_mut(), claimed);
+        self.remember_roster(sites);
         let is_true = is_admitted || self.report.state != StopReportState::Incomplete;
         if is_true { Ok(()) } else { Err(unproved(sites, Some(&self.report))) }
     }

@@ -78,7 +78,7 @@ async fn pin_refuses_the_officers_own_machines() {
         let forged = replaced(&world, &tls, &orders);
         must_refuse(&pinned(&forged, 0), &["with the consent of 0 of", &forged.url]).await;
         let for_receipts = pinned(&forged, 0).roster_for_receipts().await.expect("the genesis");
-        assert_eq!(for_receipts.map(|roster| roster.revision()), Some(0));
+        assert_eq!(for_receipts.map(|roster| roster.cluster().revision()), Some(0));
 
         let consent = |number| identity(cluster, number).sign(Consent { order: orders[0].body.digest() });
         let consented = replaced(&world, &tls, &orders[..1])

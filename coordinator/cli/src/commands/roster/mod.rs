@@ -1,11 +1,12 @@
 //! `warifu roster`: the cluster's members, and the orders that change them.
 
+mod forget;
 mod show;
 
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use warifu_client::cluster::{Trust, read_toml};
+use warifu_client::cluster::read_toml;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::officer_reserve;
@@ -22,8 +23,8 @@ use crate::error::CommandError;
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum RosterCommand {
     /// Download and verify all changes since the genesis, and write the roster file
-    #[command(after_help = "New nodes and coordinators need the roster file, and other commands read it with \
-        --roster.\n\n\
+    #[command(after_help = "New nodes and coordinators need the roster file, and machines without a network read it \
+        with --roster.\n\n\
         Example:\n  \
         warifu roster export --genesis genesis.toml --out roster.json")]
     Export {
@@ -38,18 +39,20 @@ pub(crate) enum RosterCommand {
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// Show the members and pinned CAs from a genesis and a roster file, offline
+    /// Show the members and pinned CAs of the remembered roster or a roster file, offline
     #[command(after_help = "Example:\n  warifu roster show --genesis genesis.toml --roster roster.json")]
     Show {
         /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// Roster file from `warifu roster export` [default: show the genesis]
+        /// Roster file from `warifu roster export` [default: the roster that this machine remembers, or the genesis]
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
         #[command(flatten)]
         pin: RosterPinArg,
     },
+    /// Make this machine forget the newest roster that it has seen applied
+    Forget(forget::ForgetArgs),
     /// Add a node to the cluster
     #[command(after_help = "Once the order is applied, start the new node with `--found` and a newly exported \
         roster.\n\n\
@@ -65,8 +68,7 @@ pub(crate) enum RosterCommand {
     /// Remove a node from the cluster permanently
     #[command(after_help = "The node's shares are lost, so the remaining nodes must hold enough shares to sign.\n\n\
         Example:\n  \
-        warifu roster remove-node 6 --genesis genesis.toml --roster roster.json \\\n    \
-        --order-out remove-6.json")]
+        warifu roster remove-node 6 --genesis genesis.toml --order-out remove-6.json")]
     RemoveNode {
         /// Node ID
         id: u8,
@@ -74,12 +76,14 @@ pub(crate) enum RosterCommand {
         order: Box<OrderArgs>,
     },
     /// Readmit a node with a new store after it lost its disk
-    #[command(after_help = "Needs two security officers, and the consent of t sites if `warifu status` says so.\n\n\
+    #[command(
+        after_help = "Needs two security officers, and the consent of t sites. A legacy cluster may waive the consent.\n\n\
         Examples:\n  \
         warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 \\\n    \
         --address site-3.example:7400 > replacement-3.toml\n  \
         warifu roster replace-store replacement-3.toml --genesis genesis.toml \\\n    \
-        --approve-with so-1.key --inbox")]
+        --approve-with so-1.key --inbox"
+    )]
     ReplaceStore {
         /// Output of `warifu-node init --replace`
         file: PathBuf,
@@ -187,7 +191,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             export(&pin.desk(&genesis, None, &connection)?, &out, console).await
         }
         RosterCommand::Show { genesis, roster, pin } => {
-            let trust = Trust::load(&genesis, roster.as_deref(), pin.roster_pin)?;
+            let trust = pin.trust(&genesis, roster.as_deref())?;
             let cluster = trust.pinned()?;
             console.data(cluster, || show::cluster(cluster));
             officer_reserve::warnings(&cluster.policy, &cluster.officers)
@@ -195,6 +199,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
                 .for_each(|warning| console.warn(warning));
             Ok(())
         }
+        RosterCommand::Forget(args) => forget::run(&args, console),
         RosterCommand::AddNode { file, order } => {
             let entry = read_toml::<NodeEntry>(&file, "node entry")?;
             update(console, &order, Change::AddNode(entry)).await
@@ -261,13 +266,15 @@ pub(super) async fn order_change(
     order.run(desk, order.request(command), console).await
 }
 
-/// A desk with the current roster: from the roster file if one is given, otherwise from the coordinator.
+/// A desk with the roster that the sites have applied. Only a roster file lets it do without them.
 pub(super) async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError> {
     let mut desk = order.desk()?;
-    if order.roster.is_none() || order.inbox {
-        // An order holds the whole new state, so one that is derived from an old roster would undo later changes.
-        desk.cluster = desk.sites()?.applied_roster().await?.cluster().clone();
+    if order.roster.is_some() && !order.inbox {
+        return Ok(desk.current().await?);
     }
+    // An order holds the whole new state, so one that is derived from an old roster would undo later changes.
+    desk.trust.roster = desk.sites()?.applied_roster().await?;
+    desk.cluster = desk.trust.roster.cluster().clone();
     Ok(desk)
 }
 
@@ -281,7 +288,7 @@ async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), Command
         roster => roster?,
     };
     // The consents come first, because a node may read the roster file at once.
-    if !roster.consents().is_empty() {
+    if !roster.cluster().is_strict() && !roster.consents().is_empty() {
         let (path, consents) = (ConsentsFile::beside(out), roster.consents().to_vec());
         files::replace(&path, &files::json_bytes(&ConsentsFile { consents }), MODE_PUBLIC)?;
         console.print(format!("the sites' consents are in {}: keep that file beside the roster", path.display()));

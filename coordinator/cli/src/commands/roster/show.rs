@@ -16,6 +16,9 @@ pub(super) fn cluster(cluster: &ClusterRecord) -> String {
         cluster.policy_version,
         cluster.anchors_version,
     );
+    if cluster.is_strict() {
+        text.push_str("strict cluster\n");
+    }
     let nodes = cluster.nodes.iter().map(|node| {
         let store = cluster.store_number(node.id).to_string();
         [node.id.to_string(), node.address.clone(), node.tls_spki.to_string(), node.identity.to_string(), store]

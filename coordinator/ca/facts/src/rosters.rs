@@ -1,0 +1,167 @@
+//! The roster chain under which facts and receipts count. In a strict cluster it never goes back, also between runs.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use warifu_api::ApiClient;
+use warifu_api::retry::patiently;
+use warifu_client::cluster::{RosterError, Trust};
+use warifu_client::error::chain;
+use warifu_protocol::{ClusterRecord, ConsentsFile, NodeId, RosterChain, revisions};
+
+use crate::error::{FactsError, Failure};
+use crate::sites::{Sites, from_any};
+
+/// The number of warnings that are not repeated. A long-running process then starts afresh.
+const WARNINGS_MAX: usize = 1_000;
+
+/// The newer of a coordinator's chain and the known one.
+pub(crate) struct Served {
+    pub(crate) roster: RosterChain,
+    /// Present if a strict cluster's coordinator serves only a beginning of the known chain.
+    pub(crate) shorter: Option<Failure>,
+}
+
+impl Sites {
+    /// Returns the newest chain that this machine knows without asking.
+    pub fn known_roster(&self) -> Result<RosterChain, FactsError> {
+        self.recall_chain()?;
+        let trust = self.trust().ok_or(FactsError::NoGenesis)?;
+        self.warn_about(&trust, &trust.roster);
+        Ok(trust.roster.clone())
+    }
+
+    /// Fetches the roster, and verifies its signatures and the pin. This needs no facts, so the roster may be old, or end
+    /// in an order that was never applied. It is not remembered.
+    pub async fn served_roster(&self) -> Result<RosterChain, FactsError> {
+        self.recall_chain()?;
+        let trust = self.trust().ok_or(FactsError::NoGenesis)?;
+        let served = from_any(self.client(), |one| roster_of(one, &trust)).await;
+        let Served { roster, shorter } = served.map_err(|failures| self.error(failures))?;
+        if let Some(failure) = shorter {
+            self.warn_once(failure.describe(self.client().url()));
+        }
+        self.shared.was_shown_strict.fetch_or(roster.cluster().is_strict(), Ordering::Relaxed);
+        self.warn_about(&trust, &roster);
+        Ok(roster)
+    }
+
+    /// Returns the roster that t nodes have applied. After a fallback it is [`Self::served_roster`].
+    pub async fn applied_roster(&self) -> Result<RosterChain, FactsError> {
+        if self.ask_part(&[]).await?.is_some() {
+            return self.known_roster();
+        }
+        let served = self.served_roster().await?;
+        if served.cluster().is_strict() {
+            return Err(self.error(vec![(self.client().url().to_owned(), Failure::TooOld)]));
+        }
+        Ok(served)
+    }
+
+    /// Returns the roster under which receipts count, or `None` without a genesis. It asks for no facts.
+    pub async fn roster_for_receipts(&self) -> Result<Option<RosterChain>, FactsError> {
+        self.recall_chain()?;
+        let Some(trust) = self.trust_or_warn() else { return Ok(None) };
+        match self.served_roster().await {
+            Ok(roster) => Ok(Some(roster)),
+            Err(error) if trust.pinned().is_err() => Err(error),
+            // The coordinator could as well have served this one.
+            Err(error) => {
+                if error.is_refusal() {
+                    self.warn_once(chain(&error));
+                }
+                Ok(Some(trust.roster.clone()))
+            }
+        }
+    }
+
+    /// Remembers a strict chain under which enough nodes gave receipts. A receipt names no chain, so it vouches only for
+    /// the beginning that brought in its signer's key: later orders may never be applied.
+    pub fn remember_receipts(&self, roster: &RosterChain, signers: &[NodeId]) {
+        let Some(trust) = self.trust().filter(|_| roster.cluster().is_strict()) else { return };
+        let key = |cluster: &ClusterRecord, node: &NodeId| cluster.node(*node).map(|entry| entry.identity);
+        let has_signers =
+            |cluster: &ClusterRecord| signers.iter().all(|node| key(cluster, node) == key(roster.cluster(), node));
+        let records = revisions(&trust.genesis, roster.orders()).expect("the roster chain is verified");
+        let count = records.iter().position(has_signers).expect("the last revision has the signers");
+        let vouched = RosterChain::verify(&trust.genesis, roster.orders()[..count].to_vec(), roster.consents());
+        self.adopt(&trust, &vouched.expect("a beginning of a verified chain verifies"));
+        self.remember_genesis(&trust);
+    }
+
+    /// Warns the user, unless she has had this warning.
+    pub fn warn_once(&self, text: String) {
+        let mut warned = self.shared.warned.lock();
+        if !warned.contains(&text) {
+            (self.warn)(&text);
+            if warned.len() == WARNINGS_MAX {
+                warned.clear();
+            }
+            warned.insert(text);
+        }
+    }
+
+    /// Takes over what this or another process has remembered.
+    pub(crate) fn recall_chain(&self) -> Result<(), FactsError> {
+        let (Some(memory), Some(trust)) = (&self.chains, self.trust()) else { return Ok(()) };
+        if let Some(newer) = memory.newer_than(&trust.genesis, &trust.roster).map_err(FactsError::Remembered)? {
+            self.move_on(&newer);
+        }
+        Ok(())
+    }
+
+    /// Takes a chain that is known to be applied.
+    pub(crate) fn adopt(&self, trust: &Trust, roster: &RosterChain) {
+        self.move_on(roster);
+        self.warn_about(trust, roster);
+        // Released runbooks put a legacy cluster back to an earlier state.
+        if let Some(memory) = self.chains.as_ref().filter(|_| roster.cluster().is_strict())
+            && let Err(error) = memory.advance(&trust.genesis, roster)
+        {
+            self.warn_once(format!(
+                "this machine cannot remember the roster, so keep a current roster pin: {}",
+                chain(&error)
+            ));
+        }
+    }
+
+    fn move_on(&self, roster: &RosterChain) {
+        // A concurrent question may have found a newer one.
+        if let Some(known) = self.shared.trust.lock().as_mut()
+            && *roster != known.roster
+            && roster.goes_through(known.roster.hash())
+        {
+            Arc::make_mut(known).roster = roster.clone();
+        }
+    }
+
+    fn warn_about(&self, trust: &Trust, roster: &RosterChain) {
+        trust.warnings(roster).into_iter().for_each(|text| self.warn_once(text.en));
+    }
+}
+
+/// As [`Sites::served_roster`], for an asker who needs no facts.
+pub async fn served_roster(client: &ApiClient, trust: &Trust) -> Result<RosterChain, FactsError> {
+    let served = from_any(client, |one| roster_of(one, trust)).await;
+    Ok(served.map_err(|failures| FactsError::of(failures, None))?.roster)
+}
+
+pub(crate) async fn roster_of(client: ApiClient, trust: &Trust) -> Result<Served, Failure> {
+    let orders = patiently(|| client.roster()).await?;
+    let mut consents = Vec::new();
+    if orders.iter().any(|order| order.body.command.replaces_store()) {
+        let is_converted = orders.iter().any(|order| order.body.command.conversion().is_some());
+        consents = match patiently(|| client.roster_consents()).await {
+            // Older clusters have no consents.
+            Err(_) if trust.pin.is_none() && !is_converted => Vec::new(),
+            answer => answer?,
+        };
+    }
+    let served = orders.len();
+    let roster = match trust.newest(orders, ConsentsFile { consents }) {
+        Err(RosterError::Fork) if trust.is_strict() => return Err(Failure::Diverges),
+        newest => newest?,
+    };
+    let known = roster.orders().len();
+    Ok(Served { roster, shorter: (trust.is_strict() && served < known).then_some(Failure::Shorter { served, known }) })
+}
