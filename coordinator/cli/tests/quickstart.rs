@@ -117,7 +117,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     let own = directory.path().join("own.xml");
     fs::write(&own, OWN_DOCUMENT).unwrap();
     let [place_name, out, document] = [&place, &signed, &own].map(|path| path.to_str().unwrap());
-    let output = quickstart(&["--json", "--dir", place_name, "--out", out, "--document", document]).output().unwrap();
+    let output = quickstart(&["--strict", "--json", "--dir", place_name, "--out", out, "--document", document]).output().unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(output.status.success(), "{told} {report:#}");
@@ -130,7 +130,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
         .map(|step| (step["step"].as_str().unwrap().trim(), step["result"].as_str().unwrap()))
         .collect();
     let result = |name: &str| steps.iter().find(|(step, _)| *step == name).map(|(_, result)| *result).unwrap();
-    assert!(result("make keys, trial CAs and genesis").starts_with("3 of 5,"), "{steps:?}");
+    assert!(result("make keys, trial CAs and genesis").starts_with("3 of 5, strict cluster"), "{steps:?}");
     let killed = result("kill the leader and more under load, restart").strip_prefix("killed ").unwrap();
     let mut killed: Vec<&str> = killed.split(", ").map(|node| node.trim_end_matches(" (leader)")).collect();
     killed.sort_unstable();
@@ -184,6 +184,8 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     assert!(result("generate the doctor's key at the sites").starts_with("RSA-2048, never whole"), "{steps:?}");
     assert!(result("import the pharmacist's key").starts_with("RSA-2048"), "{steps:?}");
     assert!(result("generate a FROST key and sign its CSR").starts_with("Ed25519"), "{steps:?}");
+    assert!(result("officers accept, each asked once").contains("never whole"), "{steps:?}");
+    assert!(!told.contains("warning"), "{told}");
     assert!(result("the dentist logs in and signs").starts_with("valid, by Dentist"), "{steps:?}");
     assert!(result("sign and verify the prescription").ends_with(ids("PrescriptionId")), "{steps:?}");
     assert!(result("sign and verify the dispensing").ends_with(ids("DispensingId")), "{steps:?}");
@@ -237,7 +239,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     // With what a shell would take for something else.
     let place = directory.path().join("the cluster's $HOME");
     let mut parent =
-        Guarded(Some(quickstart(&["--nodes", "3", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap()));
+        Guarded(Some(quickstart(&["--strict", "--nodes", "3", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap()));
     spoil_the_outage(parent.child(), &place);
     let mut printed = BufReader::new(parent.child().stdout.take().unwrap()).lines().map(Result::unwrap);
     let head = printed.by_ref().find(|line| line == "The cluster stays up until Ctrl-C.");
@@ -252,6 +254,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
         let output = Command::new("sh").args(["-c", command]).stdin(Stdio::null()).output().unwrap();
         let (out, told) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{command}: {out} {told}");
+        assert!(!told.contains("UNVERIFIED") && !command.contains("--roster"), "{command}: {told}");
         if command.starts_with("curl ") {
             // curl ends well with any answer.
             let answer: serde_json::Value = serde_json::from_str(&out).unwrap();
@@ -348,5 +351,7 @@ fn an_interrupt_ends_every_process_and_fails() {
     assert_eq!(output.status.code(), Some(1));
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(told.contains("interrupted: all processes were stopped"), "{told}");
+    assert!(told.contains("warning: legacy cluster"), "{told}");
+    assert!(fs::read_to_string(directory.path().join("genesis.toml")).unwrap().contains("format = 1\n"));
     assert_eq!(daemons(directory.path()), 0);
 }

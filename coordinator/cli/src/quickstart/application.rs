@@ -11,13 +11,15 @@ use warifu_client::keys::TerminalKey;
 use warifu_desk::Silent;
 use warifu_desk::applications::{Anchors, ApplicationError, Registrar, Sitting};
 use warifu_desk::inbox::Inbox;
-use warifu_protocol::{AuthenticatorKind, CredentialId, OfficerRole};
+use warifu_desk::orders::await_generated;
+use warifu_protocol::{AuthenticatorKind, CredentialId, Enrolment, OfficerRole};
 use warifu_registrar::{Config, Serving, start};
 use warifu_trial::card::add_signature_key;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, TrialRegistrar};
 use warifu_trial::pki::Resident;
 
 use super::error::QuickstartError;
+use super::key_progress::KeyProgress;
 
 /// A running registrar and its files.
 pub(super) struct Registry {
@@ -33,6 +35,8 @@ const BORN: &str = "昭和60年4月12日";
 const REGISTERED: &str = "平成22年4月20日";
 const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
 
+/// The turn of the first officer who needs the key to exist.
+const FIRST_OPERATOR: usize = 2;
 const TIMEOUT: Duration = Duration::from_secs(40);
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -43,7 +47,9 @@ pub(super) fn start_registrar(cluster: &LocalCluster, program: &Path) -> Result<
     let files = TrialRegistrar::create(cluster, program, &register)?;
     let serving = start(Config::load(&files.config_file)?)?;
     let client = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
-    let desk = Registrar { client, anchors: Some(Anchors::load(&files.anchors_file)?) };
+    // A strict cluster pins the applicants' CA itself.
+    let is_legacy = !cluster.genesis().body().is_strict();
+    let desk = Registrar { client, anchors: is_legacy.then(|| Anchors::load(&files.anchors_file)).transpose()? };
     Ok(Registry { files, desk, _serving: serving })
 }
 
@@ -95,6 +101,9 @@ pub(super) async fn accept(
     let inbox = Inbox::open(&cluster.desk(TIMEOUT)).await.map_err(ApplicationError::from)?;
     let officers = [OfficerRole::SecurityOfficer, OfficerRole::Operator].map(|role| cluster.officers.of_role(role, 2));
     for (turn, key) in officers.into_iter().flatten().enumerate() {
+        if turn == FIRST_OPERATOR && registry.files.at_sites {
+            await_key(&inbox, &dossier).await?;
+        }
         let (inbox, registrar) = (inbox.clone(), registry.desk.clone());
         let sitting = match turn {
             0 => Sitting::accept(inbox, registrar, vec![dossier.clone()], None, key.officer()).await?,
@@ -115,4 +124,11 @@ pub(super) async fn accept(
             _ => tokio::time::sleep(PAUSE).await,
         }
     }
+}
+
+/// Waits for the sites to generate the applicant's key. The search may take longer than a sitting waits.
+async fn await_key(inbox: &Inbox, dossier: &Dossier) -> Result<(), LocalClusterError> {
+    let subject = dossier.application.subject().expect("officers have ordered a key with this subject");
+    let enrolment = Enrolment { credential: dossier.standing.credential, holder: dossier.holder.clone(), subject };
+    Ok(await_generated(inbox.sites(), &[enrolment], &KeyProgress::again()).await?)
 }

@@ -9,7 +9,10 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::interrupt::interrupted;
 use warifu_document::sample;
+use warifu_protocol::description::legacy_notice;
 use warifu_protocol::{KeyRules, NodeId, Policy};
+use warifu_threshold::rsa::generate::Parameters;
+use warifu_threshold::rsa::{KeySize, Members, SiteSet};
 use warifu_trial::cluster::{LocalClusterOptions, TrialGateway};
 
 use super::agent::start_agent;
@@ -82,9 +85,16 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
         nodes: args.nodes,
         threshold,
         policy: Policy::default(),
-        key_rules: args.strict.then(|| KeyRules { ed25519: true, ..KeyRules::default() }),
+        key_rules: args.strict.then(|| key_rules(args.nodes, threshold)),
         program: program.clone(),
     };
+    match options.key_rules {
+        None => console.warn(format!("{}. For a trial, add --strict", legacy_notice(false).en)),
+        Some(rules) if rules.dealers => console.warn(format!(
+            "{threshold} of {} sites cannot generate RSA keys, so this trial allows dealers; the default sizes can", args.nodes
+        )),
+        Some(_) => {}
+    }
     let mut recorder = Recorder::new(console);
     let plan = Plan { options, document, out: args.out.clone() };
     let outcome = tokio::select! {
@@ -154,6 +164,14 @@ fn threshold(nodes: u8, wanted: Option<u8>) -> Result<u8, QuickstartError> {
     }
 }
 
+/// Returns the default rules, with Ed25519 for the FROST step. The dentist needs a dealer if the sites cannot
+/// generate her key.
+fn key_rules(nodes: u8, threshold: u8) -> KeyRules {
+    let members = Members::new(threshold, (1..=nodes).fold(SiteSet::EMPTY, SiteSet::with));
+    let can_generate = members.is_ok_and(|members| Parameters::new(members, KeySize::Rsa2048).is_ok());
+    KeyRules { ed25519: true, dealers: !can_generate, ..KeyRules::default() }
+}
+
 fn temporary_directory() -> Result<PathBuf, QuickstartError> {
     let path = env::temp_dir().join(format!("warifu-quickstart-{}", hex::encode(rand::random::<[u8; 6]>())));
     files::make_directory(&path)?;
@@ -187,6 +205,13 @@ mod tests {
             [(0, None), (2, None), (16, None), (5, Some(2)), (5, Some(5)), (5, Some(0)), (5, Some(255)), (4, Some(2))]
         {
             assert!(matches!(threshold(nodes, wanted), Err(QuickstartError::Size { .. })), "{nodes} {wanted:?}");
+        }
+    }
+
+    #[test]
+    fn dealers_are_allowed_only_where_the_sites_cannot_generate() {
+        for (nodes, threshold, dealers) in [(3, 2, false), (5, 3, false), (4, 3, true), (5, 4, true), (9, 5, true)] {
+            assert_eq!(key_rules(nodes, threshold), KeyRules { imports: true, dealers, ed25519: true });
         }
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use warifu_console::{ConsoleConfig, ConsoleError, Serving, start};
 use warifu_desk::applications::Registrar;
+use warifu_protocol::OfficerRole;
 use warifu_trial::cluster::LocalCluster;
 
 /// Starts one console for each officer, so that one person can try both sides of an approval.
@@ -12,7 +13,11 @@ pub(super) async fn start_consoles(
     registrar: &Registrar,
 ) -> Result<Vec<Serving>, ConsoleError> {
     let mut consoles = Vec::new();
-    for officer_key in cluster.officers.files.iter().cloned() {
+    for (officer_key, key) in cluster.officers.files.iter().cloned().zip(&cluster.officers.keys) {
+        // That key loads CRLs unattended, and belongs to no person.
+        if key.officer().role == OfficerRole::Administrator {
+            continue;
+        }
         let mut desk = cluster.desk(TIMEOUT);
         desk.order_life_millis = ORDER_LIFE_MILLIS;
         consoles.push(start(ConsoleConfig { port: 0, desk, officer_key, registrar: Some(registrar.clone()) }).await?);

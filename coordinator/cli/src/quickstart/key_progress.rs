@@ -1,4 +1,4 @@
-//! The progress of the doctor's key. Its search is the one step whose length is random.
+//! The progress of a key that the sites generate. Its search is the only work whose length is random.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -17,6 +17,11 @@ impl KeyProgress {
     pub(super) fn start() -> Self {
         tell("The search for the doctor's RSA key takes about 8 batches of candidates, and sometimes over 20.");
         tell("The last batch takes longest, because the nodes then test and finish the key.");
+        Self { shown: Mutex::default() }
+    }
+
+    pub(super) fn again() -> Self {
+        tell("The sites now search for the dentist's key in the same way.");
         Self { shown: Mutex::default() }
     }
 }

@@ -63,7 +63,8 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
     };
     let mut cluster = recorder
         .step("make keys, trial CAs and genesis", found, |cluster: &LocalCluster| {
-            format!("{t} of {n}, cluster {}…", &cluster.genesis().cluster().to_string()[..12])
+            let kind = if cluster.genesis().body().is_strict() { "strict " } else { "" };
+            format!("{t} of {n}, {kind}cluster {}…", &cluster.genesis().cluster().to_string()[..12])
         })
         .await?;
     recorder
@@ -177,7 +178,8 @@ async fn admit_dentist(
         .await?;
     recorder
         .step("officers accept, each asked once", application::accept(cluster, registry, dossier), |standing| {
-            format!("RSA-2048 key, certificate, card: {}", standing.stage.texts().1)
+            let origin = if registry.files.at_sites { "never whole: made by the nodes" } else { "once whole: dealt by an officer" };
+            format!("RSA-2048 key, certificate, card: {}\n{origin}", standing.stage.texts().1)
         })
         .await?;
     let first_prescription = async {

@@ -22,8 +22,10 @@ pub struct TrialRegistrar {
     pub config_file: PathBuf,
     /// The licence register.
     pub register_file: PathBuf,
-    /// The officers' application anchors.
+    /// The officers' application anchors, which a strict cluster does not need.
     pub anchors_file: PathBuf,
+    /// True if the sites generate the applicants' keys.
+    pub at_sites: bool,
     pub url: String,
     /// The CA of its HTTPS certificate.
     pub ca_file: PathBuf,
@@ -47,11 +49,13 @@ impl TrialRegistrar {
         if !genesis.is_strict() {
             TrialJpkiSignature::new(now())?.save(&directory.join(APPLICANTS_CA_DIRECTORY))?;
         }
-        let keys = if genesis.key_rules.is_none_or(|rules| rules.dealers) { KEYS_DEALT } else { KEYS_AT_SITES };
+        let at_sites = genesis.key_rules.is_some_and(|rules| !rules.dealers);
+        let keys = if at_sites { KEYS_AT_SITES } else { KEYS_DEALT };
         let registrar = Self {
             config_file: directory.join("registrar.toml"),
             register_file: directory.join("licences.csv"),
             anchors_file: cluster.officers.passphrase_file.with_file_name("application-anchors.toml"),
+            at_sites,
             url: format!("https://{address}"),
             ca_file: directory.join("https-ca.pem"),
             issuer: TrialJpkiSignature::load(&directory.join(APPLICANTS_CA_DIRECTORY))?,
@@ -77,7 +81,7 @@ impl TrialRegistrar {
             program = quoted(program),
         );
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;
-        let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY);
+        let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY, keys = keys);
         files::write_new(&registrar.anchors_file, anchors.as_bytes(), MODE_PUBLIC)?;
         Ok(registrar)
     }
