@@ -48,6 +48,10 @@ pub(crate) fn unpack(commit: &str, directory: &TempDir) -> PathBuf {
 }
 
 fn must_open(commit: &str, released: &Released<'_>) {
+    must_run("open", commit, released);
+}
+
+fn must_run(action: &str, commit: &str, released: &Released<'_>) {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = tempfile::tempdir().unwrap();
     let program = |is_released: bool| if is_released { unpack(commit, &directory) } else { TODAY.into() };
@@ -66,11 +70,13 @@ fn must_open(commit: &str, released: &Released<'_>) {
     script("warifu-node", format!("case \"$*\" in {sites} *) echo \"no site is named in: $*\"; exit 2;; esac"));
     let coordinator = program(released.coordinator);
     script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
-    let mut open = Command::new(format!("{}/tests/released/open-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
+    let mut open = Command::new(format!("{}/tests/released/{action}-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
     let is_mixed = !released.sites.is_empty() || released.coordinator;
     let switch = |is_on| if is_on { "1" } else { "" };
     open.env("MIXED", switch(is_mixed)).env("AUDIT", switch(!is_mixed && !released.client));
     open.env("CURRENT", TODAY);
+    let signs_too = action == "convert" && std::env::var_os("WARIFU_RELEASED").is_some_and(|path| !path.is_empty());
+    open.env("RELEASED", if signs_too { program(true) } else { PathBuf::new() });
     let output = open.env("BIN", directory.path()).env("WARIFU", program(released.client)).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -102,6 +108,12 @@ fn todays_programs_go_on_with_all_that_the_third_release_stored() {
 #[ignore = "needs bash, xz, curl and libfaketime"]
 fn todays_programs_go_on_with_all_that_the_fourth_release_stored() {
     must_open(FOURTH, &Released::default());
+}
+
+#[test]
+#[ignore = "needs bash, xz, curl and libfaketime"]
+fn the_fourth_releases_cluster_is_converted_under_load_and_stays_strict_through_lost_disks() {
+    must_run("convert", FOURTH, &Released::default());
 }
 
 #[test]
