@@ -64,7 +64,7 @@ impl Fixture {
             nodes,
             threshold,
             policy: Policy { session_signatures_max: SESSION_SIGNATURES_MAX, ..Policy::default() },
-            key_rules: Some(KeyRules::ALLOW_ALL),
+            key_rules: knows_strict_clusters(program).await?.then_some(KeyRules::ALLOW_ALL),
             program: program.to_owned(),
         };
         let cluster = tokio::task::spawn_blocking(move || {
@@ -242,4 +242,15 @@ async fn equip_with(
 /// A random UUID of version 4.
 pub(crate) fn document_id() -> String {
     warifu_trial::cluster::document_id().to_string()
+}
+
+/// Benchmarks also run earlier releases, which cannot read a strict genesis.
+async fn knows_strict_clusters(program: &Path) -> anyhow::Result<bool> {
+    if program == std::env::current_exe()? {
+        return Ok(true);
+    }
+    let version = tokio::process::Command::new(program).arg("--version").output().await;
+    let version = version.with_context(|| format!("cannot run {}", program.display()))?.stdout;
+    let is_earlier = |release: &&str| String::from_utf8_lossy(&version).contains(*release);
+    Ok(![" 0.1.", " 0.2.", " 0.3.", " 0.4."].iter().any(is_earlier))
 }

@@ -177,7 +177,12 @@ pub(crate) async fn replace_store(cluster: &mut LocalCluster, commands: &Command
     let entry = commands.node(&init).await?;
     let file = directory.join("replacement.toml");
     std::fs::write(&file, entry)?;
-    commands.approved(OfficerRole::SecurityOfficer, &["roster", "replace-store", text(&file)?]).await?;
+    let replace = ["roster", "replace-store", text(&file)?];
+    if cluster.genesis().body().is_strict() {
+        commands.consented(&replace, &directory.join("replace.json"), &consenting_sites(cluster).await?).await?;
+    } else {
+        commands.approved(OfficerRole::SecurityOfficer, &replace).await?;
+    }
     export_roster(cluster, commands).await?;
     let (config, before) = (directory.join("config.toml"), directory.join("config-before.toml"));
     let text = std::fs::read_to_string(&config)?;
@@ -187,6 +192,25 @@ pub(crate) async fn replace_store(cluster: &mut LocalCluster, commands: &Command
     std::fs::write(config, changed)?;
     cluster.start_node(node)?;
     Ok(())
+}
+
+/// Returns the admin sockets of t confirmed nodes. Another fault may have stopped or cut off the rest.
+async fn consenting_sites(cluster: &LocalCluster) -> anyhow::Result<Vec<PathBuf>> {
+    let needed = usize::from(cluster.genesis().body().threshold.0);
+    let end = Instant::now() + FOLLOW_DEADLINE;
+    loop {
+        let mut sockets = Vec::new();
+        for site in cluster.running() {
+            if cluster.node_status(site).await.is_some_and(|status| status.confirmed) {
+                sockets.push(cluster.admin_socket(site));
+            }
+            if sockets.len() == needed {
+                return Ok(sockets);
+            }
+        }
+        ensure!(Instant::now() < end, "only {} of {needed} sites can consent", sockets.len());
+        tokio::time::sleep(POLL).await;
+    }
 }
 
 /// Takes a further site in, with the consent of `t` others.

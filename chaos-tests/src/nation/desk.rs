@@ -57,7 +57,8 @@ pub(super) async fn measure(
     let (list, mut seconds) = (cluster.directory().join("holders.csv"), Vec::new());
     for number in 0..ENROLMENTS {
         fs::write(&list, format!("holder,common_name,serial_number\nnew-{number},TRIAL Ishi,NEW-{number}\n"))?;
-        let (enrol, begun) = (["credential", "enrol", "--suite", "rsa-2048", "--csv", text(&list)?], Instant::now());
+        let (enrol, begun) =
+            (["credential", "enrol", "--deal", "--suite", "rsa-2048", "--csv", text(&list)?], Instant::now());
         commands.approved(OfficerRole::SecurityOfficer, &enrol).await?;
         seconds.push(begun.elapsed().as_secs_f64());
     }

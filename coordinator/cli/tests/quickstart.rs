@@ -117,7 +117,9 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     let own = directory.path().join("own.xml");
     fs::write(&own, OWN_DOCUMENT).unwrap();
     let [place_name, out, document] = [&place, &signed, &own].map(|path| path.to_str().unwrap());
-    let output = quickstart(&["--strict", "--json", "--dir", place_name, "--out", out, "--document", document]).output().unwrap();
+    let output = quickstart(&["--strict", "--json", "--dir", place_name, "--out", out, "--document", document])
+        .output()
+        .unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(output.status.success(), "{told} {report:#}");
@@ -238,8 +240,9 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let directory = warifu_testkit::cluster_directory().unwrap();
     // With what a shell would take for something else.
     let place = directory.path().join("the cluster's $HOME");
-    let mut parent =
-        Guarded(Some(quickstart(&["--strict", "--nodes", "3", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap()));
+    let mut parent = Guarded(Some(
+        quickstart(&["--strict", "--nodes", "3", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap(),
+    ));
     spoil_the_outage(parent.child(), &place);
     let mut printed = BufReader::new(parent.child().stdout.take().unwrap()).lines().map(Result::unwrap);
     let head = printed.by_ref().find(|line| line == "The cluster stays up until Ctrl-C.");

@@ -91,7 +91,8 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     match options.key_rules {
         None => console.warn(format!("{}. For a trial, add --strict", legacy_notice(false).en)),
         Some(rules) if rules.dealers => console.warn(format!(
-            "{threshold} of {} sites cannot generate RSA keys, so this trial allows dealers; the default sizes can", args.nodes
+            "{threshold} of {} sites cannot generate RSA keys, so this trial allows dealers; the default sizes can",
+            args.nodes
         )),
         Some(_) => {}
     }

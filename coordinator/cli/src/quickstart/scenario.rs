@@ -178,7 +178,11 @@ async fn admit_dentist(
         .await?;
     recorder
         .step("officers accept, each asked once", application::accept(cluster, registry, dossier), |standing| {
-            let origin = if registry.files.at_sites { "never whole: made by the nodes" } else { "once whole: dealt by an officer" };
+            let origin = if registry.files.at_sites {
+                "never whole: made by the nodes"
+            } else {
+                "once whole: dealt by an officer"
+            };
             format!("RSA-2048 key, certificate, card: {}\n{origin}", standing.stage.texts().1)
         })
         .await?;

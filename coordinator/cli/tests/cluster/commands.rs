@@ -205,7 +205,7 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
     ensure!(refused.err.contains("approval"), "one operator resumes nothing: {}", refused.err);
     desk.approved(2, &["credential", "resume", &credential])?;
 
-    let revoked = desk.approved(1, &["credential", "revoke", &credential, "--receipts", "revoked.json"])?;
+    let revoked = desk.approved(2, &["credential", "revoke", &credential, "--receipts", "revoked.json"])?;
     ensure!(revoked["submitted"]["stop"]["state"] == "done", "it waits until nothing can be completed: {revoked}");
     let proof = desk.json(&["receipts", "verify", "revoked.json"])?;
     ensure!(proof["level"] == "cannot-sign" && proof["revision"] == 0, "{proof}");
@@ -289,7 +289,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
         format!("hpki-authentication:{card_policy_oid}:card-ca/ca.crt"),
     );
     let cluster = desk.change("anchors", &["anchors", "update", "--add", &new, "--add", &new_card])?;
-    ensure!(cluster["anchors"].as_array().is_some_and(|anchors| anchors.len() == 4), "{cluster}");
+    ensure!(cluster["anchors"].as_array().is_some_and(|anchors| anchors.len() == 5), "{cluster}");
     run.cluster.hpki = ca;
     run.cluster.publish_crls(2).await?;
     let (from, until) =

@@ -50,7 +50,7 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     let published = Arc::new(Mutex::new(Some(list(2)?)));
     let source = publish(Arc::clone(&published)).await?;
     let (key, passphrase) = (
-        run.cluster.officers.files[0].display().to_string(),
+        run.cluster.officers.files[4].display().to_string(),
         run.cluster.officers.passphrase_file.display().to_string(),
     );
     let approval = ["--approve-with", &key, "--passphrase-file", &passphrase, "--yes"];

@@ -4,7 +4,7 @@
 use anyhow::{Context as _, ensure};
 use warifu_protocol::Policy;
 
-use crate::cluster::commands::Desk;
+use crate::cluster::commands::{Desk, words};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()> {
@@ -47,21 +47,21 @@ async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() ->
         |count: usize| (1..=count).map(|number| format!("h-{number},Holder {number},{number}\n")).collect::<String>();
     std::fs::write(desk.path("few.csv"), format!("id,name,serial\n{}", list(2)))?;
     std::fs::write(desk.path("many.csv"), format!("id,name,serial\n{}", list(260)))?;
-    desk.approved(1, &["credential", "enrol", "--csv", "few.csv"])?;
+    desk.approved(1, &words("credential enrol --suite ed25519 --csv few.csv"))?;
 
-    let refused = desk.ends(1, &["credential", "enrol", "--csv", "many.csv", "--order-out", "many.json"])?.err;
+    let refused = desk.ends(1, &words("credential enrol --suite ed25519 --csv many.csv --order-out many.json"))?.err;
     ensure!(
         refused.contains("2 invalid line(s)")
             && refused.contains("line 2: holder h-1 has credential ")
             && refused.contains("line 3: "),
         "{refused}"
     );
-    let written = desk.approved(1, &["credential", "enrol", "--csv", "many.csv", "--skip-existing"])?;
+    let written = desk.approved(1, &words("credential enrol --suite ed25519 --csv many.csv --skip-existing"))?;
     ensure!(written.as_array().is_some_and(|orders| orders.len() == 2), "256 and 2: {written}");
     std::fs::write(desk.path("more.csv"), "h-300,A,300\n")?;
-    desk.json(&["credential", "enrol", "--csv", "more.csv", "--order-out", "more-1.json"])?;
+    desk.json(&words("credential enrol --suite ed25519 --csv more.csv --order-out more-1.json"))?;
     std::fs::write(desk.path("more.csv"), "h-301,B,301\n")?;
-    desk.json(&["credential", "enrol", "--csv", "more.csv", "--order-out", "more-2.json"])?;
+    desk.json(&words("credential enrol --suite ed25519 --csv more.csv --order-out more-2.json"))?;
     desk.approve("more-1.json", &[0])?;
     desk.json(&["officer", "submit", "--order", "more-1.json"])?;
     let refused = desk.ends(1, &["officer", "submit", "--order", "more-1.json", "more-2.json"])?;
@@ -82,7 +82,7 @@ async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() ->
 
     let listed = desk.json(&["credential", "list", "--limit", "1000"])?;
     ensure!(listed["credentials"].as_array().context("credentials")?.len() == 262, "{listed}");
-    let again = desk.ends(0, &["credential", "enrol", "--csv", "many.csv", "--skip-existing"])?.out;
+    let again = desk.ends(0, &words("credential enrol --suite ed25519 --csv many.csv --skip-existing"))?.out;
     ensure!(again.contains("260 were skipped"), "{again}");
     run.cluster.stop();
     Ok(())

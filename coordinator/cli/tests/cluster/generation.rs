@@ -15,7 +15,7 @@ use warifu_testkit::{ensure_contains, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use super::commands::{Desk, Ended, words};
-use super::{READY, Running, running};
+use super::{READY, Running, running, running_with};
 
 pub(super) const ENROL: &str =
     "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
@@ -149,7 +149,7 @@ fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs WARIFU_RELEASED and some minutes"]
 async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
-    let run = running().await?;
+    let run = running_with(None).await?;
     let desk = Desk { run: &run };
     let credential = by_both(&run, 0, &format!("{ENROL} --wait"))?.json()?["credentials"][0]["credential"].take();
     let credential = credential.as_str().context("a credential")?;

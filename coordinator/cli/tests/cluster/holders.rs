@@ -158,7 +158,7 @@ async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed(
             && renamed["officers"].as_array().map(Vec::len) == Some(2),
         "{renamed}"
     );
-    desk.approved(1, &["credential", "revoke", &id, "--no-wait"])?;
+    desk.approved(2, &["credential", "revoke", &id, "--no-wait"])?;
     let over = desk.ends(1, &["credential", "csr", &id])?;
     ensure!(over.err.contains("not revoked"), "{}", over.err);
     Ok(())

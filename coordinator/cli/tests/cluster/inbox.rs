@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use warifu_protocol::NodeId;
 use warifu_testkit::{Wait, ensure_eq, eventually, node, until};
-use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
+use warifu_trial::cluster::{LocalCluster, LocalClusterOptions, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running, running};
@@ -90,7 +90,9 @@ async fn an_officer_is_replaced_and_rsa_keys_are_made_without_a_file_being_carri
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> anyhow::Result<()> {
+    // The rule comes from the sites' settings here. The tests of recovery replace a store in a strict cluster.
     let (directory, options) = Running::options(3, 2)?;
+    let options = LocalClusterOptions { key_rules: None, ..options };
     let cluster = LocalCluster::found(&options)?;
     let settings = |site| options.directory.join(format!("node-{site}/config.toml"));
     let set = |site, key: &str, value: toml::Value| {
@@ -191,7 +193,7 @@ async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
 /// The successor, who has no roster file, asks for keys and deals them. Returns one of the credentials.
 fn make_rsa_keys(desk: &Desk<'_>) -> anyhow::Result<String> {
     std::fs::write(desk.path("holders.csv"), "dr-1,TRIAL One,1\ndr-2,TRIAL Two,2\n")?;
-    let reference = desk.posts(SUCCESSOR, "credential enrol --csv holders.csv --suite rsa-2048")?;
+    let reference = desk.posts(SUCCESSOR, "credential enrol --csv holders.csv --deal --suite rsa-2048")?;
     let deals = |officer| desk.by(officer, 0, "officer inbox deal --yes --key")?.json();
     std::thread::scope(|scope| {
         let reference = reference.as_str();

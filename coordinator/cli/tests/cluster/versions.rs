@@ -128,7 +128,7 @@ async fn upgrade_under_load(release: &str) -> anyhow::Result<()> {
     let (installed, today) = (directory.path().join("installed"), options.program.clone());
     symlink(crate::released::unpack(release, &directory), &installed)?;
     let policy = Policy { session_signatures_max: SIGNATURES, ..Policy::default() };
-    let options = LocalClusterOptions { policy, program: installed.clone(), ..options };
+    let options = LocalClusterOptions { policy, key_rules: None, program: installed.clone(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
     let (doctor, colleague) =
         (run.holder("doctor", "Medical Doctor").await?, run.holder("colleague", "Medical Doctor").await?);

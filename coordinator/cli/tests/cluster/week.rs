@@ -67,7 +67,7 @@ fn enrol_and_certify(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
     );
     fs::write(desk.path("new.csv"), encoding_rs::SHIFT_JIS.encode(&list).0)?;
 
-    let enrolled = approved(desk, &[2, 3], "credential enrol --suite rsa-2048 --csv new.csv")?;
+    let enrolled = approved(desk, &[2, 3], "credential enrol --deal --suite rsa-2048 --csv new.csv")?;
     let credentials = enrolled.json().with_context(|| enrolled.err.clone())?["credentials"].clone();
     ensure!(
         enrolled.code == Some(0) && credentials[doctors - 1]["credential"].is_string(),
@@ -162,20 +162,24 @@ fn revoke(desk: &Desk<'_>, revoked: usize, waits: bool) -> anyhow::Result<()> {
     let rows = String::from_iter((1..=revoked).map(|number| format!("DR-{number:02},退職\n")));
     fs::write(desk.path("wrong.csv"), format!("holder,reason\nnobody,x\n{rows}dr-01,another\n"))?;
     let expected = [vec!["invalid"], vec!["planned"; revoked], vec!["invalid"]].concat();
-    must_report(&approved(desk, &[0], "credential revoke --list wrong.csv")?, 1, &expected)?;
+    must_report(&approved(desk, &[0, 1], "credential revoke --list wrong.csv")?, 1, &expected)?;
     fs::write(desk.path("left.csv"), format!("holder,reason\n{rows}"))?;
-    must_report(&approved(desk, &[0], "credential revoke --list left.csv --dry-run")?, 0, &vec!["planned"; revoked])?;
+    must_report(
+        &approved(desk, &[0, 1], "credential revoke --list left.csv --dry-run")?,
+        0,
+        &vec!["planned"; revoked],
+    )?;
     desk.ends(1, &words("credential revoke --list left.csv --report left.csv"))?;
     ensure_matches!(found(desk, "--state revoked")?[..], [], "nothing was revoked so far");
 
     let (wait, started) = (if waits { "" } else { " --no-wait" }, Instant::now());
     let command = format!("credential revoke --list left.csv --receipts receipts --report report.csv{wait}");
-    must_report(&approved(desk, &[0], &command)?, 0, &vec!["done"; revoked])?;
+    must_report(&approved(desk, &[0, 1], &command)?, 0, &vec!["done"; revoked])?;
     let waited = started.elapsed().as_millis() / u128::from(NONCE_LIFE_MILLIS);
     ensure!(!waits || waited == 1, "the revocations took {waited} times the life of a nonce");
     ensure!(found(desk, "--state revoked")?.len() == revoked);
     ensure!(fs::read_dir(desk.path("receipts"))?.count() == revoked);
     desk.ends(0, &words("credential show dr-02"))?.out_has("revocation ordered: 退職")?;
-    must_report(&approved(desk, &[0], &command)?, 0, &vec!["already-done"; revoked])?;
+    must_report(&approved(desk, &[0, 1], &command)?, 0, &vec!["already-done"; revoked])?;
     Ok(())
 }

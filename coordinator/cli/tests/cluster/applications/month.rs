@@ -134,7 +134,7 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
 
     // The desk has enrolled somebody else under the number 7.
     let desk = Desk { run: &office.run };
-    let enrol = "credential enrol --holder other --common-name Hanako --serial-number 7 --suite rsa-2048 --yes";
+    let enrol = "credential enrol --holder other --common-name Hanako --serial-number 7 --deal --suite rsa-2048 --yes";
     let enrolled = desk
         .by("security-1", 0, &format!("{enrol} --approve-with {} --approve-with", desk.key_of("security-2")))?
         .json()?;
@@ -236,7 +236,7 @@ fn lists_from_a_spreadsheet(office: &Office) -> anyhow::Result<()> {
         "security-1",
         0,
         &format!(
-            "credential enrol --csv new.csv --as-written --suite rsa-2048 --yes --approve-with {} --approve-with",
+            "credential enrol --csv new.csv --as-written --deal --suite rsa-2048 --yes --approve-with {} --approve-with",
             desk.key_of("security-2")
         ),
     )?;

@@ -146,8 +146,8 @@ async fn another_holders_credential_is_neither_bound_nor_stopped() -> anyhow::Re
         });
         for command in [
             "credential bind {holder} --kind mnc --card own/card.json --pin-file own/pin +0 +1",
-            "credential revoke {holder} --no-wait +0",
-            "credential revoke --list list.csv --no-wait +0",
+            "credential revoke {holder} --no-wait +0 +1",
+            "credential revoke --list list.csv --no-wait +0 +1",
         ] {
             let Ended { code, out, err } = here.run(&run, command, Some(&relay), READY).await?;
             ensure!(matches!(code, Some(1 | 3)) && absent.row(&run).await? == before, "{command}: {out}{err}");
@@ -155,7 +155,7 @@ async fn another_holders_credential_is_neither_bound_nor_stopped() -> anyhow::Re
     }
     eventually(async || here.must(&run, "credential note {holder} Checked +0").await).await?;
     relay.behave(|request, forward| forward(request).filter(|_| request.path != paths::FACTS));
-    let stopped = here.run(&run, "credential revoke {holder} --no-wait +0", Some(&relay), READY).await?;
+    let stopped = here.run(&run, "credential revoke {holder} --no-wait +0 +1", Some(&relay), READY).await?;
     ensure!(stopped.code == Some(0), "a stop needs no facts: {}", stopped.err);
     run.cluster.stop();
     Ok(())

@@ -1,8 +1,8 @@
 //! The desk's workflows that change something, each with the result that the nodes must then show.
 //!
 //! In a command, `{holder}`, `{number}`, `{card}`, `{session}`, `{terminal}` and `{reference}` stand for the run's own
-//! values, and `+1` for the approval of the officer at that place: 0 and 1 are operators, 2 and 3 security officers.
-//! `@1` is that officer's key for a command of the inbox.
+//! values, and `+1` for the approval of the officer at that place: 0 and 1 are operators, 2 and 3 security officers,
+//! and 4 is the administrator. `@1` is that officer's key for a command of the inbox.
 
 /// What the cluster has of the run's holder beforehand. Each stage includes those before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +62,7 @@ pub(super) const WORKFLOWS: &[Workflow] = {
     use Truth::{Csr, Gone, Shown};
     &[
         workflow(Nothing, &[], "credential import --rsa-key keys +2 +3", CERTIFIED),
-        workflow(Nothing, &[], "credential enrol --csv list.csv --skip-existing --suite rsa-2048 +2 +3", HAS_KEY),
+        workflow(Nothing, &[], "credential enrol --csv list.csv --skip-existing --deal --suite rsa-2048 +2 +3", HAS_KEY),
         workflow(Nothing, &[NEW_KEY], "officer inbox deal --yes @0", HAS_KEY),
         workflow(Nothing, &[], "credential import --seed seed --holder {holder} --common-name A --serial-number {number} +2 +3", HAS_KEY),
         workflow(Nothing, &[], "credential enrol --csv list.csv --suite ed25519 +0", HAS_KEY),
@@ -80,9 +80,9 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(Card, &[], "credential suspend-card {holder} --bound {card} --no-wait +0", holder_has(r#""suspended_cards":["{card}"]"#)),
         workflow(Session, &[], "session close {session} --no-wait +0", Gone("session list --json", "{session}")),
         workflow(Certificate, &["credential suspend {holder} --no-wait +0"], "credential resume {holder} +0 +1", CERTIFIED),
-        workflow(Certificate, &[], "credential revoke {holder} --no-wait +0", REVOKED),
-        workflow(Certificate, &[], "credential revoke --list list.csv --reason Left --no-wait +0", REVOKED),
-        workflow(Certificate, &["credential revoke {holder} --no-wait --receipts r.json +0"], "receipts update r.json", Shown("receipts verify r.json", "CANNOTSIGN")),
+        workflow(Certificate, &[], "credential revoke {holder} --no-wait +0 +1", REVOKED),
+        workflow(Certificate, &[], "credential revoke --list list.csv --reason Left --no-wait +0 +1", REVOKED),
+        workflow(Certificate, &["credential revoke {holder} --no-wait --receipts r.json +0 +1"], "receipts update r.json", Shown("receipts verify r.json", "CANNOTSIGN")),
         workflow(Certificate, &["credential destroy {holder} --inbox +2"], "officer inbox approve {reference} --yes --no-wait @3", holder_has(r#""state":"destroyed""#)),
         workflow(Nothing, &[], "credential enrol --csv list.csv --suite rsa-2048 --at-sites +2 +3", KEY_ORDERED),
         workflow(Certificate, &[], "credential replace-key {holder} --no-wait +2 +3", KEY_ORDERED),
@@ -90,7 +90,7 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(Nothing, &[NEW_TERMINAL], "terminal retire {terminal} +0", Shown("terminal list --csv", "{holder},retired")),
         workflow(Nothing, &["facility enrol {number} --name {holder} +0"], "facility end {number} +0", Shown("facility list --csv", "{holder},ended")),
         workflow(Nothing, &[], "roster put-officer officer.toml --inbox +2", Shown("officer inbox show {reference}", "{holder}")),
-        workflow(Nothing, &[CRL], "crl fetch cards.crl --dir crls +0", CRL_ACTIVE),
+        workflow(Nothing, &[CRL], "crl fetch cards.crl --dir crls +4", CRL_ACTIVE),
         workflow(Nothing, &[CRL, OTHER_CRL], "crl update cards.crl signing.crl +0", CRL_ACTIVE),
     ]
 };

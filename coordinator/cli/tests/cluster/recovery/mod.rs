@@ -13,7 +13,7 @@ use warifu_protocol::OrderCommand;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, node, until};
 
-use self::sites::with_journals;
+use self::sites::{with_journals, with_journals_under};
 use super::agent::hospital::{Hospital, Served};
 use super::agent::{Agent, configure, signed};
 use super::commands::{Ended, words};
@@ -110,7 +110,8 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 #[ignore = "needs WARIFU_RELEASED and some minutes"]
 async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> anyhow::Result<()> {
     const ALL: &[u8] = &[1, 2, 3, 4, 5];
-    let mut run = with_journals(5, 3).await?;
+    // Released agents cannot read a strict genesis.
+    let mut run = with_journals_under(5, 3, None).await?;
     let both = format!("--yes --approve-with {}", run.desk().key_of("security-2"));
     let mut holders = vec![run.holder("dr-1", DOCTOR).await?];
     for (name, how) in [("dealt", ""), ("joint", " --at-sites --wait")] {

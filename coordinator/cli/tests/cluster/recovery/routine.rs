@@ -41,7 +41,7 @@ async fn nodes_move_and_whatever_is_then_missing_is_named() -> anyhow::Result<()
             eventually(async || says(&Ended::of(&mut run.desk().command(&["status"]))?, "no RSA key can be enrolled"))
                 .await?;
             let enrol =
-                "credential enrol --holder dr-2 --common-name Iryo --serial-number 2 --suite rsa-2048 --dry-run";
+                "credential enrol --holder dr-2 --common-name Iryo --serial-number 2 --deal --suite rsa-2048 --dry-run";
             says(&run.desk().ends(3, &words(enrol))?, "node 3 does not respond")?;
             fs::remove_dir_all(run.desk().path("cluster/node-3/data/archive"))?;
         }

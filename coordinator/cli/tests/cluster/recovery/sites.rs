@@ -7,23 +7,33 @@ use serde_json::Value;
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_node::admin::{AdminReply, AdminRequest, ask};
-use warifu_protocol::DocumentKind;
+use warifu_protocol::{DocumentKind, KeyRules};
 use warifu_testkit::{eventually, http, metric_value, node, until};
-use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running};
 
 /// Starts a cluster whose sites demand consent, and have their journals and backups in `vault-N`.
 pub(super) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
+    with_journals_under(nodes, threshold, Some(KeyRules::ALLOW_ALL)).await
+}
+
+/// As [`with_journals`], with these rules on keys or as a legacy cluster.
+pub(super) async fn with_journals_under(
+    nodes: u8,
+    threshold: u8,
+    key_rules: Option<KeyRules>,
+) -> anyhow::Result<Running> {
     let (directory, options) = Running::options(nodes, threshold)?;
-    let cluster = LocalCluster::found(&options)?;
+    let cluster = LocalCluster::found(&LocalClusterOptions { key_rules, ..options })?;
     for site in 1..=nodes {
         for part in ["backup", "keys", "journal"] {
             fs::create_dir_all(directory.path().join(format!("vault-{site}/{part}")))?;
         }
         let path = cluster.node_directory(node(site)).join("config.toml");
-        let settings = format!("[node]\njournal = '../../vault-{site}/journal'\nreplacements_need_consent = true\n");
+        let rule = if key_rules.is_some() { "" } else { "replacements_need_consent = true\n" };
+        let settings = format!("[node]\njournal = '../../vault-{site}/journal'\n{rule}");
         fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", &settings))?;
     }
     Running::start(cluster, directory).await
