@@ -31,6 +31,7 @@ use crate::commands::status;
 use crate::commands::terminal::{self, TerminalCommand};
 use crate::commands::trial_ca::{self, TrialCaCommand};
 use crate::commands::verify::{self, VerifyArgs};
+use crate::connection_file;
 use crate::console::{Console, output_error};
 use crate::error::{CommandError, Exit};
 use crate::help::group_commands;
@@ -111,7 +112,8 @@ enum Command {
     Audit(Group<AuditCommand>),
     /// Show the health of the cluster
     #[command(after_help = "Exits with code 3 if the cluster cannot sign.\n\n\
-        Example:\n  \
+        Examples:\n  \
+        warifu status --connection connection.toml\n  \
         warifu status --api https://coordinator:8443 --ca ca.pem --cert operations.pem \\\n    \
         --key operations.key")]
     Status {
@@ -158,11 +160,21 @@ struct Daemon {
 /// Returns the definition of the command line, for completions and tests.
 #[must_use]
 pub fn command() -> clap::Command {
-    group_commands(Arguments::command())
+    group_commands(Arguments::command().arg(connection_file::option()))
 }
 
 /// Runs `warifu`. The first argument is the program name.
 pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let variable = std::env::var_os(connection_file::VARIABLE);
+    let arguments = match connection_file::complete(arguments.into_iter().collect(), variable) {
+        Ok(arguments) => arguments,
+        Err(error) => {
+            let exit = fail(&chain(&error), Exit::Usage);
+            Console::new(false)
+                .hint("`--connection` or WARIFU_CONNECTION must name a connection.toml, as `warifu setup` writes it");
+            return exit;
+        }
+    };
     let parsed = command().try_get_matches_from(arguments).and_then(|mut matches| {
         Arguments::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command()))
     });
@@ -269,6 +281,6 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        Arguments::command().debug_assert();
+        command().debug_assert();
     }
 }

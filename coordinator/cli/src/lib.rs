@@ -4,6 +4,7 @@
 mod args;
 mod command_line;
 mod commands;
+mod connection_file;
 mod console;
 mod error;
 mod help;

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::{Display, Write as _};
 
 use warifu_coordinator::config::ClientRole;
+use warifu_desk::genesis::OfficerClient;
 use warifu_protocol::{Name, NodeId, OfficerRole};
 
+use crate::connections::CONNECTION_FILE;
 use crate::file::{Machine, Setup};
 use crate::person::{Duty, Person};
 use crate::run::PIN_FILE;
@@ -25,7 +27,7 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
         Duty::Coordinator(machine) => {
             (format!("the administrator of {name}"), coordinator(setup, name, machine, &entry))
         }
-        Duty::Officer(role) => (format!("{role} {name}"), officer(name, role, &entry)),
+        Duty::Officer(role) => (format!("{role} {name}"), officer(setup, name, role, &entry)),
         Duty::Client(_) => (format!("the administrator of the client {name}"), client(setup, name, &entry)),
     };
     let machine = person.machine().map_or("your own machine", |machine| machine.address.host());
@@ -34,7 +36,7 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
     render(setup, &title, [install].into_iter().chain(steps).chain(rule.map(|text| (text, Vec::new()))))
 }
 
-/// Returns a person's part in the rule that replacements need consent.
+/// Returns a person's part in a legacy cluster's rule that replacements need consent.
 fn consent_rule(setup: &Setup, duty: &Duty<'_>) -> Option<String> {
     let is_at_desk = match duty {
         Duty::Officer(_) => true,
@@ -45,7 +47,8 @@ fn consent_rule(setup: &Setup, duty: &Duty<'_>) -> Option<String> {
         format!(
             "Check that `{PIN_FILE}`, which comes with the signed genesis, holds the cluster id that the officers \
              noted. Set `WARIFU_ROSTER_PIN` to it wherever you run `warifu`, and `roster_pin` in a registrar's settings. \
-             Enrol no key until the status says \"replacing a store needs the consent of {} sites\".",
+             Enrol no key until the status says \"replacing a store needs the consent of {} sites\", which needs ALL \
+             sites to have started. Stop if a store was replaced before that.",
             setup.threshold
         )
     })
@@ -53,7 +56,7 @@ fn consent_rule(setup: &Setup, duty: &Duty<'_>) -> Option<String> {
 
 /// Returns the checklist of the person who runs the set-up.
 pub(crate) fn of_organiser(setup: &Setup) -> String {
-    let entries = list(setup.people().iter().map(Person::entry_name));
+    let entries = list(setup.entry_names());
     let officers = list(setup.officers.keys());
     let steps = [
         "Send each person the directory with their name, and the package `warifu.deb`.".to_owned(),
@@ -145,9 +148,11 @@ fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics }: &Machin
             vec![format!("{user} warifu genesis new-coordinator --id {name} --dir {keys} > {entry}")],
         ),
         (
-            "Generate the HTTPS key, once: a repetition replaces it. Have your own CA issue `https.crt` for \
-             `https.csr`, and give that CA's certificate to the clients as `https-ca.pem`."
-                .to_owned(),
+            format!(
+                "Generate the HTTPS key, once: a repetition replaces it. Have your own CA issue `https.crt` for \
+                 `https.csr`, and send that CA's certificate as `https-ca.pem` {}.",
+                if setup.strict { SEND } else { "to the clients" }
+            ),
             vec![format!(
                 "{user} openssl req -new {NEW_TLS_KEY} -keyout {keys}/https.key -subj /CN={name} -addext \
                  subjectAltName={host} > https.csr"
@@ -175,15 +180,18 @@ fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics }: &Machin
     ]
 }
 
-fn officer(name: &Name, role: OfficerRole, entry: &str) -> Vec<Step> {
+fn officer(setup: &Setup, name: &Name, role: OfficerRole, entry: &str) -> Vec<Step> {
     let role = role.to_string().replace(' ', "-");
-    vec![
+    let option = if setup.strict { " --with-client" } else { "" };
+    let certificate =
+        if setup.strict { format!(" and `{}`", OfficerClient(name).certificate_name()) } else { String::new() };
+    let mut steps = vec![
         (
             format!(
                 "Generate your key, once; add `--pkcs11-module` to keep it on a token. Keep `{name}.key` and its \
-                 passphrase to yourself. Send `{entry}` {SEND}."
+                 passphrase to yourself. Send `{entry}`{certificate} {SEND}."
             ),
-            vec![format!("warifu officer new-key --id {name} --role {role} --out {name}.key > {entry}")],
+            vec![format!("warifu officer new-key --id {name} --role {role} --out {name}.key{option} > {entry}")],
         ),
         (
             "When `genesis.toml` reaches you, review and sign it, and pass it on. Note the cluster id: the sites' \
@@ -191,12 +199,19 @@ fn officer(name: &Name, role: OfficerRole, entry: &str) -> Vec<Step> {
                 .to_owned(),
             vec![format!("warifu genesis sign --genesis genesis.toml --officer-key {name}.key")],
         ),
-    ]
+    ];
+    if setup.strict {
+        let text = format!(
+            "When the organiser sends this directory again, put its files beside your keys. The console and every \
+             command then need only `--connection {CONNECTION_FILE}`."
+        );
+        steps.push((text, Vec::new()));
+    }
+    steps
 }
 
 fn client(setup: &Setup, name: &Name, entry: &str) -> Vec<Step> {
-    let urls = setup.urls().join(",");
-    let urls = if urls.contains('[') { format!("'{urls}'") } else { urls };
+    let ca = if setup.strict { "" } else { ", with `https-ca.pem` from a coordinator's administrator" };
     vec![
         (
             format!(
@@ -208,10 +223,11 @@ fn client(setup: &Setup, name: &Name, entry: &str) -> Vec<Step> {
             )],
         ),
         (
-            "When the cluster runs, get `https-ca.pem` from a coordinator's administrator, and check that every node \
-             is `ready`. The command exits with code 3 until the officers have loaded the CRLs."
-                .to_owned(),
-            vec![format!("warifu status --api {urls} --ca https-ca.pem --cert {entry} --key {name}.key")],
+            format!(
+                "When the organiser sends this directory again, put its files beside your key{ca}. Once the cluster \
+                 runs, check that every node is `ready`. The command exits with code 3 until the CRLs are loaded."
+            ),
+            vec![format!("warifu status --connection {CONNECTION_FILE}")],
         ),
     ]
 }

@@ -1,17 +1,17 @@
 //! The public entries that people send back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
-use warifu_coordinator::config::ClientEntry;
+use warifu_coordinator::config::{ClientEntry, ClientRole};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::packet::PUBLIC_KEY_BYTES;
 use warifu_protocol::transport::spki_hash;
-use warifu_protocol::{Blob, CoordinatorEntry, NodeEntry, OfficerEntry, PublicKey, SpkiHash};
+use warifu_protocol::{Blob, CoordinatorEntry, Name, NodeEntry, OfficerEntry, PublicKey, SpkiHash};
 
 use crate::address::Address;
 use crate::error::SetupError;
@@ -25,6 +25,8 @@ pub(crate) struct Entries {
     pub(crate) coordinators: Vec<CoordinatorEntry>,
     pub(crate) officers: Vec<OfficerEntry>,
     pub(crate) clients: Vec<ClientEntry>,
+    /// The CAs that verify the coordinators, as PEM.
+    pub(crate) https_ca: Option<String>,
     /// The entries that have not come back, relative to the output directory.
     pub(crate) missing: Vec<PathBuf>,
 }
@@ -32,20 +34,38 @@ pub(crate) struct Entries {
 impl Entries {
     /// Reads the entries in the output directory, and checks each against the set-up file and the others.
     pub(crate) fn read(setup: &Setup, directory: &Path) -> Result<Self, SetupError> {
-        let (mut entries, mut owners) = (Self::default(), BTreeMap::new());
+        let mut entries = Self::default();
+        let mut owners = BTreeMap::new();
         for person in setup.people() {
-            let file = directory.join(person.entry());
-            if !file.exists() {
-                entries.missing.push(person.entry());
-                continue;
+            let name = &person.name;
+            let mut claim = |key: String, file: PathBuf| {
+                let Some(other) = owners.insert(key, name.clone()) else { return Ok(()) };
+                let remedy = format!("ask {name} to generate a key of their own");
+                Err(SetupError::Entry { file, problem: format!("{other} has the same key"), remedy })
+            };
+            if let Some(file) = entries.find(directory, person.entry()) {
+                claim(entries.add(&person, &file)?, file)?;
             }
-            let key = entries.add(&person, &file)?;
-            if let Some(other) = owners.insert(key, person.name.clone()) {
-                let remedy = format!("ask {} to generate a key of their own", person.name);
-                return Err(SetupError::Entry { file, problem: format!("{other} has the same key"), remedy });
+            if let Some((entry, role)) = setup.certificate_entry(&person).zip(setup.client_role(&person))
+                && let Some(file) = entries.find(directory, entry)
+            {
+                read_public(&file, name.as_str())?;
+                claim(entries.add_client(name, role, BTreeSet::new(), &file)?, file)?;
             }
         }
+        let https_ca = setup.https_ca_entry().and_then(|entry| entries.find(directory, entry));
+        entries.https_ca = https_ca.as_deref().map(read_https_ca).transpose()?;
         Ok(entries)
+    }
+
+    /// Returns the file of an entry, or notes that it is missing.
+    fn find(&mut self, directory: &Path, entry: PathBuf) -> Option<PathBuf> {
+        let file = directory.join(&entry);
+        if file.exists() {
+            return Some(file);
+        }
+        self.missing.push(entry);
+        None
     }
 
     /// Returns entries for the nodes, coordinators and officers, with distinct keys that belong to nobody.
@@ -77,7 +97,7 @@ impl Entries {
     fn add(&mut self, person: &Person<'_>, file: &Path) -> Result<String, SetupError> {
         let name = &person.name;
         let refuse = |problem, remedy| SetupError::Entry { file: file.to_owned(), problem, remedy };
-        let unreadable = |problem| refuse(problem, format!("ask {name} for the file that their checklist names"));
+        let unreadable = |problem| wrong_file(file, name.as_str(), problem);
         let differs = |what: &str, found: String, expected: String| {
             let problem = format!("its {what} is {found}, but `{}` in the set-up file has {expected}", person.field());
             refuse(problem, format!("correct the set-up file, or ask {name} for the right entry"))
@@ -85,12 +105,8 @@ impl Entries {
         let same = |what, found: String, expected: String| {
             if found == expected { Ok(()) } else { Err(differs(what, found, expected)) }
         };
-        let bytes = files::read(file, "public entry", ENTRY_BYTES_MAX)?;
+        let bytes = read_public(file, name.as_str())?;
         let text = warifu_protocol::text::decode(&bytes).unwrap_or_default();
-        if holds_secret(&bytes) {
-            let remedy = format!("delete it, and ask {name} to generate a new key and to send only its public entry");
-            return Err(refuse("it holds a private key".to_owned(), remedy));
-        }
         Ok(match person.duty {
             Duty::Site(id, machine) => {
                 let mut entry: NodeEntry = parse(&text).map_err(unreadable)?;
@@ -123,19 +139,53 @@ impl Entries {
                 self.officers.push(entry);
                 key
             }
-            Duty::Client(client) => {
-                let spki = client_key(file).map_err(|error| unreadable(chain(&error)))?;
-                let facilities = client.facilities.clone();
-                self.clients.push(ClientEntry { name: name.clone(), role: client.role, spki, facilities });
-                spki.to_string()
-            }
+            Duty::Client(client) => self.add_client(name, client.role, client.facilities.clone(), file)?,
         })
+    }
+
+    fn add_client(
+        &mut self,
+        name: &Name,
+        role: ClientRole,
+        facilities: BTreeSet<Name>,
+        file: &Path,
+    ) -> Result<String, SetupError> {
+        let spki = client_key(file).map_err(|error| wrong_file(file, name.as_str(), chain(&error)))?;
+        self.clients.push(ClientEntry { name: name.clone(), role, spki, facilities });
+        Ok(spki.to_string())
+    }
+}
+
+/// Reads an entry, and refuses one that holds a private key.
+fn read_public(file: &Path, sender: &str) -> Result<Vec<u8>, SetupError> {
+    let bytes = files::read(file, "public entry", ENTRY_BYTES_MAX)?;
+    if holds_secret(&bytes) {
+        let remedy = format!("delete it, and ask {sender} to generate a new key and to send only its public entry");
+        return Err(SetupError::Entry { file: file.to_owned(), problem: "it holds a private key".to_owned(), remedy });
+    }
+    Ok(bytes)
+}
+
+fn read_https_ca(file: &Path) -> Result<String, SetupError> {
+    let sender = "a coordinator's administrator";
+    read_public(file, sender)?;
+    let pem =
+        files::read_certificates_der(file).and_then(|_| files::read_as_pem(file, "CA certificate", ENTRY_BYTES_MAX));
+    let pem = pem.map_err(|error| wrong_file(file, sender, chain(&error)))?;
+    Ok(String::from_utf8_lossy(&pem).into_owned())
+}
+
+fn wrong_file(file: &Path, sender: &str, problem: String) -> SetupError {
+    SetupError::Entry {
+        file: file.to_owned(),
+        problem,
+        remedy: format!("ask {sender} for the file that their checklist names"),
     }
 }
 
 /// Returns a warning for each file among the entries that belongs to nobody, since it may be a misnamed entry.
 pub(crate) fn strays(setup: &Setup, directory: &Path) -> Vec<String> {
-    let expected: Vec<String> = setup.people().iter().map(Person::entry_name).collect();
+    let expected = setup.entry_names();
     let directory = directory.join(ENTRIES);
     let files = fs::read_dir(&directory).into_iter().flatten().flatten();
     let mut names: Vec<String> = files.map(|file| file.file_name().to_string_lossy().into_owned()).collect();

@@ -29,8 +29,9 @@ pub enum SetupError {
     #[error(
         "`{}` differs from the set-up file or the entries in `{field}`. If no node has been founded with it, remove it \
          and run again; every officer must then sign the new one. Otherwise undo the change, and make it by order: see \
-         runbooks/change-roster.md",
-        file.display()
+         runbooks/{}.md",
+        file.display(),
+        if *field == "strict" { "legacy-cluster" } else { "change-roster" }
     )]
     GenesisDiffers { file: PathBuf, field: &'static str },
     #[error(transparent)]

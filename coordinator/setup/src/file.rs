@@ -16,8 +16,13 @@ use crate::error::SetupError;
 
 /// A commented set-up file for five sites.
 pub const EXAMPLE: &str = include_str!("../../../deploy/config/setup.toml");
-/// A set-up file for five sites and two coordinators on the loopback interface.
-pub const TRIAL_EXAMPLE: &str = include_str!("trial.toml");
+
+/// Returns a set-up file for five sites and two coordinators on the loopback interface.
+#[must_use]
+pub fn trial_example(strict: bool) -> String {
+    let is_only_for_strict = |line: &str| line.starts_with("strict") || line.starts_with("crl-loader");
+    include_str!("trial.toml").split_inclusive('\n').filter(|line| strict || !is_only_for_strict(line)).collect()
+}
 
 /// The kind of a set-up.
 #[derive(Clone, Debug)]
@@ -45,6 +50,8 @@ pub struct Setup {
     /// Gives every site of a legacy cluster the setting of this name, and everybody else the roster pin.
     #[serde(default)]
     pub replacements_need_consent: bool,
+    /// The registrar's HTTPS endpoint, for the desks' connection files.
+    pub(crate) registrar: Option<Address>,
     #[serde(deserialize_with = "sites")]
     pub sites: BTreeMap<NodeId, Machine>,
     pub coordinators: BTreeMap<Name, Machine>,
@@ -99,6 +106,19 @@ impl Setup {
     /// [`SetupError::File`], [`SetupError::Syntax`] or [`SetupError::Field`].
     pub fn read(file: &Path, mode: Mode) -> Result<Self, SetupError> {
         Self::parse(file, files::read_text(file, "set-up file", SETUP_BYTES_MAX)?, mode)
+    }
+
+    /// As [`Self::read`], with `strict = true` added to a file that does not mention it.
+    pub fn read_as_strict(file: &Path, mode: Mode) -> Result<Self, SetupError> {
+        let mut text = files::read_text(file, "set-up file", SETUP_BYTES_MAX)?;
+        if text.parse::<toml::Table>().is_ok_and(|table| !table.contains_key("strict")) {
+            text.insert_str(0, "strict = true\n");
+        }
+        let setup = Self::parse(file, text, mode)?;
+        if !setup.strict {
+            return Err(setup.refuse("strict", "it is false, but a strict cluster was asked for", "set it to true"));
+        }
+        Ok(setup)
     }
 
     /// As [`Self::read`], for the text of `file`.

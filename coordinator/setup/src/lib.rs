@@ -1,4 +1,4 @@
-//! Turns one set-up file into a cluster's configuration files, checklists and genesis.
+//! Turns one set-up file into a cluster's configuration files, connection files, checklists and genesis.
 //!
 //! [`Setup::read`] checks the file, and [`run()`] writes all that the public entries received so far allow. This crate
 //! generates no key and opens no socket.
@@ -6,6 +6,7 @@
 mod address;
 mod checklists;
 mod configs;
+mod connections;
 mod entries;
 mod error;
 mod file;
@@ -22,7 +23,7 @@ pub use address::Address;
 pub use configs::{CoordinatorConfig, CoordinatorFiles};
 pub use entries::client_key;
 pub use error::SetupError;
-pub use file::{Client, EXAMPLE, Machine, Mode, Setup, TRIAL_EXAMPLE};
+pub use file::{Client, EXAMPLE, Machine, Mode, Setup, trial_example};
 pub use person::{Duty, Person};
 pub use run::{GENESIS_FILE, Report, SETUP_FILE, Stage, run};
 pub use warifu_coordinator::config::{ClientEntry, ClientRole};

@@ -1,9 +1,11 @@
-//! The people of a set-up. Each has a directory in the output, and sends back one public entry.
+//! The people of a set-up. Each has a directory in the output, and sends back what is public of their keys.
 
 use std::path::{Path, PathBuf};
 
+use warifu_desk::genesis::OfficerClient;
 use warifu_protocol::{Name, NodeId, OfficerRole};
 
+use crate::connections::HTTPS_CA_FILE;
 use crate::file::{Client, Machine, Setup};
 
 /// The directory of the entries that came back.
@@ -39,6 +41,25 @@ impl Setup {
         let officers = self.officers.iter().map(|(name, &role)| (name.clone(), Duty::Officer(role)));
         let clients = self.clients.iter().map(|(name, client)| (name.clone(), Duty::Client(client)));
         sites.chain(coordinators).chain(officers).chain(clients).map(|(name, duty)| Person { name, duty }).collect()
+    }
+
+    /// Returns the entry with an officer's client certificate, relative to the output directory, if one is expected.
+    #[must_use]
+    pub fn certificate_entry(&self, person: &Person<'_>) -> Option<PathBuf> {
+        let is_expected = self.strict && matches!(person.duty, Duty::Officer(_));
+        is_expected.then(|| Path::new(ENTRIES).join(OfficerClient(&person.name).certificate_name()))
+    }
+
+    /// Returns the entry with the coordinators' HTTPS CA, if the set-up hands it out.
+    pub(crate) fn https_ca_entry(&self) -> Option<PathBuf> {
+        (self.strict && !self.is_trial).then(|| Path::new(ENTRIES).join(HTTPS_CA_FILE))
+    }
+
+    /// Lists the names of all files that the organiser collects.
+    pub(crate) fn entry_names(&self) -> Vec<String> {
+        let people = self.people();
+        let own = people.iter().flat_map(|person| [Some(person.entry()), self.certificate_entry(person)]);
+        own.chain([self.https_ca_entry()]).filter_map(|entry| Some(entry?.file_name()?.to_str()?.to_owned())).collect()
     }
 }
 

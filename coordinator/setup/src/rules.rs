@@ -7,7 +7,8 @@ use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_core::officer_reserve;
 use warifu_desk::genesis::FoundingError;
-use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, PolicyError};
+use warifu_protocol::description::legacy_notice;
+use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, OfficerRole, Policy, PolicyError};
 use warifu_threshold::rsa::{Members, SiteSet};
 
 use crate::entries::Entries;
@@ -17,8 +18,18 @@ use crate::founding;
 use crate::person::Duty;
 
 /// The names that the output directory uses for other purposes, and names whose entry would replace another file.
-const RESERVED: [&str; 9] =
-    ["entries", "prometheus", "doctor", "passphrase", "trial-hpki", "trial-jpki", "genesis", "coordinator", "https-ca"];
+const RESERVED: [&str; 10] = [
+    "entries",
+    "prometheus",
+    "doctor",
+    "passphrase",
+    "trial-hpki",
+    "trial-jpki",
+    "trial-jpki-signature",
+    "genesis",
+    "coordinator",
+    "https-ca",
+];
 /// The extensions of the files beside the people's directories.
 const RESERVED_EXTENSIONS: [&str; 4] = [".toml", ".md", ".pem", ".new"];
 /// The first port that a daemon without capabilities can bind.
@@ -47,13 +58,7 @@ impl Setup {
         let mut warnings = Vec::from_iter(no_rsa.map(|error| {
             format!("this cluster cannot have RSA keys, which the national service requires, because {error}")
         }));
-        if !self.strict && !self.replacements_need_consent {
-            warnings.push(
-                "stores can be replaced without the consent of sites, so two security officers can collect every key; \
-                 put `replacements_need_consent = true` at the top of the set-up file"
-                    .to_owned(),
-            );
-        }
+        warnings.extend((!self.strict).then(|| self.legacy_warning()));
         if self.policy.refresh_after_millis == 0 && !self.is_trial {
             warnings.push(
                 "shares are never refreshed by age, so break-ins at different sites add up over the years; put \
@@ -64,7 +69,10 @@ impl Setup {
         if self.is_trial {
             return warnings;
         }
-        warnings.extend(officer_reserve::warnings(&self.policy, &Entries::placeholders(self).officers));
+        if self.strict {
+            warnings.extend(self.strict_warnings());
+        }
+        warnings.extend(officer_reserve::warnings(&self.effective_policy(), &Entries::placeholders(self).officers));
         warnings.extend(self.cas.keys().zip(&self.anchors).filter_map(|(name, anchor)| doubt(name, anchor)));
         let mut hosts = BTreeMap::new();
         for (id, machine) in &self.sites {
@@ -85,6 +93,42 @@ impl Setup {
             ));
         }
         warnings
+    }
+
+    fn legacy_warning(&self) -> String {
+        let mut sentences = vec![legacy_notice(self.replacements_need_consent).en];
+        if self.replacements_need_consent {
+            let sites = self.sites.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            sentences.push(format!(
+                "Replacing a store needs consent only once ALL sites ({sites}) have started; until then, two security \
+                 officers can take over the stores"
+            ));
+        }
+        sentences.push("For a new cluster, put `strict = true` at the top of the set-up file".to_owned());
+        sentences.join(". ")
+    }
+
+    fn strict_warnings(&self) -> impl Iterator<Item = String> {
+        let rules = self.key_rules.unwrap_or_default();
+        let doubts = [
+            (rules.dealers, "`key_rules.dealers` allows new keys that were whole on an officer's machine"),
+            (rules.ed25519, "`key_rules.ed25519` allows keys that the national service refuses"),
+            (
+                self.officers.values().all(|role| *role != OfficerRole::Administrator),
+                "no officer is an administrator, so loading CRLs unattended would need an operator's key; add \
+                 `crl-loader = \"administrator\"` under `[officers]`",
+            ),
+            (
+                self.registrar.is_some() && !self.anchors.iter().any(|ca| ca.kind.is_for_applicants()),
+                "no CA of applicants is pinned, so officers can approve none of the registrar's applications; add a CA \
+                 of the kind `applicant-jpki` or `applicant-hpki`",
+            ),
+        ];
+        doubts.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned())
+    }
+
+    fn effective_policy(&self) -> Policy {
+        if self.strict { self.policy.clone().with_strict_defaults() } else { self.policy.clone() }
     }
 
     /// Refuses the fields that a legacy cluster would ignore.
@@ -172,7 +216,7 @@ impl Setup {
             };
             return Err(self.refuse(format!("clients.{name}.facilities"), problem, remedy));
         }
-        if self.clients.values().all(|client| client.role != ClientRole::Ca) {
+        if self.people().iter().all(|person| self.client_role(person) != Some(ClientRole::Ca)) {
             return Err(self.refuse("clients", "no client can submit orders", "add `ca-desk = { role = \"ca\" }`"));
         }
         Ok(())
@@ -206,7 +250,8 @@ impl Setup {
             }
             GenesisError::Policy(PolicyError::ApprovalsUnreachable { role, present, .. }) => {
                 // The error names the first rule that cannot be met, which need not be the most demanding.
-                let rules = CommandClass::ALL.into_iter().flat_map(|class| self.policy.rules_for(class));
+                let policy = self.effective_policy();
+                let rules = CommandClass::ALL.into_iter().flat_map(|class| policy.rules_for(class));
                 let counts = rules.filter(|rule| rule.role == *role).map(|rule| usize::from(rule.count));
                 let needed = counts.max().unwrap_or_default();
                 let problem =

@@ -8,6 +8,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_protocol::{ClusterId, Name, Sha256, chain_hash};
 
 use crate::configs::{self, CoordinatorConfig, CoordinatorFiles};
+use crate::connections::{self, CONNECTION_FILE, HTTPS_CA_FILE};
 use crate::entries::{self, Entries};
 use crate::error::SetupError;
 use crate::file::Setup;
@@ -19,7 +20,7 @@ use crate::{checklists, founding};
 pub const GENESIS_FILE: &str = "genesis.toml";
 /// The copy of the set-up file in a trial's directory.
 pub const SETUP_FILE: &str = "setup.toml";
-/// The roster pin of a new cluster, in the output directory and in those of officers and clients.
+/// The roster pin of a new legacy cluster, in the output directory and in those of officers and clients.
 pub(crate) const PIN_FILE: &str = "roster-pin.txt";
 const CHECKLIST_FILE: &str = "checklist.md";
 
@@ -39,12 +40,15 @@ pub enum Stage {
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub stage: Stage,
+    /// True for a strict cluster.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub strict: bool,
     /// The cluster id, once there is a genesis.
     pub cluster: Option<ClusterId>,
-    /// The roster pin, once the genesis is signed and if replacements need consent.
+    /// The roster pin of a legacy cluster, once the genesis is signed and if replacements need consent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roster_pin: Option<Sha256>,
-    /// The entries that have not come back. Those of clients do not hold up the genesis.
+    /// The entries that have not come back. Certificates do not hold up the genesis.
     pub missing_entries: Vec<PathBuf>,
     /// The officers who have not signed the genesis.
     pub missing_signatures: Vec<Name>,
@@ -96,6 +100,7 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
     }
     Ok(Report {
         stage,
+        strict: setup.strict,
         cluster,
         roster_pin,
         missing_entries: entries.missing,
@@ -122,8 +127,11 @@ fn texts(
     } else {
         texts.insert(CHECKLIST_FILE.into(), checklists::of_organiser(setup));
     }
-    let pin = pin.map(|pin| format!("{pin}\n"));
-    texts.extend(pin.clone().map(|pin| (PIN_FILE.into(), pin)));
+    if setup.registrar.is_some() {
+        texts.insert("registrar-clients.toml".into(), connections::registrar_clients(setup, &entries.clients));
+    }
+    let pin_text = pin.map(|pin| format!("{pin}\n"));
+    texts.extend(pin_text.clone().map(|pin| (PIN_FILE.into(), pin)));
     for person in setup.people() {
         let mut add = |file: &str, text| texts.insert(Path::new(person.name.as_str()).join(file), text);
         match person.duty {
@@ -138,13 +146,17 @@ fn texts(
                 };
                 add("coordinator.toml", config.to_string())
             }
-            Duty::Officer(_) | Duty::Client(_) => pin.clone().and_then(|pin| add(PIN_FILE, pin)),
+            Duty::Officer(_) | Duty::Client(_) => pin_text.clone().and_then(|pin| add(PIN_FILE, pin)),
         };
         if !setup.is_trial {
             add(CHECKLIST_FILE, checklists::of_person(setup, &person));
         }
         if let Some(genesis) = signed_genesis {
             add(GENESIS_FILE, genesis.to_owned());
+            add(CONNECTION_FILE, connections::of_person(setup, &person, pin));
+        }
+        if let Some(ca) = entries.https_ca.as_ref().filter(|_| setup.client_role(&person).is_some()) {
+            add(HTTPS_CA_FILE, ca.clone());
         }
     }
     texts

@@ -12,7 +12,9 @@ use warifu_node::config::NodeConfig;
 use warifu_protocol::{AnchorKind, Blob, GenesisDocument, GenesisSignature, NodeEntry, OfficerEntry, UnixMillis};
 use warifu_testkit::{Ca, Signer, coordinator_entry, name, node_entry};
 
-use crate::{Duty, EXAMPLE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE, client_key, run};
+use crate::{Duty, EXAMPLE, Mode, Report, Setup, Stage, client_key, run, trial_example};
+
+mod strict;
 
 /// The organiser's directory, with the sample set-up file and its CAs. The output goes to `out` in it.
 struct Organiser(tempfile::TempDir);
@@ -20,9 +22,11 @@ struct Organiser(tempfile::TempDir);
 impl Organiser {
     fn new() -> Self {
         let organiser = Self(tempfile::tempdir().expect("a temporary directory"));
-        for (file, kind) in
-            [("hpki-sign-ca.pem", AnchorKind::HpkiSigning), ("jpki-auth-ca.pem", AnchorKind::JpkiUserAuthentication)]
-        {
+        for (file, kind) in [
+            ("hpki-sign-ca.pem", AnchorKind::HpkiSigning),
+            ("jpki-auth-ca.pem", AnchorKind::JpkiUserAuthentication),
+            ("jpki-sign-ca.pem", AnchorKind::ApplicantJpki),
+        ] {
             organiser.write(file, Ca::at(kind, file, now()).der.as_slice());
         }
         organiser.write("setup.toml", EXAMPLE);
@@ -30,10 +34,12 @@ impl Organiser {
     }
 
     /// Returns an organiser who has received every entry since the first run.
-    fn with_entries() -> Self {
+    fn with_entries(file: &str) -> Self {
         let organiser = Self::new();
+        organiser.write("setup.toml", file);
         organiser.run().expect("the first run");
-        for person in Setup::read(&organiser.path("setup.toml"), Mode::Real).expect("the sample").people() {
+        let setup = Setup::read(&organiser.path("setup.toml"), Mode::Real).expect("a valid file");
+        for person in setup.people() {
             let text = match person.duty {
                 Duty::Site(id, machine) => {
                     toml(&NodeEntry { address: machine.address.to_string(), ..node_entry(id.get()) })
@@ -46,11 +52,16 @@ impl Organiser {
             };
             organiser.write(Path::new("out").join(person.entry()), text);
         }
+        for entry in
+            setup.people().iter().filter_map(|person| setup.certificate_entry(person)).chain(setup.https_ca_entry())
+        {
+            organiser.write(Path::new("out").join(entry), certificate());
+        }
         organiser
     }
 
-    fn signed() -> Self {
-        let organiser = Self::with_entries();
+    fn signed(file: &str) -> Self {
+        let organiser = Self::with_entries(file);
         organiser.run().expect("the second run");
         organiser.sign(&OFFICERS);
         assert_eq!(organiser.run().expect("the third run").stage, Stage::Signed);
@@ -98,7 +109,7 @@ impl Organiser {
     }
 }
 
-const OFFICERS: [&str; 6] = ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"];
+const OFFICERS: [&str; 7] = ["crl-loader", "op-1", "op-2", "op-3", "so-1", "so-2", "so-3"];
 
 fn key(officer: &str) -> Signer {
     Signer::ed25519((1..).zip(OFFICERS).find(|(_, known)| *known == officer).expect("an officer").0)
@@ -122,6 +133,14 @@ fn snapshot(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
     all
 }
 
+/// Returns the sample without the fields of a strict cluster.
+fn legacy_file() -> String {
+    EXAMPLE
+        .replace("strict = true", "replacements_need_consent = true")
+        .replace(between("[cas.applicants]", "# The settings"), "")
+        .replace("[clients]", "[clients]\nca-desk = { role = \"ca\" }")
+}
+
 /// Returns the lines of the sample from `start` up to `end`.
 fn between(start: &str, end: &str) -> &'static str {
     let rest = &EXAMPLE[EXAMPLE.find(start).expect(start)..];
@@ -132,7 +151,7 @@ fn between(start: &str, end: &str) -> &'static str {
 fn the_first_run_gives_configurations_targets_and_checklists() {
     let organiser = Organiser::new();
     let report = organiser.run().expect("the sample is valid");
-    assert_eq!((report.stage, report.cluster, report.missing_entries.len()), (Stage::AwaitingEntries, None, 14));
+    assert_eq!((report.stage, report.cluster, report.missing_entries.len()), (Stage::AwaitingEntries, None, 22));
     assert_eq!(report.warnings, [""; 0]);
     let node = NodeConfig::from_toml(&organiser.read("out/site-4/node.toml")).expect("a node accepts it");
     assert_eq!((node.node.id.get(), node.listen.quic.to_string()), (4, "0.0.0.0:7400".to_owned()));
@@ -155,13 +174,17 @@ fn the_first_run_gives_configurations_targets_and_checklists() {
 #[test]
 fn the_consent_rule_gives_a_setting_a_pin_and_a_step_and_its_absence_a_warning() {
     for has_rule in [true, false] {
-        let organiser = Organiser::signed();
+        let organiser = Organiser::signed(&legacy_file());
         organiser.edit("setup.toml", "need_consent = true", &format!("need_consent = {has_rule}"));
         let report = organiser.run().expect("a run");
         let node = NodeConfig::from_toml(&organiser.read("out/site-4/node.toml")).expect("a node accepts it");
         assert_eq!(node.node.replacements_need_consent, has_rule);
         assert_eq!(report.warnings.concat().contains("two security officers can collect every key"), !has_rule);
+        assert_eq!(report.warnings.concat().contains("only once ALL sites (1, 2, 3, 4, 5) have started"), has_rule);
+        assert!(report.warnings.concat().contains("legacy cluster") && report.missing_entries.is_empty());
+        assert!(organiser.read("out/genesis.toml").contains("format = 1\n"));
         for person in ["so-1", "ca-desk"] {
+            assert_eq!(organiser.read(&format!("out/{person}/connection.toml")).contains("roster_pin"), has_rule);
             let pin = fs::read_to_string(organiser.path(format!("out/{person}/roster-pin.txt"))).ok();
             assert_eq!(pin, report.cluster.filter(|_| has_rule).map(|cluster| format!("{cluster}\n")));
             assert_eq!(organiser.read(&format!("out/{person}/checklist.md")).contains("Enrol no key until"), has_rule);
@@ -171,17 +194,17 @@ fn the_consent_rule_gives_a_setting_a_pin_and_a_step_and_its_absence_a_warning()
 
 #[test]
 fn the_genesis_is_written_once_and_handed_out_when_every_officer_has_signed() {
-    let organiser = Organiser::with_entries();
+    let organiser = Organiser::with_entries(EXAMPLE);
     let drafted = organiser.run().expect("the second run");
     assert_eq!((drafted.stage, drafted.missing_signatures), (Stage::AwaitingSignatures, OFFICERS.map(name).into()));
     let config = Config::from_toml(&organiser.read("out/coordinator-1/coordinator.toml")).expect("a configuration");
     let clinic = client_key(&organiser.path("out/entries/clinic.pem")).expect("a certificate");
-    assert_eq!((config.clients.len(), config.clients[1].spki, config.clients[1].facilities.len()), (2, clinic, 2));
+    assert_eq!((config.clients.len(), config.clients[7].spki, config.clients[7].facilities.len()), (8, clinic, 2));
 
     organiser.sign(&OFFICERS[1..]);
-    assert_eq!(organiser.run().expect("a run").missing_signatures, [name("op-1")]);
+    assert_eq!(organiser.run().expect("a run").missing_signatures, [name("crl-loader")]);
     assert!(!organiser.path("out/site-1/genesis.toml").exists());
-    organiser.sign(&["op-1"]);
+    organiser.sign(&["crl-loader"]);
     let signed = organiser.run().expect("the third run");
     assert_eq!((signed.stage, signed.cluster), (Stage::Signed, drafted.cluster));
     assert_eq!(organiser.read("out/site-1/genesis.toml"), organiser.read("out/genesis.toml"));
@@ -227,7 +250,9 @@ fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_writt
         ("op-3 =", "\"..\" =", "officers...", "choose another name"),
         ("op-3 =", "entries =", "officers.entries", "reserved"),
         ("op-3 =", "\"$(id)\" =", "officers.$(id)", "a name must be"),
-        ("role = \"ca\"", "role = \"auditor\"", "clients", "no client can submit orders"),
+        ("strict = true", "strict = 'yes'", "strict", "expected a boolean"),
+        ("dealers = false", "dealer = false", "key_rules.dealer", "correct its name"),
+        ("jpki-sign-ca.pem", "hpki-sign-ca.pem", "cas.applicants.certificate", "`cas.hpki` has the same certificate"),
         ("role = \"platform\"", "role = \"ca\"", "clients.clinic.facilities", "only a platform has facilities"),
         ("\"1310000001\", \"1310000002\"", "", "clients.clinic.facilities", "list the facilities"),
         (jpki, "", "cas", "no JPKI user-authentication CA is named; add one"),
@@ -268,13 +293,16 @@ fn doubtful_choices_get_a_warning() {
     for (old, new, words) in [
         (
             between("threshold = 3", "1 = {"),
-            &*format!("threshold = 6\nreplacements_need_consent = true\n[sites]\n{sites}\n"),
+            &*format!("threshold = 6\nstrict = true\n[sites]\n{sites}\n"),
             "cannot have RSA keys",
         ),
         ("jpki-auth-ca.pem", "old.pem", "the certificate of `cas.jpki` expired at "),
         ("jpki-auth-ca.pem", "other.pem", "`cas.jpki.policies` has none of the certificate's own policies"),
         ("so-3 = \"security-officer\"", "", "security officer has no reserve"),
         ("site-2.example:7400", "site-1.example:7401", "sites 1 and 2 share a host"),
+        ("dealers = false", "dealers = true", "were whole on an officer's machine"),
+        ("ed25519 = false", "ed25519 = true", "the national service refuses"),
+        ("crl-loader =", "#crl-loader =", "no officer is an administrator"),
         (":8443", ":443", "cannot listen on the port of coordinator-1.example:443"),
     ] {
         let organiser = Organiser::new();
@@ -295,12 +323,12 @@ fn the_optional_lines_of_the_sample_are_valid_in_a_file_saved_on_windows() {
     let lines =
         EXAMPLE.lines().map(|line| line.strip_prefix('#').filter(|rest| !rest.starts_with(' ')).unwrap_or(line));
     organiser.write("setup.toml", format!("\u{feff}{}", lines.collect::<Vec<_>>().join("\r\n")));
-    assert_eq!(organiser.run().expect("a valid file").missing_entries.len(), 17);
+    assert_eq!(organiser.run().expect("a valid file").missing_entries.len(), 27);
 }
 
 #[test]
 fn a_wrong_entry_is_refused_before_anything_is_written() {
-    let organiser = Organiser::with_entries();
+    let organiser = Organiser::with_entries(EXAMPLE);
     let entry = |name: &str| organiser.read(&format!("out/entries/{name}"));
     let site: NodeEntry = toml::from_str(&entry("site-2.toml")).expect("an entry");
     let rows = [
@@ -315,7 +343,11 @@ fn a_wrong_entry_is_refused_before_anything_is_written() {
         ("op-2.toml", entry("op-1.toml").replace("op-1", "op-2"), "op-1 has the same key"),
         ("op-2.toml", entry("op-2.toml").replace("operator", "auditor"), "its role is auditor"),
         ("op-2.toml", "{\"sealed_key\": \"secret\"}".to_owned(), "it holds a private key"),
-        ("clinic.pem", entry("ca-desk.pem"), "ca-desk has the same key"),
+        ("clinic.pem", entry("op-1.tls.pem"), "op-1 has the same key"),
+        ("op-2.tls.pem", entry("op-1.tls.pem"), "op-1 has the same key"),
+        ("op-2.tls.pem", certificate() + "-----BEGIN PRIVATE KEY-----\nsecret", "it holds a private key"),
+        ("https-ca.pem", certificate() + "-----BEGIN PRIVATE KEY-----\nsecret", "it holds a private key"),
+        ("https-ca.pem", entry("op-1.toml"), "ask a coordinator's administrator"),
         ("clinic.pem", entry("clinic.pem") + "-----BEGIN PRIVATE KEY-----\nsecret", "it holds a private key"),
         ("clinic.pem", certificate() + &entry("clinic.pem"), "it has 2 certificates"),
         ("clinic.pem", entry("op-1.toml"), "ask clinic for the file"),
@@ -337,12 +369,14 @@ fn a_wrong_entry_is_refused_before_anything_is_written() {
 
 #[test]
 fn a_genesis_that_differs_from_the_set_up_file_or_the_entries_is_refused() {
-    let organiser = Organiser::signed();
+    let organiser = Organiser::signed(EXAMPLE);
     let (own, other) = (key("op-1").public().to_string(), Signer::ed25519(99).public().to_string());
     let (spki, coordinators) = (node_entry(3).tls_spki.to_string(), coordinator_entry(1).tls_spki.to_string());
     let rows = [
         ("setup.toml", "name = \"hpki\"", "name = \"other\"", "in `name`"),
         ("setup.toml", "threshold = 3", "threshold = 4", "in `threshold`"),
+        ("setup.toml", "imports = true", "imports = false", "in `key_rules`"),
+        ("out/genesis.toml", "dealers = false", "dealers = true", "in `key_rules`"),
         ("setup.toml", "#liars = 1", "liars = 0", "in `liars`"),
         ("setup.toml", "#minority_threshold", "minority_threshold", "in `minority_threshold`"),
         ("setup.toml", "5 = {", "6 = {", "in `sites`"),
@@ -368,7 +402,7 @@ fn a_genesis_that_differs_from_the_set_up_file_or_the_entries_is_refused() {
 fn an_edited_file_is_never_replaced_or_removed() {
     const CONFIG: &str = "out/coordinator-1/coordinator.toml";
     const PROPOSAL: &str = "out/coordinator-1/coordinator.toml.new";
-    let organiser = Organiser::signed();
+    let organiser = Organiser::signed(EXAMPLE);
     let warnings = || organiser.run().expect("a run").warnings.join("\n");
     organiser.edit(CONFIG, "[identity]", "shutdown_deadline = \"1s\"\n[identity]");
     let edited = organiser.read(CONFIG);
@@ -412,7 +446,7 @@ fn a_trial_is_refused_in_the_directory_of_a_real_set_up() {
     organiser.run().expect("a run");
     let anchors =
         [AnchorKind::HpkiSigning, AnchorKind::JpkiUserAuthentication].map(|kind| Ca::new(kind, "CA").anchor());
-    let trial = Setup::parse(Path::new("trial.toml"), TRIAL_EXAMPLE.to_owned(), Mode::Trial(anchors.into()));
+    let trial = Setup::parse(Path::new("trial.toml"), trial_example(true), Mode::Trial(anchors.into()));
     let error = run(&trial.expect("the trial's file is valid"), &organiser.path("out")).expect_err("refused");
     assert!(error.to_string().contains("holds a real set-up"), "{error}");
 }

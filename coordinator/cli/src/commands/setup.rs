@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use warifu_setup::{EXAMPLE, GENESIS_FILE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE};
+use warifu_setup::{EXAMPLE, GENESIS_FILE, Mode, Report, Setup, Stage, trial_example};
 use warifu_trial::cluster::{LocalClusterError, Sample, set_up, sign_sample};
 
 use crate::console::{Console, put};
@@ -13,12 +13,12 @@ use crate::error::CommandError;
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true, arg_required_else_help = true)]
 #[command(after_help = "Run the same command three times. The first run writes each person's checklist and \
     configuration. The second, with their public entries in DIR/entries, writes the genesis. The third, after every \
-    officer has signed, verifies the genesis and copies it into each person's directory.\n\n\
+    officer has signed, verifies the genesis and copies it into each person's directory, with a connection file.\n\n\
     No run replaces a key, an entry, the genesis or a file that you edited.\n\n\
     Examples:\n  \
     warifu setup --example > setup.toml\n  \
     warifu setup setup.toml --out cluster\n  \
-    warifu setup --trial --out trial")]
+    warifu setup --trial --strict --out trial")]
 pub(crate) struct SetupArgs {
     /// Set-up file [default with --trial: five sites on 127.0.0.1]
     #[arg(required_unless_present_any = ["trial", "example"])]
@@ -29,6 +29,9 @@ pub(crate) struct SetupArgs {
     /// Also generate all keys and sign the genesis on this machine, with trial CAs (NOT for production)
     #[arg(long)]
     trial: bool,
+    /// Make the trial a strict cluster, as `strict = true` in a set-up file does
+    #[arg(long, requires = "trial")]
+    strict: bool,
     /// Print a sample set-up file
     #[arg(long, conflicts_with_all = ["file", "out", "json"])]
     example: bool,
@@ -70,14 +73,15 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
             let sample = sample.map_err(trial_error)?;
             console.data(&sample, || describe_sample(&sample));
         }
-        (None, _, None) => put(if args.trial { TRIAL_EXAMPLE } else { EXAMPLE }.as_bytes()),
+        (None, _, None) if args.trial => put(trial_example(args.strict).as_bytes()),
+        (None, _, None) => put(EXAMPLE.as_bytes()),
         (None, Some(file), Some(out)) if !args.trial => {
             let report = warifu_setup::run(&Setup::read(&file, Mode::Real)?, &out)?;
             print(&report, &out, &next_step(&report, &out), console);
         }
         (None, file, Some(out)) => {
             Console::spin(Some("generating keys"));
-            let report = set_up(file.as_deref(), &out);
+            let report = set_up(file.as_deref(), &out, args.strict);
             Console::spin(None);
             let report = report.map_err(trial_error)?;
             let next = format!(
@@ -107,7 +111,12 @@ fn print(report: &Report, out: &Path, next: &str, console: Console) {
         lines.extend(
             report
                 .roster_pin
-                .map(|pin| format!("roster pin {pin}: replacing a store needs consent once t sites have started")),
+                .map(|pin| format!("roster pin {pin}: replacing a store needs consent once ALL sites have started")),
+        );
+        lines.extend(
+            report
+                .strict
+                .then(|| "strict cluster: replacing a store needs the sites' consent from the start".to_owned()),
         );
         if !report.missing_entries.is_empty() {
             let names = report.missing_entries.iter().filter_map(|entry| entry.file_name()?.to_str());
@@ -136,8 +145,8 @@ fn next_step(report: &Report, out: &Path) -> String {
             "Every officer has signed. Next: send each person their directory again.".to_owned()
         }
         Stage::Signed => format!(
-            "Every officer has signed, but the coordinators would refuse the clients without an entry. Next: put \
-             their certificates into {entries}, and run this command again."
+            "Every officer has signed, but not everybody could connect to the coordinators. Next: put the \
+             missing certificates into {entries}, and run this command again."
         ),
     }
 }

@@ -43,8 +43,8 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     ensure!(error.contains("holds no trial set-up"), "{error}");
 
     fs::write(here.join("setup.toml"), file(2))?;
-    let first: Value = setup(here, "--trial setup.toml --out trial --json", 0)?.parse()?;
-    ensure!(first["stage"] == "signed", "{first}");
+    let first: Value = setup(here, "--trial --strict setup.toml --out trial --json", 0)?.parse()?;
+    ensure!(first["stage"] == "signed" && first["strict"] == true, "{first}");
     let keys = || -> anyhow::Result<Vec<Vec<u8>>> {
         let files =
             ["site-1/keys/identity.key", "up/https.key", "a/a.key", "ehr/ehr.key", "trial-hpki/ca.key", "https-ca.pem"];

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
-use warifu_desk::genesis::new_coordinator;
+use warifu_desk::genesis::{OfficerClient, new_coordinator};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{GenesisDocument, Name};
-use warifu_setup::{Duty, GENESIS_FILE, Mode, Person, Report, SETUP_FILE, Setup, TRIAL_EXAMPLE};
+use warifu_setup::{Duty, GENESIS_FILE, Mode, Person, Report, SETUP_FILE, Setup, trial_example};
 
 use super::clients::ClientFiles;
 use super::error::LocalClusterError;
@@ -28,18 +28,20 @@ const PEM_BYTES_MAX: usize = 256 * 1024;
 /// Creates the trial CAs, all keys, the configuration files and the signed genesis in `directory`. It keeps what an
 /// earlier run has created, founds no store and starts nothing.
 ///
-/// Without a set-up file it uses that of the earlier run, or else [`TRIAL_EXAMPLE`].
+/// Without a set-up file it uses that of the earlier run, or else [`trial_example`]. `strict` makes the cluster
+/// strict even if the file does not say so.
 ///
 /// # Errors
 /// [`LocalClusterError::Setup`] before anything is written, or an error in creating a key.
-pub fn set_up(file: Option<&Path>, directory: &Path) -> Result<Report, LocalClusterError> {
-    Ok(set_up_with_keys(file, directory)?.0)
+pub fn set_up(file: Option<&Path>, directory: &Path, strict: bool) -> Result<Report, LocalClusterError> {
+    Ok(set_up_with_keys(file, directory, strict)?.0)
 }
 
 /// As [`set_up`]. It also returns the officers' keys that it has generated, because opening their files is slow by design.
 pub(super) fn set_up_with_keys(
     file: Option<&Path>,
     directory: &Path,
+    strict: bool,
 ) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
     let hpki = if hpki_directory.exists() { TrialHpki::load(&hpki_directory) } else { TrialHpki::new(now()) }?;
@@ -52,10 +54,10 @@ pub(super) fn set_up_with_keys(
     }?;
     let mode = Mode::Trial(vec![hpki.anchor(), jpki.anchor(), applicants.anchor()]);
     let earlier = directory.join(SETUP_FILE);
-    let setup = match file {
+    let setup = match file.or_else(|| earlier.exists().then_some(earlier.as_path())) {
+        Some(file) if strict => Setup::read_as_strict(file, mode),
         Some(file) => Setup::read(file, mode),
-        None if earlier.exists() => Setup::read(&earlier, mode),
-        None => Setup::parse(&earlier, TRIAL_EXAMPLE.to_owned(), mode),
+        None => Setup::parse(&earlier, trial_example(strict), mode),
     }?;
 
     let first = warifu_setup::run(&setup, directory)?;
@@ -70,7 +72,7 @@ pub(super) fn set_up_with_keys(
     }
     let mut people = setup.people();
     people.retain(|person| first.missing_entries.contains(&person.entry()));
-    let keys = generate_keys(&people, directory)?;
+    let keys = generate_keys(&setup, &people, directory)?;
     let second = warifu_setup::run(&setup, directory)?;
     sign_genesis(&second.missing_signatures, &keys, directory)?;
     let mut report = warifu_setup::run(&setup, directory)?;
@@ -90,7 +92,7 @@ pub(super) fn open_officer(directory: &Path, officer: &Name) -> Result<OfficerKe
 }
 
 /// Generates these people's keys in their directories, and hands in their entries. Returns the officers' keys.
-fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerKey>, LocalClusterError> {
+fn generate_keys(setup: &Setup, people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerKey>, LocalClusterError> {
     let (https, mut officers) = (HttpsCa::new()?, Vec::new());
     if people.iter().any(|person| matches!(person.duty, Duty::Coordinator(_))) {
         // The CA of an earlier run can issue nothing more, and still verifies its coordinators.
@@ -116,6 +118,10 @@ fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerK
             }
             Duty::Officer(role) => {
                 files::make_directory(&home)?;
+                if let Some(entry) = setup.certificate_entry(person) {
+                    OfficerClient(name).create_beside(&officer_file(directory, name))?;
+                    hand_in(&home.join(OfficerClient(name).certificate_name()), &directory.join(entry))?;
+                }
                 let passphrase = shared_passphrase(&directory.join(PASSPHRASE_FILE))?;
                 let key = OfficerKeyFile::create(&officer_file(directory, name), name.clone(), role, &passphrase)?;
                 write_toml(&entry, key.officer())?;
@@ -125,15 +131,15 @@ fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerK
                 files::make_directory(&home)?;
                 let client = ClientFiles::at(&home, name.as_str());
                 client.create(name.as_str())?;
-                files::write_new(
-                    &entry,
-                    &files::read(&client.certificate, "certificate", PEM_BYTES_MAX)?,
-                    MODE_PUBLIC,
-                )?;
+                hand_in(&client.certificate, &entry)?;
             }
         }
     }
     Ok(officers)
+}
+
+fn hand_in(certificate: &Path, entry: &Path) -> Result<(), LocalClusterError> {
+    Ok(files::replace(entry, &files::read(certificate, "certificate", PEM_BYTES_MAX)?, MODE_PUBLIC)?)
 }
 
 fn sign_genesis(officers: &[Name], open: &[OfficerKey], directory: &Path) -> Result<(), LocalClusterError> {

@@ -41,6 +41,8 @@ pub enum FoundingError {
     #[cfg(feature = "coordinator-identity")]
     #[error("cannot create the coordinator's TLS identity")]
     Identity(#[from] IdentityError),
+    #[error("cannot create the officer's client certificate")]
+    ClientCertificate(#[from] rcgen::Error),
     #[error(transparent)]
     Key(#[from] LocalKeyError),
 }

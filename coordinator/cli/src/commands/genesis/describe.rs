@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 use warifu_pki::Certificate;
-use warifu_protocol::{CommandClass, GenesisDocument};
+use warifu_protocol::{CommandClass, GenesisBody, GenesisDocument, KeyRule, OfficerRole};
 
 use crate::console::table;
 
@@ -24,6 +24,12 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
             ""
         },
     );
+    let kind = if body.is_strict() {
+        "strict cluster: replacing a store needs the consent of t sites from the start"
+    } else {
+        "LEGACY CLUSTER: it begins without the sites' consent to replaced stores"
+    };
+    push(&mut text, kind);
     let nodes = body
         .nodes
         .iter()
@@ -51,18 +57,27 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
     });
     push(&mut text, &table(["trusted for", "CA", "policies"], anchors));
     push(&mut text, &table(["policy setting", "value"], policy_rows(document)));
-    let rules = CommandClass::ALL.into_iter().map(|class| {
-        let rules = body
-            .policy
-            .rules_for(class)
-            .iter()
-            .map(|rule| format!("{} x {}", rule.count, rule.role))
-            .collect::<Vec<_>>();
-        let consent = if class.needs_consent() { ", consent at t sites" } else { "" };
-        [format!("{class:?}"), format!("{}{consent}", rules.join(" and "))]
-    });
+    if let Some(rules) = body.key_rules {
+        let row =
+            |rule: KeyRule| [rule.to_string(), if rules.allows(rule) { "allowed" } else { "forbidden" }.to_owned()];
+        push(&mut text, &table(["rule on keys", "value"], KeyRule::ALL.map(row)));
+    }
+    let rules = CommandClass::ALL.map(|class| [format!("{class:?}"), approvals(body, class)]);
     push(&mut text, &table(["command", "approvals"], rules));
     text.trim_end().to_owned()
+}
+
+fn approvals(body: &GenesisBody, class: CommandClass) -> String {
+    let policy = body.effective_policy();
+    let rules: Vec<_> = policy.rules_for(class).iter().map(|rule| format!("{} x {}", rule.count, rule.role)).collect();
+    let more = match class {
+        CommandClass::UpdateCrl if body.is_strict() && policy.approvals_for(class).role == OfficerRole::Operator => {
+            " or administrator"
+        }
+        _ if class.needs_consent() || (body.is_strict() && class == CommandClass::Repair) => ", consent at t sites",
+        _ => "",
+    };
+    rules.join(" and ") + more
 }
 
 fn policy_rows(document: &GenesisDocument) -> Vec<[String; 2]> {

@@ -11,8 +11,9 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_core::officer_reserve;
 use warifu_desk::genesis::{AnchorArgument, Draft, FoundingError, liars_default};
+use warifu_protocol::description::legacy_notice;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
-use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name, Policy, Threshold};
+use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, KeyRules, Name, Policy, Threshold};
 
 use self::describe::describe;
 use crate::args::PassphraseArgs;
@@ -25,8 +26,9 @@ pub(crate) enum GenesisCommand {
     #[command(after_help = "The genesis file defines a cluster's first nodes, coordinators, officers, pinned CAs and \
         policy. Every officer must then sign it with `warifu genesis sign`.\n\n\
         Example:\n  \
-        warifu genesis new --name hpki --threshold 3 --node n1.toml --node n2.toml --node n3.toml \\\n    \
-        --node n4.toml --node n5.toml --coordinator c1.toml --officer op-1.toml --officer op-2.toml \\\n    \
+        warifu genesis new --strict --name hpki --threshold 3 --node n1.toml --node n2.toml \\\n    \
+        --node n3.toml --node n4.toml --node n5.toml --coordinator c1.toml \\\n    \
+        --officer crl-loader.toml --officer op-1.toml --officer op-2.toml \\\n    \
         --officer op-3.toml --officer so-1.toml --officer so-2.toml --officer so-3.toml \\\n    \
         --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem \\\n    \
         --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml")]
@@ -73,6 +75,12 @@ pub(crate) enum GenesisCommand {
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct NewArgs {
+    /// Found a strict cluster; without this, two security officers can collect every key
+    #[arg(long)]
+    strict: bool,
+    /// Rules on keys (TOML) that differ from the defaults: imports = true, dealers = false, ed25519 = false
+    #[arg(long, value_name = "FILE", requires = "strict")]
+    key_rules: Option<PathBuf>,
     /// Display name of the cluster: 1 to 64 characters (a-z 0-9 - _ .)
     #[arg(long)]
     name: Name,
@@ -96,7 +104,7 @@ pub(crate) struct NewArgs {
     #[arg(long = "officer", value_name = "FILE", required = true)]
     officers: Vec<PathBuf>,
     /// CA certificate to pin, with the policy OIDs to accept under it (repeatable). KIND is hpki-signing,
-    /// hpki-authentication or jpki-user-authentication
+    /// hpki-authentication, jpki-user-authentication or, with --strict, applicant-jpki or applicant-hpki
     #[arg(long = "anchor", value_name = "KIND:POLICY[+POLICY]:FILE", required = true)]
     anchors: Vec<AnchorArgument>,
     /// Policy file (TOML) with the settings that differ from the defaults
@@ -114,6 +122,8 @@ struct Checked {
     name: Name,
     nodes: usize,
     threshold: u8,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    strict: bool,
 }
 
 /// Runs a subcommand.
@@ -135,7 +145,7 @@ pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), Comma
         GenesisCommand::Show { file } => {
             let document = load(&file)?;
             console.data(&document, || describe(&document));
-            warn_of_reserve(&document.genesis, console);
+            warn_of_weaknesses(&document.genesis, console);
             Ok(())
         }
         GenesisCommand::Check { file } => {
@@ -146,9 +156,14 @@ pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), Comma
                 name: body.name.clone(),
                 nodes: body.nodes.len(),
                 threshold: body.threshold.0,
+                strict: body.is_strict(),
             };
             console.data(&checked, || {
-                format!("cluster {} ({}), {} of {}", checked.cluster, checked.name, checked.threshold, checked.nodes)
+                let kind = if checked.strict { ", strict" } else { "" };
+                format!(
+                    "cluster {} ({}), {} of {}{kind}",
+                    checked.cluster, checked.name, checked.threshold, checked.nodes
+                )
             });
             Ok(())
         }
@@ -161,8 +176,10 @@ fn new(args: &NewArgs, console: Console) -> Result<(), CommandError> {
         None => Policy::default(),
     };
     let nodes = args.nodes.iter().map(|path| read_toml(path, "node's entry")).collect::<Result<Vec<_>, _>>()?;
+    let key_rules: Option<KeyRules> =
+        args.key_rules.as_deref().map(|path| read_toml(path, "file of rules on keys")).transpose()?;
     let document = Draft {
-        key_rules: None,
+        key_rules: args.strict.then(|| key_rules.unwrap_or_default()),
         name: args.name.clone(),
         created: now(),
         threshold: Threshold(args.threshold),
@@ -185,12 +202,18 @@ fn new(args: &NewArgs, console: Console) -> Result<(), CommandError> {
         "written to {out}; every officer must sign it: warifu genesis sign --genesis {out} --officer-key KEY"
     ));
     console.data(&document, || format!("cluster {}", document.genesis.cluster()));
-    warn_of_reserve(&document.genesis, console);
+    warn_of_weaknesses(&document.genesis, console);
     Ok(())
 }
 
-fn warn_of_reserve(genesis: &GenesisBody, console: Console) {
-    officer_reserve::warnings(&genesis.policy, &genesis.officers).iter().for_each(|warning| console.warn(warning));
+fn warn_of_weaknesses(genesis: &GenesisBody, console: Console) {
+    if !genesis.is_strict() {
+        let notice = legacy_notice(false).en;
+        console.warn(format!("this genesis founds a {notice}. Draft a new cluster's genesis with `--strict`"));
+    }
+    officer_reserve::warnings(&genesis.effective_policy(), &genesis.officers)
+        .iter()
+        .for_each(|warning| console.warn(warning));
 }
 
 fn sign(
@@ -212,7 +235,7 @@ fn sign(
         return Err(FoundingError::SignedAlready { officer: officer.id.clone() }.into());
     }
     console.print_lines(describe(&document));
-    warn_of_reserve(&document.genesis, console);
+    warn_of_weaknesses(&document.genesis, console);
     console.confirm(&format!("Sign this genesis as {} ({})?", officer.id, officer.role), yes)?;
     document.signatures.push(passphrase.open_key(officer_key)?.sign_genesis(&document.genesis)?);
     files::replace(path, document.to_toml().as_bytes(), MODE_PUBLIC)?;

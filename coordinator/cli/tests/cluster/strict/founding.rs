@@ -1,1 +1,155 @@
 //! The ways of founding a strict cluster.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::ensure;
+use warifu_protocol::{GenesisDocument, KeyRules};
+use warifu_testkit::{ensure_eq, eventually, until};
+use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
+
+const WARIFU: &str = env!("CARGO_BIN_EXE_warifu");
+
+/// A shell in this directory, with these variables and no others.
+struct Shell<'a>(&'a Path, &'a [(&'a str, &'a str)]);
+
+struct Said {
+    output: String,
+    errors: String,
+}
+
+impl Shell<'_> {
+    /// Runs `warifu`, which must exit with `code`.
+    fn run(&self, line: &str, code: i32) -> anyhow::Result<Said> {
+        let mut command = Command::new(WARIFU);
+        command.current_dir(self.0).env_clear().env("XDG_STATE_HOME", self.0.join("state"));
+        let done = command.envs(self.1.iter().copied()).args(line.split_whitespace()).output()?;
+        let said = Said { output: String::from_utf8(done.stdout)?, errors: String::from_utf8(done.stderr)? };
+        ensure!(done.status.code() == Some(code), "{line}: {}: {}{}", done.status, said.output, said.errors);
+        Ok(said)
+    }
+
+    fn fails(&self, line: &str, code: i32, words: &str) -> anyhow::Result<()> {
+        let errors = self.run(line, code)?.errors;
+        ensure!(errors.contains(words), "{line}: {errors}");
+        Ok(())
+    }
+
+    fn key_rules(&self, genesis: &str) -> anyhow::Result<Option<KeyRules>> {
+        Ok(GenesisDocument::from_toml(&fs::read_to_string(self.0.join(genesis))?)?.genesis.key_rules)
+    }
+}
+
+#[test]
+fn only_the_option_makes_a_trial_or_a_drafted_genesis_strict() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let shell = Shell(directory.path(), &[]);
+    ensure!(!shell.run("setup --trial --strict --out .", 0)?.errors.contains("legacy"));
+    ensure_eq!(shell.key_rules("genesis.toml")?, Some(KeyRules::default()));
+    ensure!(shell.run("setup --trial --out old", 0)?.errors.contains("legacy cluster"));
+    shell.fails("setup --trial --strict --out old", 1, "in `strict`")?;
+    ensure!(shell.key_rules("old/genesis.toml")?.is_none());
+
+    let draft = "genesis new --name n --threshold 2 --coordinator entries/coordinator-1.toml \
+        --node entries/site-1.toml --node entries/site-2.toml --node entries/site-3.toml \
+        --officer entries/op-1.toml --officer entries/op-2.toml --officer entries/so-1.toml --officer entries/so-2.toml \
+        --anchor hpki-signing:1.2.3:trial-hpki/ca.crt --anchor jpki-user-authentication:1.2.3:trial-jpki/ca.crt";
+    ensure!(shell.run(&format!("{draft} --out legacy"), 0)?.errors.contains("legacy cluster"));
+    ensure!(shell.key_rules("legacy")?.is_none());
+    let draft = format!("{draft} --anchor applicant-jpki:1.2.3:trial-jpki-signature/ca.crt --out strict");
+    shell.fails(&draft, 1, "only a strict cluster can pin")?;
+    fs::write(directory.path().join("rules"), "ed25519 = true")?;
+    shell.fails(&format!("{draft} --key-rules rules"), 2, "--strict")?;
+    shell.run(&format!("{draft} --key-rules rules --strict"), 0)?;
+    ensure_eq!(shell.key_rules("strict")?, Some(KeyRules { ed25519: true, ..KeyRules::default() }));
+    let shown = shell.run("genesis show strict", 0)?.output;
+    for row in [
+        ["strict cluster", "consent"],
+        ["ed25519 ", "allowed"],
+        ["dealers", "forbidden"],
+        ["Revoke", "2 x operator"],
+        ["UpdateCrl", "administrator"],
+        ["Repair", "consent"],
+    ] {
+        ensure!(shown.lines().any(|line| row.iter().all(|word| line.contains(word))), "{row:?}: {shown}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_connection_file_counts_only_if_it_is_named_and_after_the_variables() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let here = directory.path();
+    fs::write(here.join("connection.toml"), "genesis = 'of-the-file'")?;
+    let named = ("WARIFU_CONNECTION", "connection.toml");
+    Shell(here, &[]).fails("roster show", 2, "--genesis")?;
+    Shell(here, &[named]).fails("roster show", 1, "of-the-file")?;
+    Shell(here, &[named, ("WARIFU_GENESIS", "of-the-variable")]).fails("roster show", 1, "of-the-variable")?;
+    Shell(here, &[named]).fails("roster show --connection absent", 2, "absent")
+}
+
+#[tokio::test]
+async fn while_a_site_is_late_officers_work_with_one_file_but_replace_no_store_alone() -> anyhow::Result<()> {
+    let directory = warifu_testkit::cluster_directory()?;
+    let here = directory.path();
+    let shell = Shell(here, &[]);
+    let addresses = free_addresses(9)?;
+    let mut lines = vec![
+        "name = 'late'\nthreshold = 2\nstrict = true\nclients = {}".to_owned(),
+        "officers = { a = 'operator', b = 'operator', c = 'security-officer', d = 'security-officer' }".to_owned(),
+    ];
+    for (member, pair) in ["sites.1", "sites.2", "sites.3", "coordinators.up"].into_iter().zip(addresses.chunks(2)) {
+        lines.push(format!("{member} = {{ address = '{}', metrics = '{}' }}", pair[0], pair[1]));
+    }
+    fs::write(here.join("setup.toml"), lines.join("\n"))?;
+    shell.run("setup --trial setup.toml --out .", 0)?;
+    let start = |words: &[&str], file: &str| {
+        let path = here.join(file);
+        let arguments: Vec<&Path> = words.iter().map(Path::new).chain([path.as_path()]).collect();
+        let state = [("XDG_STATE_HOME".into(), here.join("state").into())];
+        anyhow::Ok(Process::start_in(
+            file.to_owned(),
+            Path::new(WARIFU),
+            &arguments,
+            &path.with_file_name("log"),
+            &state,
+        )?)
+    };
+    let mut processes = vec![start(&[COORDINATOR_COMMAND, EXIT_WITH_STDIN, "--config"], "up/coordinator.toml")?];
+    for file in ["site-1/node.toml", "site-2/node.toml"] {
+        processes.push(start(&[NODE_COMMAND, EXIT_WITH_STDIN, "--found", "--config"], file)?);
+    }
+    eventually(async || shell.run("officer inbox --connection a/connection.toml", 0)).await?;
+    processes.push(start(&["console", "--connection"], "a/connection.toml")?);
+    until("the console starts", async || Ok(fs::read_to_string(here.join("a/log"))?.contains("console of a: ")))
+        .await?;
+
+    let elsewhere = addresses[8].to_string();
+    let init =
+        format!("{NODE_COMMAND} init --replace data --dir keys --genesis genesis.toml --id 3 --address {elsewhere}");
+    fs::write(here.join("new.toml"), shell.run(&init, 0)?.output)?;
+    eventually(async || shell.run("roster replace-store new.toml --order-out order --connection c/connection.toml", 0))
+        .await?;
+    for officer in ["c", "d"] {
+        let approve = "officer approve --order order --passphrase-file passphrase --yes";
+        shell.run(&format!("{approve} --connection {officer}/connection.toml"), 0)?;
+    }
+    // This machine has no genesis and no memory, so only the cluster can refuse.
+    let fresh = here.join("c");
+    let bare = format!(
+        "officer submit --order ../order --api https://{} --ca ../https-ca.pem --cert c.tls.pem --key c.tls.key",
+        addresses[6]
+    );
+    eventually(async || Shell(&fresh, &[]).fails(&bare, 1, "0 of 2")).await?;
+    let admin = |site: u8, words: &str| {
+        shell.run(&format!("{NODE_COMMAND} admin --socket site-{site}/data/admin.sock {words}"), 0)
+    };
+    for site in [1, 2] {
+        ensure!(!admin(site, "roster")?.output.contains(&elsewhere));
+        admin(site, "consent --order order --yes")?;
+    }
+    eventually(async || shell.run("officer submit --order order --connection c/connection.toml", 0)).await?;
+    until("the consents suffice", async || Ok(admin(1, "roster")?.output.contains(&elsewhere))).await?;
+    Ok(processes.iter_mut().try_for_each(Process::check)?)
+}

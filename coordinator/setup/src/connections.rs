@@ -1,0 +1,68 @@
+//! Each person's connection file. Names and addresses need no escaping in TOML.
+
+use warifu_coordinator::config::{ClientEntry, ClientRole};
+use warifu_desk::genesis::OfficerClient;
+use warifu_protocol::{Name, OfficerRole, Sha256};
+
+use crate::file::Setup;
+use crate::person::{Duty, Person};
+use crate::run::GENESIS_FILE;
+
+pub(crate) const CONNECTION_FILE: &str = "connection.toml";
+/// The CAs that verify the coordinators.
+pub(crate) const HTTPS_CA_FILE: &str = "https-ca.pem";
+
+/// Returns a person's connection file. It names the coordinators only to somebody who has a client certificate.
+pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>) -> String {
+    let name = &person.name;
+    let is_officer = matches!(person.duty, Duty::Officer(_));
+    let mut lines = vec![
+        format!("# The connection file of {name}. Pass it to `warifu` as --connection, or set WARIFU_CONNECTION."),
+        "# Paths start from this file's directory. The sample deploy/config/connection.toml describes every setting.\n"
+            .to_owned(),
+        format!("genesis = \"{GENESIS_FILE}\""),
+    ];
+    lines.extend(pin.map(|pin| format!("roster_pin = \"{pin}\"")));
+    lines.extend(is_officer.then(|| format!("officer_key = \"{name}.key\"")));
+    if let Some(role) = setup.client_role(person) {
+        let certificate = if is_officer { OfficerClient(name).certificate_name() } else { person.entry_name() };
+        let key = if is_officer { OfficerClient(name).key_name() } else { format!("{name}.key") };
+        let parent = if setup.is_trial { "../" } else { "" };
+        lines.extend([
+            format!("coordinators = {:?}", setup.urls()),
+            format!("ca = \"{parent}{HTTPS_CA_FILE}\""),
+            format!("certificate = \"{certificate}\""),
+            format!("key = \"{key}\""),
+        ]);
+        let registrar = setup.registrar.as_ref().filter(|_| setup.decides_applications(name, role));
+        lines.extend(registrar.map(|address| format!("registrar = \"https://{address}\"")));
+    }
+    lines.join("\n") + "\n"
+}
+
+/// Returns the part of the registrar's configuration that admits the desks.
+pub(crate) fn registrar_clients(setup: &Setup, clients: &[ClientEntry]) -> String {
+    let desks = clients.iter().filter(|client| setup.decides_applications(&client.name, client.role));
+    let mut parts = vec!["# Add these clients to registrar.toml.\n".to_owned()];
+    parts.extend(desks.map(|ClientEntry { name, spki, .. }| {
+        format!("[[clients]]\nname = \"{name}\"\nrole = \"desk\"\nspki = \"{spki}\"\n")
+    }));
+    parts.join("\n")
+}
+
+impl Setup {
+    /// Returns the role under which the coordinators know a person. The officers of a legacy cluster share a desk's.
+    pub(crate) const fn client_role(&self, person: &Person<'_>) -> Option<ClientRole> {
+        match person.duty {
+            Duty::Client(client) => Some(client.role),
+            // An auditor's console reads the inbox too.
+            Duty::Officer(_) if self.strict => Some(ClientRole::Ca),
+            Duty::Officer(_) | Duty::Site(..) | Duty::Coordinator(_) => None,
+        }
+    }
+
+    /// Applications hold personal data, which the unattended machine that loads CRLs must not read.
+    fn decides_applications(&self, client: &Name, role: ClientRole) -> bool {
+        role == ClientRole::Ca && self.officers.get(client) != Some(&OfficerRole::Administrator)
+    }
+}
