@@ -8,7 +8,9 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_core::audit::open_cosigned;
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{AuditEvent, ClusterRecord, Genesis, NodeId, Period, StoreId, UnixMillis, verify_roster_chain};
+use warifu_protocol::{
+    AuditEvent, ClusterRecord, Genesis, NodeId, Period, RosterChain, RosterFile, StoreId, UnixMillis,
+};
 
 use crate::directory::{Archive, ROSTER_FILE, StoreInfo};
 use crate::error::ArchiveError;
@@ -57,6 +59,9 @@ pub struct StoreReport {
     pub records_sealed: u64,
     /// Records that officers ordered to be erased.
     pub records_erased: u64,
+    /// The store's roster, if it follows from the genesis.
+    #[serde(skip)]
+    pub roster: Option<RosterChain>,
 }
 
 /// The progress of a check, reported after each segment.
@@ -103,7 +108,7 @@ pub fn check_part(
     let mut done = 0;
     for (checkpoints, segments, store) in &listed {
         let mut found = StoreReport::new(store, segments.first().copied().unwrap_or(0));
-        let cluster = checker.note(cluster_of(store, genesis));
+        let roster = checker.note(roster_of(store, genesis));
         checker.note(store.retention());
         let mut previous = None;
         let turn = rotation.stores.entry(store.directory().to_owned()).or_default();
@@ -129,7 +134,7 @@ pub fn check_part(
         {
             checker.missing(store, found.end, size);
         }
-        if let Some(cluster) = &cluster {
+        if let Some(cluster) = roster.as_ref().map(RosterChain::cluster) {
             let end = found.end;
             for &size in checkpoints.iter().filter(|size| **size <= end) {
                 // A checkpoint has its turn with the segment in which it ends.
@@ -141,7 +146,7 @@ pub fn check_part(
                 }
             }
         }
-        checker.report.stores.push(found);
+        checker.report.stores.push(StoreReport { roster, ..found });
     }
     // The entry that explains why a log begins later may be in the log of a later store.
     let stores = Vec::from_iter(listed.iter().map(|(_, _, store)| store.directory().to_owned()));
@@ -263,18 +268,20 @@ impl StoreReport {
             records: 0,
             records_sealed: 0,
             records_erased: 0,
+            roster: None,
         }
     }
 }
 
 /// Follows the store's roster from the genesis.
-fn cluster_of(store: &StoreArchive, trusted: Option<&Genesis>) -> Result<ClusterRecord, ArchiveError> {
+fn roster_of(store: &StoreArchive, trusted: Option<&Genesis>) -> Result<RosterChain, ArchiveError> {
     let genesis = store.genesis()?;
     let expected = trusted.unwrap_or(&genesis).cluster();
     if let Some(found) = [genesis.cluster(), store.info().cluster].into_iter().find(|found| *found != expected) {
         return Err(ArchiveError::OtherCluster { path: store.directory().to_owned(), found, expected });
     }
-    verify_roster_chain(&genesis, &store.roster_orders()?)
+    let RosterFile { orders, consents } = store.roster()?;
+    RosterChain::verify(&genesis, orders, &consents)
         .map_err(|error| ArchiveError::damaged(&store.directory().join(ROSTER_FILE), error.to_string()))
 }
 

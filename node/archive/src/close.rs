@@ -9,9 +9,11 @@ use std::collections::btree_map::Entry;
 
 use serde::Serialize;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{Blob, Genesis, LogEntry, Order, Period, Retention, RosterFile, Sha256, UnixMillis};
+use warifu_protocol::{
+    Blob, ConsentsFile, Genesis, LogEntry, Period, Retention, RosterChain, RosterFile, Sha256, UnixMillis,
+};
 
-use crate::directory::{GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
+use crate::directory::{CONSENTS_FILE, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
 use crate::error::ArchiveError;
 use crate::files::{self, SHARED};
 use crate::frontier::Frontier;
@@ -32,10 +34,14 @@ const PAGE: usize = 1024;
 impl StoreArchive {
     /// Writes what a reader needs without the cluster. It must be called before a checkpoint is stored or a key is
     /// destroyed, so that the roster knows the witnesses and the retention record explains the missing key.
-    pub fn describe(&self, genesis: &Genesis, orders: Vec<Order>, retention: &Retention) -> Result<(), ArchiveError> {
+    pub fn describe(&self, genesis: &Genesis, chain: &RosterChain, retention: &Retention) -> Result<(), ArchiveError> {
         self.create()?;
         files::write(&self.directory().join(GENESIS_FILE), SHARED, genesis.document().to_toml().as_bytes())?;
-        self.write_json(ROSTER_FILE, &RosterFile { orders, consents: Vec::new() })?;
+        let roster = RosterFile::of(chain);
+        if roster.consents != chain.consents() {
+            self.write_json(CONSENTS_FILE, &ConsentsFile { consents: chain.consents().to_vec() })?;
+        }
+        self.write_json(ROSTER_FILE, &roster)?;
         self.write_retention(retention)
     }
 

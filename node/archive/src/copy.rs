@@ -7,7 +7,7 @@ use std::path::Path;
 use warifu_protocol::{ClusterId, Retention};
 use zeroize::Zeroizing;
 
-use crate::directory::{Archive, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
+use crate::directory::{Archive, CONSENTS_FILE, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
 use crate::error::ArchiveError;
 use crate::files::{self, NewFile, PRIVATE, SHARED};
 use crate::keys::KeyName;
@@ -59,7 +59,7 @@ fn copy_store(
     // They are listed first and copied last, so that the copied segments reach every copied checkpoint.
     let checkpoints = store.checkpoint_sizes()?;
     files::create_directory(to, SHARED)?;
-    for name in [STORE_FILE, GENESIS_FILE, ROSTER_FILE, RETENTION_FILE] {
+    for name in [STORE_FILE, GENESIS_FILE, ROSTER_FILE, CONSENTS_FILE, RETENTION_FILE] {
         if from.join(name).exists() {
             copy(&from.join(name), &to.join(name), SHARED)?;
         }

@@ -15,6 +15,8 @@ use crate::store::StoreArchive;
 pub(crate) const STORE_FILE: &str = "store.json";
 pub(crate) const GENESIS_FILE: &str = "genesis.toml";
 pub(crate) const ROSTER_FILE: &str = "roster.json";
+/// Only a legacy cluster has it, because released programs refuse consents in the roster file.
+pub(crate) const CONSENTS_FILE: &str = "roster.consents.json";
 pub(crate) const RETENTION_FILE: &str = "retention.json";
 
 /// The identity of the store that wrote a log.

@@ -8,6 +8,7 @@
 //! | `<position>.records` | the Raft entries that these audit entries name; those with a card's certificate are sealed |
 //! | `<size>.checkpoint` | a cosigned checkpoint of the log at that size |
 //! | `store.json`, `genesis.toml`, `roster.json`, `retention.json` | what a reader needs without the cluster |
+//! | `roster.consents.json` | the consents to a legacy cluster's replacements, if it has any |
 //!
 //! Beside them, `origins/` has the proof of origin of each RSA key that the nodes generated. No order erases these.
 //!

@@ -11,9 +11,9 @@ use tlog_tiles::tlog::split_stored_hash_index;
 use warifu_core::audit::NOTE_BYTES_MAX;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
-use warifu_protocol::{ArchiveStatus, Genesis, Order, Retention, RosterFile, Sha256};
+use warifu_protocol::{ArchiveStatus, ConsentsFile, Genesis, Retention, RosterFile, Sha256};
 
-use crate::directory::{Archive, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, StoreInfo, read_json};
+use crate::directory::{Archive, CONSENTS_FILE, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, StoreInfo, read_json};
 use crate::error::ArchiveError;
 use crate::files;
 use crate::kept::{Kept, StoredRecord};
@@ -80,9 +80,16 @@ impl StoreArchive {
         Genesis::from_toml(&text).map_err(|error| ArchiveError::damaged(&path, error.to_string()))
     }
 
-    /// Reads the orders that changed the cluster since the genesis. The caller must verify them.
-    pub fn roster_orders(&self) -> Result<Vec<Order>, ArchiveError> {
-        Ok(read_json::<RosterFile>(&self.directory.join(ROSTER_FILE))?.orders)
+    /// Reads the orders that changed the cluster since the genesis, with the sites' consents. The caller must verify them.
+    pub fn roster(&self) -> Result<RosterFile, ArchiveError> {
+        let mut roster: RosterFile = read_json(&self.directory.join(ROSTER_FILE))?;
+        if roster.consents.is_empty() {
+            match read_json::<ConsentsFile>(&self.directory.join(CONSENTS_FILE)) {
+                Err(error) if error.is_not_found() => {}
+                beside => roster.consents = beside?.consents,
+            }
+        }
+        Ok(roster)
     }
 
     /// Reads the retention record as the node last wrote it. It is not signed; the orders are among the records.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use warifu_archive::AuditLog as _;
 use warifu_core::registry::{self, Registry as _};
 use warifu_protocol::since::RECORDS_SINCE;
-use warifu_protocol::{ArchiveStatus, AuditEntry, Genesis, Retention};
+use warifu_protocol::{ArchiveStatus, AuditEntry, Genesis, Retention, RosterChain};
 
 use super::check::ArchiveCheck;
 use super::erase::Erasure;
@@ -181,7 +181,9 @@ impl Archiver {
         let describe = move |local: &LocalStore| {
             let view = state.view()?;
             let retention = registry::retention(&view)?;
-            local.attached()?.describe(&genesis, view.roster_orders(0, usize::MAX)?, &retention)?;
+            let consents = registry::roster_consents(&view, 0, usize::MAX)?.into_iter().flat_map(|(_, given)| given);
+            let chain = RosterChain::verify(&genesis, view.roster_orders(0, usize::MAX)?, &Vec::from_iter(consents))?;
+            local.attached()?.describe(&genesis, &chain, &retention)?;
             Ok(retention)
         };
         let (retention, entries) = (self.on_store(describe).await?, self.settings.segment_entries);

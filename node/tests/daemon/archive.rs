@@ -62,7 +62,11 @@ fn migrate_with_a_crash_after_each_step(release: &str) {
     type Step<'a> = &'a dyn Fn(&LocalStore);
     let steps: [(&str, Step<'_>); 7] = [
         ("half of the files", &|local| {
-            local.archive().unwrap().describe(&genesis, Vec::new(), &retention).unwrap();
+            local
+                .archive()
+                .unwrap()
+                .describe(&genesis, &warifu_protocol::RosterChain::founded(&genesis), &retention)
+                .unwrap();
             [".segment.tmp", ".records.tmp"].iter().for_each(|name| fs::write(file(local, name), [7; 99]).unwrap());
         }),
         ("keys and records without their segment", &|local| {

@@ -4,7 +4,7 @@ use serde_json::Value;
 use warifu_protocol::text;
 
 use crate::page::{v1, v2};
-use crate::report::SignedReport;
+use crate::report::{STRICT_FORMAT, SignedReport};
 
 /// The largest file that is read. It has room for a year with 1,600,000 bindings and 160,000 revoked and destroyed keys.
 pub const REPORT_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
@@ -84,7 +84,7 @@ impl SignedReport {
         }
         // A newer page may keep its data in another place, so only its head is read.
         let format = claimed_format(bytes).ok_or(ReadError::NotAReport)?;
-        if is_newer_format(&format, v2::FORMAT) {
+        if is_newer_format(&format, STRICT_FORMAT) {
             return Err(ReadError::UnknownFormat { format });
         }
         let text = text::decode(bytes).ok_or_else(|| malformed(text::NO_TEXT))?;
@@ -108,14 +108,15 @@ impl SignedReport {
     fn from_json(json: &str) -> Result<Self, ReadError> {
         let found: Value = serde_json::from_str(json).map_err(malformed)?;
         let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
-        if ![v1::FORMAT, v2::FORMAT].contains(&format) {
+        if ![v1::FORMAT, v2::FORMAT, STRICT_FORMAT].contains(&format) {
             return Err(malformed(format!("its data claim the format `{format:.64}`")));
         }
         // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.
-        let signed: Self = serde_json::from_str(json).map_err(malformed)?;
+        let mut signed: Self = serde_json::from_str(json).map_err(malformed)?;
         if format != signed.report.format() || serde_json::to_value(&signed).map_err(malformed)? != found {
             return Err(ReadError::ForeignFields);
         }
+        signed.report.facts.cluster.strict = signed.report.facts.strict_roster().map(|strict| strict.strictness);
         Ok(signed)
     }
 }

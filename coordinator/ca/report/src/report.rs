@@ -4,14 +4,19 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::canonical::{json_message, sha256};
-use warifu_protocol::{Blob, Genesis, OfficerEntry, OfficerRole, Order, Sha256, UnixMillis, verify_roster_chain};
+use warifu_protocol::{
+    Blob, Consent, Genesis, NodeSigned, OfficerEntry, OfficerRole, Order, RosterChain, Sha256, UnixMillis,
+};
 
 use crate::answers::Answers;
 use crate::attestation::{Attestation, AttestationBody, ChainError};
 use crate::criteria::{Criterion, Status, judge};
-use crate::facts::{Facts, LogGap};
+use crate::facts::{Facts, LogGap, RosterFacts};
 use crate::page::{v1, v2};
 use crate::party::Party;
+
+/// The format of a strict cluster's report. It has the second page, and data that release 0.4.0 cannot read.
+pub(crate) const STRICT_FORMAT: &str = "warifu-report-v3";
 
 /// The judged criteria and their facts.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -40,7 +45,17 @@ impl fmt::Display for Tally {
 
 impl Report {
     pub(crate) const fn format(&self) -> &'static str {
-        if self.facts.supplement.is_some() { v2::FORMAT } else { v1::FORMAT }
+        match &self.facts.supplement {
+            Some(more) if more.strict.is_some() => STRICT_FORMAT,
+            Some(_) => v2::FORMAT,
+            None => v1::FORMAT,
+        }
+    }
+
+    /// Returns the consents to the replacements among its orders. The report of a legacy cluster has no room for them.
+    #[must_use]
+    pub fn roster_consents(&self) -> &[NodeSigned<Consent>] {
+        self.facts.strict_roster().map_or(&[], |strict| &strict.consents)
     }
 
     /// Returns the hash that the first attestation names.
@@ -56,15 +71,16 @@ impl Report {
     }
 
     /// Checks that the report's roster follows from the genesis.
-    pub(crate) fn check_roster(&self, genesis: &Genesis) -> Result<(), ChainError> {
+    pub fn check_roster(&self, genesis: &Genesis) -> Result<RosterChain, ChainError> {
         let found = self.facts.cluster.cluster;
         if found != genesis.cluster() {
             return Err(ChainError::OtherCluster { found, expected: genesis.cluster() });
         }
-        if verify_roster_chain(genesis, &self.roster_orders)? != self.facts.cluster {
+        let chain = RosterChain::verify(genesis, self.roster_orders.clone(), self.roster_consents())?;
+        if *chain.cluster() != self.facts.cluster {
             return Err(ChainError::RosterDiffers);
         }
-        Ok(())
+        Ok(chain)
     }
 }
 
@@ -83,12 +99,13 @@ impl SignedReport {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let criteria = judge(&facts);
         // The result equals what is read back from its file.
-        let facts = Facts { replacements_need_consent: None, backups: None, ..facts };
+        let facts = Facts { replacements_need_consent: None, backups: None, roster: RosterFacts::default(), ..facts };
         let report = Report { program, criteria, facts, roster_orders };
         Self { format: report.format().to_owned(), report, attestations: Vec::new() }
     }
 
-    /// Returns the report with the same judgement in the format of release 0.3.0, unsigned.
+    /// Returns the report with the same judgement in the format of release 0.3.0, unsigned. Only that of a legacy
+    /// cluster verifies.
     #[must_use]
     pub fn in_first_format(mut self) -> Self {
         if self.report.facts.keys.is_some() && self.report.facts.listings().is_none() {

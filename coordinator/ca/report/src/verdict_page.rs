@@ -44,7 +44,7 @@ impl Verification {
                 p.verdict { (verdict) }
                 table {
                     @for check in &self.checks {
-                        tr { th { (check.title(language)) } th { (mark(check.verdict, language)) } td { (printable::line(check.text(language))) } }
+                        tr { th { (check.title(language)) } th { (mark(check, language)) } td { (printable::line(check.text(language))) } }
                     }
                 }
                 table { @for (name, hash) in files { tr { td { (printable::line(name)) } td { "SHA-256 " code { (hash) } } } } }
@@ -58,8 +58,9 @@ impl Verification {
     }
 }
 
-fn mark(verdict: Verdict, language: Language) -> &'static str {
-    language.of_pair(match verdict {
+fn mark(check: &Check, language: Language) -> &'static str {
+    language.of_pair(match check.verdict {
+        _ if check.is_warning() => ("△ 注意", "△ warning"),
         Verdict::Proved | Verdict::Absent => ("✓", "✓"),
         Verdict::Incomplete => ("△ 不足", "△ missing"),
         Verdict::Unsupported => ("? 未対応", "? unsupported"),
@@ -90,6 +91,7 @@ impl Check {
             "origin" => "鍵の由来",
             "erasure" => "記録の消去",
             "absence" => "結論の前提",
+            "consent" => "拠点の同意",
             "roster" | "pin" => "名簿",
             other => other,
         };

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use warifu_protocol::printable::{self, error_chain};
-use warifu_protocol::{ClusterRecord, Genesis};
+use warifu_protocol::{ClusterRecord, Genesis, RosterChain, UnconsentedReplacement};
 
 use crate::answers::Opinion;
 use crate::attestation::AttestationBody;
@@ -34,6 +34,33 @@ pub struct Check {
     /// The reason in Japanese, if it has a translation.
     #[serde(skip)]
     pub japanese: Option<String>,
+}
+
+impl Check {
+    const CONSENT: &str = "consent";
+
+    /// Returns a warning for each replacement whose consents a file does not show. They leave the verdict as it is,
+    /// because the files of a legacy cluster have no room for consents.
+    pub fn consent_warnings(chain: &RosterChain) -> impl Iterator<Item = Self> {
+        let threshold = chain.cluster().threshold.0;
+        chain.unconsented().iter().map(move |UnconsentedReplacement { order, node, .. }| Self {
+            name: Self::CONSENT.to_owned(),
+            verdict: Verdict::Proved,
+            reason: format!(
+                "order {order} replaced the store of node {node}, and the consent of {threshold} sites is not shown; \
+                 without a roster pin, this result also trusts the security officers who approved it"
+            ),
+            japanese: Some(format!(
+                "ノード {node} のストアの交換（指示 {order}）について、{threshold} 拠点の同意を確認できません。名簿のピンで確かめない限り、この結果は、交換を承認したセキュリティ責任者も信頼しています。"
+            )),
+        })
+    }
+
+    /// Returns true for one of the [`Self::consent_warnings`], which a roster pin lifts.
+    #[must_use]
+    pub fn is_warning(&self) -> bool {
+        self.name == Self::CONSENT
+    }
 }
 
 /// The checks of a file.
@@ -87,8 +114,9 @@ impl Verification {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for Check { name, verdict, reason, .. } in &self.checks {
+        for check @ Check { name, verdict, reason, .. } in &self.checks {
             let mark = match verdict {
+                _ if check.is_warning() => "WARNING",
                 Verdict::Proved | Verdict::Absent => "ok",
                 Verdict::Incomplete => "MISSING",
                 Verdict::Unsupported => "UNREAD",
@@ -123,9 +151,10 @@ impl Verification {
                 Form::Json => format!("it has the data of report {digest}"),
             },
         );
-        report.check_roster(genesis).map_err(|error| ("roster".to_owned(), error_chain(&error)))?;
+        let chain = report.check_roster(genesis).map_err(|error| ("roster".to_owned(), error_chain(&error)))?;
         let (verdict, reason) = judge_roster(&signed, current);
         self.add("roster", verdict, reason);
+        self.checks.extend(Check::consent_warnings(&chain));
         for (place, attestation) in signed.attestations.iter().enumerate() {
             let party = attestation.body.party.to_string();
             signed.check_attestation(place).map_err(|error| (party.clone(), error_chain(&error)))?;

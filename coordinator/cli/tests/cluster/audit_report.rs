@@ -31,14 +31,16 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
     let not_met = with_status(&signed, Status::NotMet);
-    ensure!(not_met == "K4 K5 A1 A3", "stores need no consent, but a backup is no defect: {not_met}");
-    ensure_contains!(signed.to_html(), "Replacing a store needs no consent of sites");
+    ensure!(not_met == "K5 A1 A3", "a backup is no defect: {not_met}");
+    ensure_contains!(signed.to_html(), "strict since its genesis");
+    ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
     ensure_lacks!(signed.to_html(), NAME);
     ensure_contains!(signed.to_html(), "=SUM(1) &lt;b&gt;");
     for (code, officer, words, expected) in [
         (1, 2, "--from today --to today", "exists"),
         (2, 2, "--from today --to yesterday --out other.html", "is empty"),
         (2, 2, "--from 2999-01 --to 2999-01 --out other.html", "in the future"),
+        (2, 2, "--from today --to today --out other.html --first-format", "no first format"),
         (1, 0, "--from today --to today --out other.html", "auditor"),
     ] {
         let refused = audit(&run, code, officer, &format!("report {words}"))?.err;

@@ -135,7 +135,7 @@ fn signatures(ended: &Ended, allowed: &[&str]) -> anyhow::Result<Vec<Value>> {
 }
 
 /// Searches for signatures at the holder's terminal, with its platform's certificate.
-fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ended> {
+pub(crate) fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ended> {
     let platform = &run.cluster.identity(holder.client).files;
     let mut command = Desk { run }.command(&["audit", "search", "--kind", "signature", "--json"]);
     command.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key);

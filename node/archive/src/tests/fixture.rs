@@ -8,7 +8,9 @@ use tempfile::TempDir;
 use tlog_tiles::tlog::{self, Hash, HashReader};
 use warifu_core::audit;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuditEntry, AuditEvent, LogEntry, Retention, RetentionRule, Sha256, StoreId, UnixMillis};
+use warifu_protocol::{
+    AuditEntry, AuditEvent, LogEntry, Retention, RetentionRule, RosterChain, Sha256, StoreId, UnixMillis,
+};
 use warifu_testkit::{Holder, World, node};
 
 use crate::segment::numbered;
@@ -90,7 +92,7 @@ impl Site {
         let directory = tempfile::tempdir().unwrap();
         let info = StoreInfo { cluster: world.cluster(), node: node(1), store: StoreId::new([7; 16]), number: 0 };
         let store = archive_in(directory.path()).store(info);
-        store.describe(&world.genesis, Vec::new(), &Retention::default()).unwrap();
+        store.describe(&world.genesis, &RosterChain::founded(&world.genesis), &Retention::default()).unwrap();
         Self { world, holder, log, login, store, directory }
     }
 

@@ -5,3 +5,4 @@ pub(crate) mod fixture;
 mod fuzz;
 mod reading;
 mod retention;
+mod roster;

@@ -20,8 +20,8 @@ use warifu_protocol::generation::OriginProof;
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, Name, NodeId, OfficerRole, Order, Sha256, Threshold,
-    UnixMillis,
+    Blob, Checkpoint, ClusterRecord, ConsentsFile, CredentialId, Genesis, LogId, Name, NodeId, OfficerRole,
+    RosterChain, Sha256, Threshold, UnixMillis,
 };
 
 use super::copies::{ArchiveCopy, Copies};
@@ -75,7 +75,7 @@ impl Auditor {
         let mut auditor = Self {
             remote,
             trust: Trust { roster: roster.clone(), ..trust.clone() },
-            ..Self::new(genesis, Revisions::follow(genesis, roster.orders().to_vec())?)
+            ..Self::new(genesis, Revisions::of(genesis, roster)?)
         };
         if matches!(officer.officer().role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
             auditor.date_removals().await;
@@ -104,7 +104,7 @@ impl Auditor {
 
     /// Looks up when sites were removed, because no successor's log shows that. Otherwise the order's expiry counts.
     async fn date_removals(&mut self) {
-        for (order, pair) in self.revisions.orders.iter().zip(self.revisions.records.windows(2)) {
+        for (order, pair) in self.revisions.orders().iter().zip(self.revisions.records.windows(2)) {
             let (places, to) = (pair[0].retired.len()..pair[1].retired.len(), order.body.not_after);
             if places.is_empty() || order.body.command.replaces_store() {
                 continue;
@@ -137,7 +137,7 @@ impl Auditor {
     }
 
     /// Has a holder's card sign a grant for ten minutes, which shows only the entries in her name. `cluster` is the
-    /// local roster.
+    /// roster that the caller has verified.
     pub fn of_holder(
         genesis: &Genesis,
         cluster: &ClusterRecord,
@@ -151,7 +151,11 @@ impl Auditor {
         let certificates = [vec![Blob(card.certificate()?)], intermediates].concat();
         let grant = SignedGrant { signature: Blob(card.sign(pin, &grant.message())?), grant, certificates };
         let remote = Some(Remote::new(client, grant, key));
-        Ok(Self { cluster: cluster.clone(), remote, ..Self::new(genesis, Revisions::follow(genesis, Vec::new())?) })
+        Ok(Self {
+            cluster: cluster.clone(),
+            remote,
+            ..Self::new(genesis, Revisions::of(genesis, RosterChain::founded(genesis))?)
+        })
     }
 
     /// Opens copies of archives, verifies them against their cosigned checkpoints, and indexes them.
@@ -166,14 +170,20 @@ impl Auditor {
     }
 
     /// Adopts a pin, and refuses a roster that it does not allow. Copies of archives bring their own.
-    pub fn with_pin(self, trust: Trust) -> Result<Self, AuditError> {
-        trust.check_recorded(&self.revisions.orders)?;
+    pub fn with_pin(mut self, mut trust: Trust) -> Result<Self, AuditError> {
+        // The local roster may have consents that the archive of an earlier release lacks.
+        let consents = [self.chain().consents(), trust.roster.consents()].concat();
+        let orders = self.chain().orders().to_vec();
+        self.revisions.chain = RosterChain::verify(&trust.genesis, orders.clone(), &consents)?;
+        if trust.pin.is_some() {
+            trust.roster = trust.newest(orders, ConsentsFile { consents })?;
+        }
         Ok(Self { trust, ..self })
     }
 
     fn new(genesis: &Genesis, revisions: Revisions) -> Self {
         let mut retired_by = Vec::new();
-        for (order, record) in revisions.orders.iter().zip(&revisions.records[1..]) {
+        for (order, record) in revisions.orders().iter().zip(&revisions.records[1..]) {
             retired_by.resize(record.retired.len(), order.body.not_after);
         }
         Self {
@@ -199,8 +209,8 @@ impl Auditor {
 
     /// Returns the verified orders that changed the cluster since the genesis. A holder has none.
     #[must_use]
-    pub fn roster_orders(&self) -> &[Order] {
-        &self.revisions.orders
+    pub const fn chain(&self) -> &RosterChain {
+        &self.revisions.chain
     }
 
     /// Returns the end of the grant; `None` for copies.
@@ -362,7 +372,7 @@ impl Auditor {
             }
             tally.heard.values_mut().for_each(|state| state.gaps.extend(copies.unwitnessed(state.log)));
         }
-        for (order, before) in self.revisions.orders.iter().zip(&self.revisions.records) {
+        for (order, before) in self.revisions.orders().iter().zip(&self.revisions.records) {
             if begins_recovery(order) && from.is_none_or(|from| from < order.body.not_after) {
                 tally.note_recovery(before, order.body.not_after);
             }

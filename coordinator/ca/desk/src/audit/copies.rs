@@ -12,7 +12,7 @@ use warifu_core::registry::MemoryStore;
 use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, Gap};
 use warifu_protocol::generation::OriginProof;
-use warifu_protocol::{ClusterRecord, CredentialId, Genesis, LogId, NodeId};
+use warifu_protocol::{ClusterRecord, CredentialId, Genesis, LogId, NodeId, RosterChain};
 
 use super::error::AuditError;
 use super::remote::Unanswered;
@@ -74,6 +74,7 @@ impl Copies {
 
     fn read(genesis: &Genesis, copies: &[ArchiveCopy]) -> Result<(Self, Revisions), AuditError> {
         let (mut stores, mut orders) = (BTreeMap::<LogId, (u64, StoreArchive, &ArchiveCopy)>::new(), Vec::new());
+        let mut consents = Vec::new();
         let refused =
             |directory: &PathBuf, log, reason| AuditError::CopyRefused { directory: directory.clone(), log, reason };
         for copy @ ArchiveCopy { directory, keys, .. } in copies {
@@ -84,9 +85,10 @@ impl Copies {
                 if cluster != genesis.cluster() {
                     return Err(refused(directory, log, format!("it belongs to another cluster, {cluster}")));
                 }
-                let own = store.roster_orders().map_err(unreadable)?;
-                if own.len() > orders.len() {
-                    orders = own;
+                let own = store.roster().map_err(unreadable)?;
+                consents.extend(own.consents);
+                if own.orders.len() > orders.len() {
+                    orders = own.orders;
                 }
                 // Of two backups of one log, the later one is searched.
                 let size = store.positions().map_err(unreadable)?.end;
@@ -95,7 +97,8 @@ impl Copies {
                 }
             }
         }
-        let (revisions, mut logs) = (Revisions::follow(genesis, orders)?, Vec::new());
+        let revisions = Revisions::of(genesis, RosterChain::verify(genesis, orders, &consents)?)?;
+        let mut logs = Vec::new();
         for (log, (size, store, ArchiveCopy { directory, keys, index })) in stores {
             let witnessed = witnessed_size(revisions.latest(), log, &store, size)
                 .map_err(|reason| refused(directory, log, reason))?;

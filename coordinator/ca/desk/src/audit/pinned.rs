@@ -3,11 +3,11 @@
 use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
-use warifu_protocol::ConsentsFile;
+use warifu_protocol::{ConsentsFile, RosterFile, chain_hash};
 use warifu_report::{Check, SignedReport, Verdict, Verification, is_report};
 
 use super::Auditor;
-use super::evidence::{Absence, Evidence, unpinned_caveat, verify_either};
+use super::evidence::{Absence, Evidence, verify_either};
 
 impl Auditor {
     /// Verifies evidence or a proof of absence, under the roster and the pin with which this auditor reads.
@@ -22,31 +22,29 @@ impl Auditor {
 /// Adds that check to the verification of evidence or of a report, if a pin is set and the file can be read.
 pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust) {
     let Some(pin) = trust.pin else { return };
-    let orders = match is_report(file) {
-        true => SignedReport::read(file).ok().map(|(signed, _)| signed.report.roster_orders),
-        false => Evidence::parse(file).ok().map(|evidence| evidence.cluster_orders),
-    };
-    let of_absence = || {
-        let Absence { cluster_orders, consents, .. } = Absence::parse(file)?.ok()?;
-        Some(trust.newest(cluster_orders, ConsentsFile { consents }).map(drop))
-    };
-    let (verdict, Text { ja, en }) = match orders.map(|orders| trust.check_recorded(&orders)).or_else(of_absence) {
-        None => return,
-        Some(Ok(())) => (
+    let Some(RosterFile { orders, consents }) = roster_in(file) else { return };
+    let (verdict, Text { ja, en }) = match trust.newest(orders, ConsentsFile { consents }) {
+        // The file's own checks have compared it with a strict genesis already.
+        Ok(_) | Err(RosterError::Chain(_))
+            if trust.genesis.body().is_strict() && pin == chain_hash(trust.genesis.cluster(), &[]) =>
+        {
+            return;
+        }
+        Ok(_) => (
             Verdict::Proved,
             text!(
                 "ファイルの名簿は、名簿のピン {pin} と一致します。",
                 "the file's roster agrees with the roster pin {pin}"
             ),
         ),
-        Some(Err(RosterError::Pin(error))) => (
+        Err(RosterError::Pin(error)) => (
             Verdict::Incomplete,
             text!(
                 "名簿のピンを確認できません。現在の名簿と拠点の同意を指定して、検証し直してください。",
                 "{error}; verify again with the current roster and its consents"
             ),
         ),
-        Some(Err(error)) => {
+        Err(error) => {
             let reason = chain(&error);
             (
                 Verdict::Refuted,
@@ -58,8 +56,21 @@ pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust
         }
     };
     if verdict == Verdict::Proved {
-        verification.checks.retain(|check| *check != unpinned_caveat());
+        verification.checks.retain(|check| !check.is_warning());
     }
     verification.verdict = verification.verdict.max(verdict);
     verification.checks.push(Check { name: "pin".to_owned(), verdict, reason: en, japanese: Some(ja) });
+}
+
+fn roster_in(file: &[u8]) -> Option<RosterFile> {
+    if is_report(file) {
+        let (SignedReport { report, .. }, _) = SignedReport::read(file).ok()?;
+        return Some(RosterFile { consents: report.roster_consents().to_vec(), orders: report.roster_orders });
+    }
+    if let Some(absence) = Absence::parse(file) {
+        let Absence { cluster_orders, consents, .. } = absence.ok()?;
+        return Some(RosterFile { orders: cluster_orders, consents });
+    }
+    let Evidence { cluster_orders, consents, .. } = Evidence::parse(file).ok()?;
+    Some(RosterFile { orders: cluster_orders, consents: consents.unwrap_or_default() })
 }

@@ -7,6 +7,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CommandClass, OfficerRole, Period, UnixMillis};
 
 use super::finding::{Findings, Number, Outcome, listed};
+use super::strictness;
 use crate::facts::{Facts, IncidentKind};
 use crate::time::{DAY, duration};
 
@@ -42,9 +43,17 @@ pub(super) fn roles(facts: &Facts, found: &mut Findings) {
         "カードの登録、鍵のインポートと廃棄、名簿・ポリシー・認証局の変更に必要な承認者: {fewest} 名以上。監査者が承認できる指示: {by_auditors} 種類。",
         "Binding a card, importing or destroying a key, and changing the roster, policy or CAs need at least {fewest} officers. Kinds of order that auditors can approve: {by_auditors}."
     ));
+    strictness::rules(facts, found);
+    let has_unattended_key =
+        facts.cluster.only_loads_crls(OfficerRole::Administrator) && strictness::has_administrator(&facts.cluster);
+    let Text { ja, en } = if has_unattended_key {
+        text!("CRL の更新しかできない管理者は除く。", " Administrators, who can only load CRLs, are excepted.")
+    } else {
+        Text::default()
+    };
     found.attest(text!(
-        "名簿の担当者はすべて別人であり、各自の鍵を本人だけが管理している。",
-        "The officers in the roster are different persons, and each alone controls their key."
+        "名簿の担当者はすべて別人であり、各自の鍵を本人だけが管理している。{ja}",
+        "The officers in the roster are different persons, and each alone controls their key.{en}"
     ));
 }
 

@@ -6,6 +6,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 
 use super::finding::{Findings, Number, Outcome, listed};
+use super::strictness;
 use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin};
 use crate::time::{duration, japan_time};
 
@@ -95,7 +96,9 @@ pub(super) fn storage(facts: &Facts, found: &mut Findings) {
             "Each site protects its KEK file apart from its data, and nobody has access to the files of {threshold} sites."
         ));
     }
-    replacements(facts, found);
+    strictness::kind_of_cluster(facts, found);
+    consent_rule(facts, found);
+    strictness::replacements(facts, found);
     let Some(refresh) = &facts.refresh else {
         let text = text!("シェアの更新状況を読み取れなかった。", "The progress of refreshes could not be read.");
         found.add(Outcome::Unknown, text);
@@ -108,7 +111,7 @@ pub(super) fn storage(facts: &Facts, found: &mut Findings) {
     ));
 }
 
-fn replacements(facts: &Facts, found: &mut Findings) {
+fn consent_rule(facts: &Facts, found: &mut Findings) {
     let threshold = facts.cluster.threshold.0;
     match facts.replacements_need_consent {
         Some(true) => found.add(Outcome::Passed, text!(

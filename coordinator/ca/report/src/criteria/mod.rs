@@ -5,6 +5,7 @@ mod common;
 mod custody;
 mod finding;
 mod signing;
+mod strictness;
 
 pub(crate) use catalogue::judge;
 pub use catalogue::{Criterion, Part, Status};

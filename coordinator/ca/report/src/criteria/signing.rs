@@ -58,7 +58,8 @@ pub(super) fn logins(facts: &Facts, found: &mut Findings) {
         "期間内のログイン: {logins} 回。カードを理由とする拒否: {refused} 回以上（どの鍵にもひも付いていないカードは、拠点に届かず記録されない）。",
         "Logins in the period: {logins}. Refusals because of a card: at least {refused}; a card that is bound to no key reaches no site."
     ));
-    let authorities = Number::of(facts.anchors.iter().filter(|anchor| anchor.kind != AnchorKind::HpkiSigning));
+    let of_cards = [AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];
+    let authorities = Number::of(facts.anchors.iter().filter(|anchor| of_cards.contains(&anchor.kind)));
     found.attest(text!(
         "カード用に信頼している認証局（{authorities} 件、「信頼する認証局」の表を参照）は、PIN で保護された IC カードにのみ証明書を発行する。",
         "The CAs that are pinned for cards ({authorities}, see \"Pinned CAs\") certify only smart cards that a PIN protects."

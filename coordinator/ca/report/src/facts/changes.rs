@@ -2,8 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Language, Text, glossary, text};
-use warifu_protocol::{ClusterRecord, CommandClass, Name, NodeId, OfficerRole, Order, OrderId, Policy, UnixMillis};
+use warifu_protocol::{
+    ClusterRecord, CommandClass, KeyRule, Name, NodeId, OfficerRole, OrderId, Policy, RosterChain, UnixMillis,
+};
 
+use super::roster::consenting_sites;
 use super::whole::Anchor;
 use crate::time::{DAY, Period, duration};
 
@@ -24,11 +27,11 @@ pub struct ClusterChange {
 #[must_use]
 pub fn cluster_changes(
     records: &[ClusterRecord],
-    orders: &[Order],
+    chain: &RosterChain,
     times: &[Option<UnixMillis>],
     period: Period,
 ) -> Vec<ClusterChange> {
-    let steps = records.windows(2).zip(orders).zip(times);
+    let steps = records.windows(2).zip(chain.orders()).zip(times);
     let in_period = steps.filter(|((_, order), at)| match at {
         Some(at) => period.contains(*at),
         None => order.body.not_after >= period.from,
@@ -37,10 +40,15 @@ pub fn cluster_changes(
         at: *at,
         order: order.body.id,
         officers: order.approvals.iter().map(|approval| approval.officer.clone()).collect(),
-        consents: order.consents.iter().map(|consent| consent.node).collect(),
+        consents: consenting_sites(chain, order),
         differences: differences(&pair[0], &pair[1]),
     });
     described.collect()
+}
+
+/// Returns the name that a policy file has for a class.
+pub(crate) fn class_name(class: CommandClass) -> String {
+    serde_json::json!(class).as_str().unwrap_or_default().to_owned()
 }
 
 fn role_text(role: OfficerRole) -> Text {
@@ -49,6 +57,12 @@ fn role_text(role: OfficerRole) -> Text {
 
 fn differences(old: &ClusterRecord, new: &ClusterRecord) -> Vec<Text> {
     let mut found = Vec::new();
+    if new.is_strict() && !old.is_strict() {
+        found.push(text!("厳格クラスターへ移行", "Cluster made strict"));
+    }
+    let changed =
+        KeyRule::ALL.into_iter().filter(|rule| old.key_rules().allows(*rule) != new.key_rules().allows(*rule));
+    found.extend(changed.map(|rule| new.key_rules().describe(rule)));
     for node in &old.nodes {
         let id = node.id;
         match new.node(id) {
@@ -141,8 +155,7 @@ fn settings(ClusterRecord { policy, minority_threshold, .. }: &ClusterRecord) ->
     ));
     for class in CommandClass::ALL {
         let rule = policy.approvals_for(class);
-        let name = serde_json::json!(class);
-        let class = name.as_str().unwrap_or_default();
+        let class = class_name(class);
         let (count, Text { ja, en }) = (rule.count, role_text(rule.role));
         all.push((
             text!("指示「{class}」の承認者", "Approvals for {class}"),

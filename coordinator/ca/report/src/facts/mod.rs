@@ -4,14 +4,17 @@ mod activity;
 mod changes;
 mod endings;
 mod keys;
+mod roster;
 mod sample;
 mod supplement;
 mod whole;
 
 pub use activity::{Activity, EventCount, Refreshes, RefusalCount, RefusalOf};
+pub(crate) use changes::class_name;
 pub use changes::{ClusterChange, cluster_changes, policy_settings};
 pub use endings::{Ending, EndingKind, Erasure, SiteReceipt};
 pub use keys::{KeyCensus, KeyGroup, KeyOrigin, Keys};
+pub use roster::{Replacement, RosterFacts, StrictRoster};
 pub use sample::{Defect, DefectKind, Sample, SampledSignature};
 pub use supplement::{Listing, Retained, RetentionChange, Supplement, Unread};
 pub use whole::{

@@ -5,6 +5,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::{CertificateHash, Name, NodeId, OrderId, Period as Month, Retention, RetentionOrder, UnixMillis};
 
 use super::changes::ClusterChange;
+use super::roster::StrictRoster;
 use super::whole::Holder;
 use crate::time::Period;
 
@@ -24,6 +25,9 @@ pub struct Supplement {
     pub retained: Retained,
     /// The most sites that the roster had in the period.
     pub sites_max: usize,
+    /// Exactly the report of a strict cluster has this, and with it the third format.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strict: Option<StrictRoster>,
 }
 
 /// A reason why entries may be missing.

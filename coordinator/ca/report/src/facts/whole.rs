@@ -12,6 +12,7 @@ use super::activity::Activity;
 use super::changes::ClusterChange;
 use super::endings::Ending;
 use super::keys::Keys;
+use super::roster::{RosterFacts, StrictRoster};
 use super::sample::Sample;
 use super::supplement::{Listing, Supplement};
 use crate::time::Period;
@@ -40,6 +41,9 @@ pub struct Facts {
     /// The backup points and drills, which only the findings keep too.
     #[serde(skip)]
     pub backups: Option<warifu_protocol::backup::Backups>,
+    /// The replacements and the conversion, which only the findings keep too.
+    #[serde(skip)]
+    pub roster: RosterFacts,
     pub bindings: Vec<Binding>,
     pub endings: Vec<Ending>,
     pub changes: Vec<ClusterChange>,
@@ -63,6 +67,10 @@ impl Facts {
 
     pub(crate) fn listings(&self) -> Option<&[Listing]> {
         self.supplement.as_ref()?.listings.as_deref()
+    }
+
+    pub(crate) fn strict_roster(&self) -> Option<&StrictRoster> {
+        self.supplement.as_ref()?.strict.as_ref()
     }
 
     pub(crate) fn has_every_log(&self) -> bool {

@@ -163,8 +163,8 @@ fn a_change_is_told_as_its_differences_in_the_period_of_its_order() {
     new.nodes[4] = node_entry(6);
     new.officers.retain(|officer| ![name("operator-1"), name("auditor-2")].contains(&officer.id));
     new.policy.refresh_after_millis = 1000;
-    let changes =
-        |at, period| cluster_changes(&[old.clone(), new.clone()], std::slice::from_ref(&order), &[at], period);
+    let chain = super::fixture::chain_of(order);
+    let changes = |at, period| cluster_changes(&[old.clone(), new.clone()], &chain, &[at], period);
     let told: Vec<_> = changes(Some(NOW), PERIOD).remove(0).differences.into_iter().map(|text| text.en).collect();
     let expected = [
         "Site 5 removed",

@@ -6,13 +6,13 @@ use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, ClusterRecord, CredentialId, Genesis, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody,
-    OrderCommand, SessionId, Sha256, UnixMillis,
+    OrderCommand, RosterChain, SessionId, Sha256, UnixMillis,
 };
 use warifu_testkit::{NOW, Officers, Signer, name, node, order_body};
 
 use crate::facts::{
     Activity, Anchor, Binding, Crls, Ending, EndingKind, Erasure, EventCount, Facts, Holder, KeyGroup, KeyOrigin, Keys,
-    RetentionYears, Sample, Site, SiteReceipt, SiteStatus, Source, Supplement, cluster_changes,
+    RetentionYears, RosterFacts, Sample, Site, SiteReceipt, SiteStatus, Source, Supplement, cluster_changes,
 };
 use crate::plot::Buckets;
 use crate::time::{DAY, HOUR};
@@ -45,6 +45,10 @@ pub(super) fn history() -> (ClusterRecord, Order, ClusterRecord) {
     let order = Officers::default().approve(body, &[1, 2, 3]);
     let current = founded.follow(&order).expect("a valid order");
     (founded, order, current)
+}
+
+pub(super) fn chain_of(order: Order) -> RosterChain {
+    RosterChain::verify(&genesis(), vec![order], &[]).expect("a valid order")
 }
 
 pub(super) fn count(at: UnixMillis, kind: &str, refusal: Option<&str>, count: u64) -> EventCount {
@@ -85,6 +89,7 @@ pub(super) fn facts() -> Facts {
         refresh: Some(RefreshProgress::default()),
         replacements_need_consent: Some(true),
         backups: None,
+        roster: RosterFacts::default(),
         keys: Some(Keys {
             groups: vec![
                 group(KeyOrigin::Dealt, CredentialState::Active, 1_204),
@@ -102,7 +107,7 @@ pub(super) fn facts() -> Facts {
             application: Some(Sha256::new([0xa7; 32])),
         }],
         endings: vec![ending(EndingKind::Revocation), ending(EndingKind::Destruction)],
-        changes: cluster_changes(&[founded, cluster.clone()], &[order], &[Some(NOW)], PERIOD),
+        changes: cluster_changes(&[founded, cluster.clone()], &chain_of(order), &[Some(NOW)], PERIOD),
         incidents: Vec::new(),
         activity: activity(&cluster),
         supplement: Some(Supplement {

@@ -3,3 +3,4 @@ mod facts;
 mod fixture;
 mod frozen;
 mod judging;
+mod strict;

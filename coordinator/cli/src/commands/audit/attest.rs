@@ -8,11 +8,13 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::audit::report::{ReportError, attest};
+use warifu_protocol::ConsentsFile;
 use warifu_report::{
     ANSWERS_BYTES_MAX, Answers, Form, Opinion, Party, REPORT_BYTES_MAX, SignedReport, answers_template,
 };
 
 use super::report::{check_new, content, summary};
+use super::verify::warn_of_replacements;
 use crate::args::{PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
@@ -97,7 +99,13 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     signed.draft(party, &officer, answers.clone(), signed.report.facts.prepared_at).map_err(ReportError::from)?;
     args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
     let trust = Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?;
-    trust.check_recorded(&signed.report.roster_orders).map_err(CommandError::ReportRoster)?;
+    let roster = signed.report.check_roster(&trust.genesis).map_err(ReportError::from)?;
+    if trust.pin.is_some() {
+        let consents = ConsentsFile { consents: roster.consents().to_vec() };
+        trust.newest(roster.orders().to_vec(), consents).map_err(CommandError::ReportRoster)?;
+    } else {
+        warn_of_replacements(&roster, console);
+    }
     let current = args.roster.is_some().then(|| trust.roster.cluster());
 
     show(&signed, party, &answers, console);

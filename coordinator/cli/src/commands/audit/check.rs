@@ -7,6 +7,7 @@ use serde::Serialize;
 use warifu_archive::{Archive, CheckProgress, CheckReport, StoreReport};
 use warifu_client::cluster::load_genesis;
 
+use super::verify::warn_of_replacements;
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -61,6 +62,12 @@ pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandErr
     let report = warifu_archive::check(&archive, genesis.as_ref(), &mut progress);
     Console::spin(None);
     let report = report?;
+    let mut rosters = Vec::from_iter(report.stores.iter().filter_map(|store| store.roster.as_ref()));
+    rosters.sort_by_key(|roster| (roster.orders().len(), roster.consents().len()));
+    while let Some(longest) = rosters.pop() {
+        warn_of_replacements(longest, console);
+        rosters.retain(|other| !longest.goes_through(other.hash()));
+    }
     let verdict = if !report.problems.is_empty() {
         Verdict::Damaged
     } else if report.stores.iter().any(|store| store.cosigned < store.end) {

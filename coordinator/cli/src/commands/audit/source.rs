@@ -3,11 +3,14 @@
 use std::path::PathBuf;
 
 use warifu_client::cluster::Trust;
+use warifu_client::error::chain;
 use warifu_client::keys::OfficerKey;
 use warifu_client::terminal::show;
 use warifu_desk::audit::{ArchiveCopy, Auditor};
+use warifu_desk::facts::{FactsError, served_roster};
 use warifu_protocol::CredentialId;
 
+use super::verify::warn_of_replacements;
 use crate::args::{CardArgs, ConnectionArgs, PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
@@ -20,7 +23,7 @@ pub(crate) struct AuditSource {
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     pub(crate) genesis: PathBuf,
 
-    /// Roster file from `warifu roster export`; a holder needs it once the nodes have changed
+    /// Roster file from `warifu roster export`, which counts if the coordinator's roster is older
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
 
@@ -64,17 +67,23 @@ impl AuditSource {
         if !self.archive.is_empty() && !self.with_cluster {
             let copies = self.copies()?;
             let key = self.officer.as_deref().map(|path| self.passphrase.open_key(path)).transpose()?;
-            let auditor = Auditor::of_archives(&trust.genesis, &copies, &console).await?;
-            return Ok((auditor.with_pin(trust)?, key));
+            let auditor = Auditor::of_archives(&trust.genesis, &copies, &console).await?.with_pin(trust.clone())?;
+            if trust.pin.is_none() {
+                warn_of_replacements(auditor.chain(), console);
+            }
+            return Ok((auditor, key));
         }
         let Some(path) = &self.officer else {
             let reason =
                 "pass --officer with the key of an auditor or security officer, or --archive with a copy of an archive";
             return Err(CommandError::Usage(reason.to_owned()));
         };
+        // Copies are history, but a coordinator must not show less than this machine has seen.
+        let trust = trust.with_user_memory()?;
         let client = self.connection.client()?;
         let key = self.passphrase.open_key(path)?;
         let auditor = Auditor::of_officer(&trust, client, &key).await?;
+        trust.warnings(auditor.chain()).into_iter().for_each(|warning| console.warn(warning.en));
         Ok((
             if self.with_cluster { auditor.with_archives(&self.copies()?, &console).await? } else { auditor },
             Some(key),
@@ -87,8 +96,16 @@ impl AuditSource {
         args: &CardArgs,
         credential: Option<CredentialId>,
     ) -> Result<Auditor, CommandError> {
-        let trust = Trust::load(&self.genesis, self.roster.as_deref(), self.pin.roster_pin)?;
+        let mut trust = Trust::load(&self.genesis, self.roster.as_deref(), self.pin.roster_pin)?.with_user_memory()?;
         let client = self.connection.client()?;
+        // A terminal may have no pin, so it follows only what the sites consented to.
+        let pin = trust.pin.unwrap_or_else(|| trust.roster.hash());
+        match served_roster(&client, &Trust { pin: Some(pin), ..trust.clone() }).await {
+            Ok(served) => trust.roster = served,
+            // An older coordinator shows its roster to no platform.
+            Err(FactsError::Api(_)) => {}
+            Err(error) => Console::new(true).warn(format!("the local roster is used: {}", chain(&error))),
+        }
         let (cluster, mut card) = (trust.pinned()?, args.open()?);
         let credential = match credential {
             Some(credential) => credential,

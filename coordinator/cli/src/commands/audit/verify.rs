@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use warifu_client::cluster::{Trust, load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_desk::audit::add_pin_check;
-use warifu_desk::audit::evidence::{self, EVIDENCE_BYTES_MAX, Verdict, Verification};
+use warifu_desk::audit::evidence::{self, Check, EVIDENCE_BYTES_MAX, Verdict, Verification};
 use warifu_desk::audit::report::annex_csv;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_pages::Language;
-use warifu_protocol::Sha256;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::{RosterChain, Sha256};
 
 use super::report::check_new;
 use crate::args::RosterPinArg;
@@ -27,7 +27,7 @@ pub(super) const AFTER_HELP: &str = "The command needs no cluster and trusts onl
     4  Absent: the file proves that the cluster did not make the signature\n\n\
     Examples:\n  \
     warifu audit verify signed.evidence --document signed.xml --genesis genesis.toml\n  \
-    warifu audit verify report.html --genesis genesis.toml --roster roster.json";
+    warifu audit verify report.html --genesis genesis.toml";
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct VerifyArgs {
@@ -41,7 +41,7 @@ pub(crate) struct VerifyArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
     /// Current roster from `warifu roster export`, to check that a report's signers are still officers; a roster
-    /// pin needs it too
+    /// pin that is later than the file needs it too
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
     /// Write a report's long tables to this new CSV file
@@ -100,7 +100,8 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
         }
         (Some(document), false) => evidence::verify_either(&file, document, &genesis, current.as_ref()),
     };
-    if args.pin.roster_pin.is_some() {
+    // The file is history, so the chain that this machine remembers has no say.
+    if args.pin.roster_pin.is_some() || (genesis.body().is_strict() && current.is_some()) {
         add_pin_check(&mut verification, &file, &Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?);
     }
     let read =
@@ -123,4 +124,9 @@ pub(super) fn show(verification: &Verification, console: Console) -> Exit {
         Verdict::Incomplete | Verdict::Unsupported => Exit::Unknown,
         Verdict::Refuted => Exit::Refused,
     }
+}
+
+/// Warns of each replacement for which a file or a copy shows too few consents.
+pub(super) fn warn_of_replacements(chain: &RosterChain, console: Console) {
+    Check::consent_warnings(chain).for_each(|warning| console.warn(warning.reason));
 }

@@ -1,1 +1,107 @@
 //! Evidence and reports about replaced stores.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use warifu_client::keys::KeyKind;
+use warifu_document::sample;
+use warifu_protocol::{DocumentKind, chain_hash};
+use warifu_report::{Outcome, SignedReport};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, node};
+use warifu_trial::cluster::NODE_COMMAND;
+
+use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
+use crate::cluster::{READY, Running, running, running_with};
+
+/// Replaces the store of node 3 with the consent of these sites. The new store never starts.
+async fn replace_store(run: &mut Running, sites: &[u8]) -> anyhow::Result<()> {
+    run.cluster.stop_node(node(3));
+    run.cluster.wait_ready(READY).await?;
+    let desk = Desk { run };
+    let address = &run.cluster.genesis().body().nodes[2].address;
+    let init = format!(
+        "{NODE_COMMAND} init --replace new-data --dir new-keys --genesis cluster/genesis.toml --id 3 --address {address}"
+    );
+    fs::write(desk.path("new.toml"), desk.ends(0, &words(&init))?.out)?;
+    desk.json(&words("roster replace-store new.toml --order-out replace.json"))?;
+    desk.approve("replace.json", &[2, 3])?;
+    desk.consent("replace.json", sites)?;
+    desk.json(&words("officer submit --order replace.json"))?;
+    until_all_applied(&run.cluster).await
+}
+
+fn close_archive(desk: &Desk<'_>, site: u8) -> anyhow::Result<()> {
+    let socket = desk.run.cluster.admin_socket(node(site)).display().to_string();
+    desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"]).map(drop)
+}
+
+/// Prepares a report, which lacks node 3.
+fn report(desk: &Desk<'_>, options: &str) -> anyhow::Result<(SignedReport, Ended)> {
+    let ended = desk.by("security-1", 3, &format!("audit report --from yesterday --to now {options} --officer"))?;
+    Ok((SignedReport::read(ended.out.as_bytes())?.0, ended))
+}
+
+fn outcome_of_replacement(signed: &SignedReport) -> anyhow::Result<Outcome> {
+    let storage = signed.report.criteria.iter().find(|criterion| criterion.id == "K4").context("K4")?;
+    let finding = storage.findings.iter().find(|one| one.text.en.contains("replaced the store of site 3"));
+    Ok(finding.with_context(|| format!("{storage:#?}"))?.outcome)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -> anyhow::Result<()> {
+    let mut run = running().await?;
+    let doctor = run.holder("doctor", "Medical Doctor").await?;
+    let mut session = doctor.log_in(&run.cluster, &run.directory.path().join("session"), KeyKind::Ed25519, 5).await?;
+    let signed = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?;
+    fs::write(run.directory.path().join("signed.xml"), signed.xml)?;
+    Desk { run: &run }.by("security-1", 0, "audit prove signed.xml --out old.evidence --officer")?;
+    replace_store(&mut run, &[1, 2]).await?;
+
+    let desk = Desk { run: &run };
+    let ends = |code, line: &str| desk.ends(code, &words(line));
+    // This makes the machine remember the longer chain.
+    eventually(async || ends(0, "roster show")).await?;
+    desk.by("security-1", 0, "audit prove signed.xml --out live.evidence --officer")?;
+    let mut prove = "audit prove signed.xml --out copy.evidence".to_owned();
+    for site in [1, 2] {
+        let archive = format!("cluster/node-{site}/data/archive");
+        close_archive(&desk, site)?;
+        ensure_lacks!(ends(0, &format!("audit check {archive}"))?.err, "consent");
+        prove += &format!(" --archive {archive} --keys {archive}-keys");
+    }
+    ends(0, &prove)?;
+    for (name, changes) in [("old", 0), ("live", 1), ("copy", 1)] {
+        let verified = ends(0, &format!("audit verify {name}.evidence --document signed.xml"))?.out;
+        ensure_contains!(verified, &format!("changes since the genesis: {changes}"));
+        ensure_lacks!(verified, "WARNING");
+    }
+    let (signed, _) = report(&desk, "--out report.html")?;
+    ensure_eq!(outcome_of_replacement(&signed)?, Outcome::Passed);
+    ensure_eq!(signed.report.facts.changes[0].consents, [node(1), node(2)]);
+    ends(3, "audit verify report.html")?.out_has("ok      roster: revision 1")?;
+
+    let own = crate::cluster::audit_search::by_card(&run, &doctor, &[])?;
+    ensure!(own.json()?["rows"][0]["holder"] == "doctor" && !own.err.contains("later roster"), "{}", own.err);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_legacy_clusters_report_shows_a_missing_consent() -> anyhow::Result<()> {
+    let mut run = running_with(None).await?;
+    replace_store(&mut run, &[]).await?;
+    let desk = Desk { run: &run };
+    let (signed, ended) = report(&desk, "--out report.html")?;
+    ensure_eq!(outcome_of_replacement(&signed)?, Outcome::Failed);
+    ensure_contains!(signed.to_html(), "Replacing a store needs no consent of sites");
+    ended.out_has("warifu-report-v2")?;
+    ended.err_has("legacy cluster")?;
+    ended.err_has("WITHOUT ENOUGH CONSENT")?;
+    desk.ends(3, &words("audit verify report.html"))?.out_has("WARNING consent")?;
+    close_archive(&desk, 1)?;
+    desk.ends(0, &words("audit check cluster/node-1/data/archive"))?.err_has("replaced the store of node 3")?;
+
+    let pin = chain_hash(run.cluster.genesis().cluster(), &signed.report.roster_orders);
+    let (pinned, _) = report(&desk, &format!("--out pinned.html --roster-pin {pin}"))?;
+    ensure_eq!(outcome_of_replacement(&pinned)?, Outcome::Note);
+    Ok(())
+}

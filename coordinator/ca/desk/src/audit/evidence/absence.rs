@@ -14,16 +14,18 @@ use super::testimonies::{Weighed, check_testimony, store_in_japanese};
 use super::verify::{check, conclude, follow, of_cluster, of_document};
 
 pub(super) const FORMAT: &str = "warifu-absence-v1";
+/// The format for a strict cluster, whose genesis or conversion release 0.4.0 cannot read.
+pub(super) const STRICT_FORMAT: &str = "warifu-absence-v2";
 
 /// The sites' signed statements that their logs are whole for a signature's time, and do not have it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Absence {
-    /// Always `warifu-absence-v1`.
+    /// `warifu-absence-v2` for a strict cluster, and otherwise `warifu-absence-v1`.
     pub format: String,
     pub cluster: ClusterId,
     pub cluster_orders: Vec<Order>,
-    /// The sites' consents to the replacements among those orders, which a roster pin demands.
+    /// The sites' consents to the replacements among those orders.
     pub consents: Vec<NodeSigned<Consent>>,
     /// At most one of each site, by its number.
     pub testimonies: Vec<NodeSigned<Testimony>>,
@@ -32,7 +34,12 @@ pub struct Absence {
 impl Absence {
     /// Returns `None` for a file of another format.
     pub fn parse(bytes: &[u8]) -> Option<Result<Self, String>> {
-        parse::<serde::de::IgnoredAny>(bytes, &[FORMAT]).is_ok().then(|| parse(bytes, &[FORMAT]))
+        let known = [FORMAT, STRICT_FORMAT];
+        parse::<serde::de::IgnoredAny>(bytes, &known).is_ok().then(|| parse(bytes, &known))
+    }
+
+    pub(super) const fn format_for(cluster: &ClusterRecord) -> &'static str {
+        if cluster.is_strict() { STRICT_FORMAT } else { FORMAT }
     }
 
     fn run(
@@ -42,8 +49,12 @@ impl Absence {
         current: Option<&ClusterRecord>,
         checks: &mut Vec<Check>,
     ) -> Result<(), (&'static str, Flaw)> {
-        let revisions = follow(self.cluster, &self.cluster_orders, genesis).map_err(|flaw| ("cluster", flaw))?;
+        let revisions =
+            follow(self.cluster, &self.cluster_orders, &self.consents, genesis).map_err(|flaw| ("cluster", flaw))?;
         let cluster = revisions.latest();
+        let needed = Self::format_for(cluster);
+        let misnamed = format!("the file claims the format {}, but its content is of {needed}", self.format);
+        require(self.format == needed, &misnamed).map_err(|flaw| ("file", flaw))?;
         checks.push(of_cluster(cluster));
         let is_meant =
             |one: &SignedDocument| self.testimonies.iter().any(|signed| signed.body.sought == [one.sought()]);
@@ -77,9 +88,7 @@ impl Absence {
                 ),
             }),
         ));
-        if cluster.retired.iter().any(|old| cluster.node(old.id).is_some()) {
-            checks.push(unpinned_caveat());
-        }
+        checks.extend(Check::consent_warnings(&revisions.chain));
         let weighed = Weighed::of(&revisions, &self.testimonies, 0, document.signed_at);
         if !weighed.is_absent() {
             return Err(("sites", Flaw::Missing(weighed.doubt())));
@@ -109,15 +118,6 @@ impl Absence {
 pub fn verify_either(file: &[u8], document: &[u8], genesis: &Genesis, current: Option<&ClusterRecord>) -> Verification {
     let Some(absence) = Absence::parse(file) else { return super::verify::verify(file, document, genesis) };
     conclude(|checks| absence.map_err(|reason| ("file", Flaw::False(reason)))?.run(document, genesis, current, checks))
-}
-
-/// Returns the caveat that a roster pin lifts.
-pub(in crate::audit) fn unpinned_caveat() -> Check {
-    let caveat = text!(
-        "拠点の鍵が交換されています。名簿のピンで確かめない限り、この証明は、交換を承認したセキュリティ責任者も信頼しています。",
-        "sites have got new keys; without a roster pin, this proof also trusts the security officers who approved them"
-    );
-    check("roster", Ok(caveat))
 }
 
 pub(super) fn origin(who: &str, key: Option<&Option<KnownKey>>) -> Text {

@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use warifu_protocol::generation::OriginProof;
-use warifu_protocol::{Blob, ClusterId, LogEntry, Order, Sha256, text};
+use warifu_protocol::{Blob, ClusterId, Consent, LogEntry, NodeSigned, Order, Sha256, text};
 use warifu_report::{Verification, is_newer_format};
 
 use super::absence;
@@ -29,6 +29,9 @@ pub struct Evidence {
     pub cluster: ClusterId,
     /// The orders that changed the roster, the policy or the trust anchors, from the genesis on.
     pub cluster_orders: Vec<Order>,
+    /// The sites' consents to the replacements among those orders. Exactly the evidence of a strict cluster has the field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consents: Option<Vec<NodeSigned<Consent>>>,
     pub logs: Vec<LogExcerpt>,
     /// The CRLs that the card was checked against, in DER.
     pub crls: Vec<Blob>,
@@ -80,13 +83,17 @@ impl Evidence {
     /// Returns the oldest format that has this content, so that older verifiers accept all that they can read.
     pub(super) fn oldest_format(&self) -> &'static str {
         // Every field is named, so that a new one cannot be forgotten here.
-        let Self { format: _, cluster: _, cluster_orders, logs, crls: _, origin } = self;
+        let Self { format: _, cluster: _, cluster_orders, consents, logs, crls: _, origin } = self;
         let records = logs.iter().flat_map(|log| &log.entries).filter_map(|entry| entry.record.as_ref());
         let orders = cluster_orders.iter().chain(origin.iter().map(|proof| &proof.order));
         let mut versions = records
             .filter_map(|record| LogEntry::version_of(record.as_slice()).ok())
             .chain(orders.map(|order| order.body.command.since()));
-        if versions.all(|version| version <= FIRST_FORMAT_LOG_VERSION) { FORMAT } else { SECOND_FORMAT }
+        if consents.is_none() && versions.all(|version| version <= FIRST_FORMAT_LOG_VERSION) {
+            FORMAT
+        } else {
+            SECOND_FORMAT
+        }
     }
 
     /// Parses a file, or returns the reason why it is not evidence.
@@ -107,7 +114,7 @@ impl Evidence {
 /// Returns the verdict on evidence or a proof of absence that is newer than this program.
 pub(super) fn unsupported(bytes: &[u8]) -> Option<Verification> {
     let Versioned { format } = from_json(bytes).ok()?;
-    let is_newer = [SECOND_FORMAT, absence::FORMAT].iter().any(|newest| is_newer_format(&format, newest));
+    let is_newer = [SECOND_FORMAT, absence::STRICT_FORMAT].iter().any(|newest| is_newer_format(&format, newest));
     is_newer.then(|| Verification::unsupported(&format))
 }
 

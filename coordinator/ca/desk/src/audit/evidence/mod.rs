@@ -17,7 +17,6 @@ mod testimonies;
 mod tests;
 mod verify;
 
-pub(super) use absence::unpinned_caveat;
 pub use absence::{Absence, verify_either};
 pub(super) use checks::{INSTALLATIONS, installed_by};
 pub use file::{EVIDENCE_BYTES_MAX, Evidence, LogExcerpt, ProvedEntry};

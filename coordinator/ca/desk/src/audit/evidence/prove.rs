@@ -17,7 +17,7 @@ use warifu_protocol::{
     SessionId, TerminalId,
 };
 
-use super::absence::{self, Absence};
+use super::absence::Absence;
 use super::card::{BindingOrder, hash_of};
 use super::checks::{INSTALLATIONS, installed_by};
 use super::document::SignedDocument;
@@ -149,10 +149,10 @@ pub async fn prove_either(
         return Err(ProveError::Undecided { doubt: weighed.doubt() });
     }
     Ok(json_bytes(&Absence {
-        format: absence::FORMAT.to_owned(),
+        format: Absence::format_for(auditor.cluster()).to_owned(),
         cluster: auditor.cluster().cluster,
-        cluster_orders: auditor.roster_orders().to_vec(),
-        consents: auditor.trust.roster.consents().to_vec(),
+        cluster_orders: auditor.chain().orders().to_vec(),
+        consents: auditor.chain().consents().to_vec(),
         testimonies,
     })
     .to_vec())
@@ -188,7 +188,8 @@ impl Collector<'_> {
         let evidence = Evidence {
             format: String::new(),
             cluster: self.auditor.cluster().cluster,
-            cluster_orders: self.auditor.roster_orders().to_vec(),
+            cluster_orders: self.auditor.chain().orders().to_vec(),
+            consents: self.auditor.cluster().is_strict().then(|| self.auditor.chain().consents().to_vec()),
             logs: self.excerpts(&shares, &records).await?,
             crls,
             origin,

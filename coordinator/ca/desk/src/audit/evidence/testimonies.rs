@@ -106,7 +106,7 @@ fn lack(finding: Option<Presence>) -> Option<Text> {
 /// each order, so the log's time of that lies within the order's life.
 fn stores_around(revisions: &Revisions, at: UnixMillis) -> BTreeSet<LogId> {
     let reach = revisions.largest_skew_millis() + DAY_MILLIS;
-    let expiry = |place: usize| revisions.orders.get(place).map(|order| order.body.not_after);
+    let expiry = |place: usize| revisions.orders().get(place).map(|order| order.body.not_after);
     let was_in_force = |(place, _): &(usize, &ClusterRecord)| {
         place.checked_sub(1).and_then(expiry).is_none_or(|start| start.minus(ORDER_MILLIS_MAX) <= at.plus(reach))
             && expiry(*place).is_none_or(|end| end >= at.minus(reach))
@@ -127,7 +127,7 @@ pub(super) fn check_testimony(
         cluster.node(node).is_some_and(|entry| signed.verify(cluster.cluster, &entry.identity).is_ok()),
         "has no valid signature",
     )?;
-    must(body.chain == chain_hash(cluster.cluster, &revisions.orders), "is for another history of the roster")?;
+    must(body.chain == chain_hash(cluster.cluster, revisions.orders()), "is for another history of the roster")?;
     must(body.sought == sought && body.keys.len() == sought.len(), "is about another signature")?;
     must(body.margin_millis >= revisions.largest_skew_millis(), "is for too short a period")?;
     for ExaminedLog { log, checkpoint, findings, .. } in &body.logs {

@@ -1,7 +1,9 @@
 //! Offline verification of evidence.
 
 use warifu_pages::{Text, text};
-use warifu_protocol::{AuditEntry, ClusterId, ClusterRecord, DocumentKind, Genesis, Order};
+use warifu_protocol::{
+    AuditEntry, ClusterId, ClusterRecord, Consent, DocumentKind, Genesis, NodeId, NodeSigned, Order, RosterChain,
+};
 use warifu_report::{Check, Verdict, Verification};
 
 use super::checks::Case;
@@ -36,9 +38,15 @@ fn run(
     checks: &mut Vec<Check>,
 ) -> Result<(), (&'static str, Flaw)> {
     let evidence = Evidence::parse(evidence).map_err(|reason| ("file", Flaw::False(reason)))?;
-    let revisions = follow(evidence.cluster, &evidence.cluster_orders, genesis).map_err(|flaw| ("cluster", flaw))?;
+    let consents = evidence.consents.as_deref().unwrap_or_default();
+    let revisions =
+        follow(evidence.cluster, &evidence.cluster_orders, consents, genesis).map_err(|flaw| ("cluster", flaw))?;
     let cluster = revisions.latest();
+    let is_in_form = evidence.consents.is_some() == cluster.is_strict();
+    require(is_in_form, "the evidence of a strict cluster has the field `consents`, and no other has it")
+        .map_err(|flaw| ("file", flaw))?;
     checks.push(of_cluster(cluster));
+    checks.extend(Check::consent_warnings(&revisions.chain));
     let entries = evidence.logs.iter().flat_map(|log| &log.entries);
     let events =
         Vec::from_iter(entries.filter_map(|one| postcard::from_bytes::<AuditEntry>(one.entry.as_slice()).ok()));
@@ -99,10 +107,19 @@ pub(super) fn of_document(
     )
 }
 
-pub(super) fn follow(named: ClusterId, orders: &[Order], genesis: &Genesis) -> Result<Revisions, Flaw> {
+pub(super) fn follow(
+    named: ClusterId,
+    orders: &[Order],
+    consents: &[NodeSigned<Consent>],
+    genesis: &Genesis,
+) -> Result<Revisions, Flaw> {
     let given = genesis.cluster();
     require(named == given, &format!("the evidence is of cluster {named}, but the genesis is of cluster {given}"))?;
-    Revisions::follow(genesis, orders.to_vec()).map_err(|error| Flaw::False(format!("cluster {error}")))
+    let consents_max = orders.len() * usize::from(NodeId::MAX);
+    require(consents.len() <= consents_max, "the file has more consents than sites can give to its orders")?;
+    RosterChain::verify(genesis, orders.to_vec(), consents)
+        .and_then(|chain| Revisions::of(genesis, chain))
+        .map_err(|error| Flaw::False(format!("cluster {error}")))
 }
 
 pub(super) fn check(name: &str, finding: Finding) -> Check {

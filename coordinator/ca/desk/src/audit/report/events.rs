@@ -30,7 +30,8 @@ pub(super) struct RosterHistory<'a> {
 
 impl<'a> RosterHistory<'a> {
     pub(super) async fn read(reader: &Reader<'a>) -> Result<Self, ReportError> {
-        let Revisions { orders, records } = &reader.auditor.revisions;
+        let Revisions { chain, records } = &reader.auditor.revisions;
+        let orders = chain.orders();
         if records.last() != Some(reader.auditor.cluster()) {
             return Err(ReportError::RosterOutdated);
         }
@@ -230,7 +231,8 @@ pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError
         }
     }
     // A new store repeats the commands since the last recovery, but none from before it.
-    let Revisions { orders, records } = &reader.auditor.revisions;
+    let Revisions { chain, records } = &reader.auditor.revisions;
+    let orders = chain.orders();
     let mut eras = BTreeMap::<usize, Vec<_>>::new();
     for (log, counts) in logs {
         let ended = orders

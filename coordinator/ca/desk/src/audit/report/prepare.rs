@@ -7,8 +7,11 @@ use warifu_pages::{Text, text};
 use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::audit_query::BUCKET_MILLIS_MIN;
+use warifu_protocol::description::legacy_notice;
 use warifu_protocol::wire::{CredentialState, CredentialView};
-use warifu_report::facts::{Anchor, Crls, Facts, Keys, LogGap, Retained, Source, Supplement, cluster_changes};
+use warifu_report::facts::{
+    Anchor, Crls, Facts, Keys, LogGap, Retained, RosterFacts, Source, StrictRoster, Supplement, cluster_changes,
+};
 use warifu_report::{Period, SignedReport};
 
 use super::error::ReportError;
@@ -75,8 +78,13 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
             &gap.node.map_or_else(|| gap.reason.clone(), |node| text!("ノード {node}：{ja}", "node {node}: {en}")),
         );
     }
-    let (cluster, orders) = (auditor.cluster(), auditor.roster_orders());
-    let mut changes = cluster_changes(history.records, orders, &history.times, period);
+    let cluster = auditor.cluster();
+    if !cluster.is_strict() {
+        progress.warn(&legacy_notice(replacements_need_consent == Some(true)));
+    }
+    let chain = auditor.chain();
+    let pin = auditor.trust.pin.filter(|_| auditor.trust.pinned().is_ok());
+    let mut changes = cluster_changes(history.records, chain, &history.times, period);
     changes.extend(retention_orders.iter().filter(|one| period.contains(one.at)).map(Into::into));
     changes.sort_by_key(|change| change.at);
     let in_force = history.at(period.from).revision()..=history.at(period.to).revision();
@@ -102,15 +110,25 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         refresh,
         replacements_need_consent,
         backups,
+        roster: RosterFacts::of(chain, &history.times, pin),
         bindings,
         endings,
         changes,
         incidents,
         activity,
         sample,
-        supplement: Some(Supplement { service, gaps, retired_logs, listings, listed_keys, retained, sites_max }),
+        supplement: Some(Supplement {
+            service,
+            gaps,
+            retired_logs,
+            listings,
+            listed_keys,
+            retained,
+            sites_max,
+            strict: StrictRoster::of(chain),
+        }),
     };
-    Ok(SignedReport::new(facts, orders.to_vec()))
+    Ok(SignedReport::new(facts, chain.orders().to_vec()))
 }
 
 /// Returns the annex as a file that Excel opens.

@@ -76,6 +76,10 @@ pub(super) async fn refresh(auditor: &Auditor) -> Option<RefreshProgress> {
 
 /// Older nodes and coordinators refuse the question, which must not fail the report.
 pub(super) async fn replacements_need_consent(auditor: &Auditor) -> Option<bool> {
+    // A conversion proves less than a genesis, because its order may never have been applied.
+    if auditor.genesis().body().is_strict() {
+        return Some(true);
+    }
     let view = agreed(auditor, Read::ConsentRule, &crate::Silent).await.ok()??;
     if let View::ConsentRule(rule) = view { Some(rule.holds) } else { None }
 }

@@ -24,7 +24,7 @@ pub(crate) fn render(signed: &SignedReport, more: &Supplement) -> String {
         html lang="ja" {
             head {
                 meta charset="utf-8";
-                meta name="generator" content=(FORMAT);
+                meta name="generator" content=(signed.report.format());
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'";
                 title { "評価報告書 Assessment report " (japan_time(facts.period.from)) " – " (japan_time(facts.period.to.minus(1))) }

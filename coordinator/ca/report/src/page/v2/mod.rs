@@ -1,4 +1,5 @@
-//! The page of the format `warifu-report-v2`. Its length does not grow with the number of keys: the annex has the rest.
+//! The page of the formats `warifu-report-v2` and `warifu-report-v3`. Its length does not grow with the number of keys:
+//! the annex has the rest.
 //!
 //! **This module is frozen**, under the rules of [`super::v1`], whose style, plot and small parts it uses.
 

@@ -18,7 +18,7 @@ use super::story::Story;
 use crate::audit::add_pin_check;
 
 /// Returns the testimonies of all sites but number 2, which cosigns. Site 1 signs an edited one.
-fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testimony)) -> Absence {
+pub(super) fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testimony)) -> Absence {
     let (cluster, sought) = (story.world.cluster(), SignedDocument::read(&story.document(), None).unwrap().sought());
     let testify = |number| {
         let checkpoint = Some(story.excerpt(number, vec![(story.share(), None)]).checkpoint);
@@ -44,11 +44,11 @@ fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testimony)) -> Ab
     Absence { format: FORMAT.to_owned(), cluster, cluster_orders: orders.to_vec(), consents: Vec::new(), testimonies }
 }
 
-fn verdict(story: &Story, file: &impl serde::Serialize) -> Verdict {
+pub(super) fn verdict(story: &Story, file: &impl serde::Serialize) -> Verdict {
     verify_either(&serde_json::to_vec(file).unwrap(), &story.document(), &story.world.genesis, None).verdict
 }
 
-fn replacement(story: &mut Story, number: u8) -> Order {
+pub(super) fn replacement(story: &mut Story, number: u8) -> Order {
     story
         .world
         .order(OrderCommand::ReplaceStore { node: node_entry_of(node(number), 0x77), store: StoreId::new([9; 16]) })
@@ -127,7 +127,7 @@ fn only_a_pin_that_holds_lifts_the_caveat_about_officers() {
 fn a_key_that_a_newer_roster_has_retired_does_not_testify() {
     let mut story = Story::new();
     let (orders, file) = ([replacement(&mut story, 3)], serde_json::to_vec(&absence(&story, &[], |_| {})).unwrap());
-    let revisions = follow(story.world.cluster(), &orders, &story.world.genesis).ok().unwrap();
+    let revisions = follow(story.world.cluster(), &orders, &[], &story.world.genesis).ok().unwrap();
     assert_eq!(
         verify_either(&file, &story.document(), &story.world.genesis, Some(revisions.latest())).verdict,
         Verdict::Incomplete

@@ -38,7 +38,7 @@ pub(super) fn change(value: &mut Value, place: Index, digit: u8) {
 /// Returns "refuted", unless the changed digit has made the name of a future format.
 pub(super) fn verdict_after_change(file: &Value) -> Verdict {
     match file["format"].as_str().unwrap().as_bytes().split_last() {
-        Some((b'3'..=b'9', b"warifu-evidence-v") | (b'2'..=b'9', b"warifu-absence-v")) => Verdict::Unsupported,
+        Some((b'3'..=b'9', b"warifu-evidence-v" | b"warifu-absence-v")) => Verdict::Unsupported,
         _ => Verdict::Refuted,
     }
 }

@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use warifu_protocol::audit_query::{ExaminedLog, KnownKey, Presence, Sought, Testimony};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{Command, LogEntry, Origin};
+use warifu_protocol::{Command, LogEntry, OrderCommand, Origin};
 use warifu_testkit::{NOW, golden};
 
 use super::super::file::{FIRST_FORMAT_LOG_VERSION, FORMAT, SECOND_FORMAT};
@@ -21,7 +21,8 @@ fn only_a_newer_format_is_unsupported() {
     for (format, verdict) in [
         ("warifu-evidence-v3", Verdict::Unsupported),
         ("warifu-evidence-v10", Verdict::Unsupported),
-        ("warifu-absence-v2", Verdict::Unsupported),
+        ("warifu-absence-v3", Verdict::Unsupported),
+        ("warifu-absence-v2", Verdict::Refuted),
         ("warifu-evidence-v2", Verdict::Refuted),
         ("warifu-absence-v1", Verdict::Refuted),
         ("warifu-evidence-vx", Verdict::Refuted),
@@ -57,7 +58,8 @@ fn members<T: DeserializeOwned>() -> String {
 #[test]
 fn released_formats_gain_no_field_or_value() {
     for (found, released) in [
-        (members::<Evidence>(), "format cluster cluster_orders logs crls origin"),
+        // Only the second format has `consents`.
+        (members::<Evidence>(), "format cluster cluster_orders consents logs crls origin"),
         (members::<LogExcerpt>(), "checkpoint entries"),
         (members::<ProvedEntry>(), "position entry proof record"),
         (members::<Absence>(), "format cluster cluster_orders consents testimonies"),
@@ -78,6 +80,10 @@ fn released_formats_gain_no_field_or_value() {
 fn released_formats_gain_no_kind_of_cluster_order() {
     let changes_cluster = |entry: &LogEntry| {
         let Command::Order(order) = &entry.command else { return false };
+        // Only a strict cluster has these, and its files have new names.
+        if matches!(order.body.command, OrderCommand::MakeStrict(_) | OrderCommand::SetKeyRules { .. }) {
+            return false;
+        }
         matches!(
             order.body.command.versioned_object(),
             Some(ObjectRef::Roster | ObjectRef::Policy | ObjectRef::Anchors)

@@ -5,6 +5,7 @@ mod absence;
 mod changes;
 mod formats;
 mod story;
+mod strict;
 mod verdicts;
 
 use story::Story;

@@ -37,7 +37,10 @@ pub(super) struct Story {
 
 impl Story {
     pub(super) fn new() -> Self {
-        let mut world = World::founded();
+        Self::of(World::founded())
+    }
+
+    pub(super) fn of(mut world: World) -> Self {
         let subject = SubjectFields::new("JP", None, "Hanako Iryo", "TRIAL-0001").unwrap();
         let profile = signing_params(&subject, "Medical Doctor", world.signing_ca.policy());
         let key = Card::rsa(&world.signing_ca, 2001, |params| {
@@ -99,6 +102,7 @@ impl Story {
         first.extend([(AuditEvent::Login(self.login()), None), (self.share(), None)]);
         Evidence {
             origin: None,
+            consents: None,
             format: FORMAT.to_owned(),
             cluster: self.world.cluster(),
             cluster_orders: vec![replacement],
