@@ -13,6 +13,7 @@ mod newer_coordinator;
 mod orders;
 mod readiness;
 mod roles;
+mod roster;
 mod sessions;
 mod signers;
 mod support;

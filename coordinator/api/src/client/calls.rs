@@ -172,16 +172,7 @@ impl ApiClient {
     /// Reads every order that changed the cluster since its genesis. The caller must verify them with
     /// `warifu_protocol::RosterChain`.
     pub async fn roster(&self) -> Result<Vec<Order>, ApiError> {
-        self.roster_from(Vec::new()).await
-    }
-
-    /// Reads the end of the coordinator's roster chain, unverified. Coordinators before version 5 respond with status 404.
-    pub async fn roster_head(&self) -> Result<RosterHead, ApiError> {
-        self.get(paths::ROSTER_HEAD).await
-    }
-
-    /// As [`Self::roster`], for a caller who has the first orders already.
-    pub async fn roster_from(&self, mut orders: Vec<Order>) -> Result<Vec<Order>, ApiError> {
+        let mut orders = Vec::new();
         loop {
             let answer: RosterAnswer = self.get(&format!("{}?after={}", paths::ROSTER, orders.len())).await?;
             if answer.orders.is_empty() || orders.len() >= ROSTER_ORDERS_MAX {
@@ -189,6 +180,11 @@ impl ApiClient {
             }
             orders.extend(answer.orders);
         }
+    }
+
+    /// Reads the end of the coordinator's roster chain, unverified. Coordinators before version 5 respond with status 404.
+    pub async fn roster_head(&self) -> Result<RosterHead, ApiError> {
+        self.get(paths::ROSTER_HEAD).await
     }
 
     /// Reads the sites' consents to the replacements of stores. The caller must verify them with

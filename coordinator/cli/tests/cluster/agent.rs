@@ -13,6 +13,7 @@ mod late;
 mod middleware;
 mod mistakes;
 mod pharmacy;
+mod roster;
 mod tenants;
 mod truth;
 mod web;

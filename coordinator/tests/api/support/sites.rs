@@ -27,8 +27,8 @@ use warifu_protocol::wire::{
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, Checkpoint, ClusterId, ClusterRecord,
     Command, Epoch, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin, Receipt, Refusal,
-    RequestHash, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId, StoreId, SubjectFields,
-    UnixMillis, canonical, closing_message,
+    RequestHash, RosterFile, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId, StoreId,
+    SubjectFields, UnixMillis, canonical, closing_message,
 };
 use warifu_testkit::node;
 
@@ -132,6 +132,9 @@ pub struct Sites {
     registry: Mutex<Registry>,
     public: PublicKeyPackage,
     pub delay: Mutex<Duration>,
+    pub roster: Mutex<RosterFile>,
+    /// Reads of the consents that any site has answered.
+    pub consent_reads: AtomicUsize,
     /// Items that any site was asked for, answered or not.
     pub items: AtomicUsize,
 }
@@ -172,6 +175,8 @@ impl Sites {
             registry: Mutex::new(registry),
             public,
             delay: Mutex::default(),
+            roster: Mutex::new(RosterFile { orders: Vec::new(), consents: Vec::new() }),
+            consent_reads: AtomicUsize::new(0),
             items: AtomicUsize::new(0),
         })
     }
@@ -504,7 +509,12 @@ impl Sites {
             Read::Directory(_) => Some(View::Directory(warifu_protocol::directory::DirectoryAnswer::Indexing)),
             Read::RsaKeys => Some(View::RsaKeys([(5, 3)].into())),
             Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) | Read::Inbox(_) => None,
-            Read::Facts(_) | Read::RosterConsents { .. } => None,
+            Read::Facts(_) => None,
+            Read::RosterConsents { .. } => {
+                self.consent_reads.fetch_add(1, Ordering::Relaxed);
+                let roster = self.roster.lock();
+                Some(View::RosterConsents(vec![(roster.orders.len() as u64, roster.consents.clone())]))
+            }
             Read::Backups | Read::SignerRevocations(_) | Read::Generation | Read::OriginProofs(_) => None,
             Read::ConsentRule => {
                 Some(View::ConsentRule(warifu_protocol::ConsentRule { holds: true, demanded_by: Vec::new() }))
@@ -518,7 +528,9 @@ impl Sites {
             }
             Read::CrlsAfter(Some(_)) => Some(View::CrlsAfter(Vec::new())),
             Read::OrderApplied(digest) => registry.orders.contains(digest).then_some(View::OrderApplied(*digest)),
-            Read::RosterOrders { .. } => Some(View::RosterOrders(Vec::new())),
+            Read::RosterOrders { after } => {
+                Some(View::RosterOrders(self.roster.lock().orders.iter().skip(*after as usize).cloned().collect()))
+            }
         }
     }
 

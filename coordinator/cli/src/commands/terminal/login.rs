@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::clock::now;
-use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::cluster::load_genesis;
 use warifu_client::keys::{LocalKey, TerminalKey};
 use warifu_client::terminal::{
     LoginTerms, SessionFile, SessionSecret, TerminalError, check_clock, clock_ahead, open_session, prepare, show,
@@ -15,7 +15,7 @@ use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Blob, Name, SessionId, UnixMillis};
 
 use super::credential::named_or_found;
-use super::{key_kind, read_intermediates};
+use super::{key_kind, read_intermediates, roster};
 use crate::args::{CardArgs, ConnectionArgs};
 use crate::console::Console;
 use crate::error::CommandError;
@@ -34,7 +34,7 @@ pub(crate) struct LoginArgs {
     /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
-    /// Roster file from `warifu roster export`; required once the policy or pinned CAs have changed
+    /// Roster file from `warifu roster export` [default: the coordinator's roster, once it is verified]
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
     /// Session lifetime in hours
@@ -73,11 +73,16 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
     let client = args.connection.client()?;
     let intermediates: Vec<Blob> =
         read_intermediates(&args.intermediates)?.iter().map(|certificate| Blob::from(certificate.der())).collect();
-    let cluster = load_cluster(&genesis, args.roster.as_deref())?;
-    let policy = &cluster.policy;
+    let roster = roster::open(genesis, args.roster.as_deref())?;
     // If the status is unavailable, the login itself reports the problem.
+    let status = client.status().await;
+    if status.is_ok() {
+        roster::catch_up(&roster, &client, console).await;
+    }
+    let cluster = roster.chain().cluster().clone();
+    let policy = &cluster.policy;
     let mut ahead_millis = 0;
-    if let Ok(status) = client.status().await {
+    if let Ok(status) = status {
         check_clock(&status, now(), policy.clock_skew_millis_max)?;
         ahead_millis = clock_ahead(&status, now()).unwrap_or(0);
     }
@@ -88,7 +93,7 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
         return Err(TerminalError::Clock { ahead_millis }.into());
     }
     let terms = LoginTerms {
-        cluster: genesis.cluster(),
+        cluster: cluster.cluster,
         credential: named_or_found(args.credential.as_ref(), async || Ok(found?)).await?,
         facility: args.facility.clone(),
         not_before: now(),

@@ -3,6 +3,7 @@
 mod by_agent;
 mod credential;
 mod login;
+mod roster;
 mod serve;
 mod sessions;
 mod sign;

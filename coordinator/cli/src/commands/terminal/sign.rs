@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use warifu_api::{ApiClient, ProblemCode};
 use warifu_client::clock::now;
-use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::terminal::{Draft, Numbering, Prepared, SessionFile, SignedDocument, TerminalError, trust_anchors};
 use warifu_client::verify::{Concern, Objection, TrustReport, Verifier, VerifyOptions};
@@ -14,7 +14,7 @@ use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, cano
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::{DocumentId, DocumentKind, Name, Request, SessionId, UnixMillis};
 
-use super::read_intermediates;
+use super::{read_intermediates, roster};
 use crate::args::ConnectionArgs;
 use crate::console::Console;
 use crate::error::CommandError;
@@ -57,7 +57,7 @@ pub(crate) struct SignArgs {
     /// With --roster: signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: Option<PathBuf>,
-    /// Roster file from `warifu roster export`; required if the pinned CAs have changed since login
+    /// Roster file from `warifu roster export`, to take CAs that were pinned since the login without a new one
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
     /// Intermediate CA certificate between the holder's certificate and a pinned CA (repeatable)
@@ -124,7 +124,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     let mut file = SessionFile::open_in_turn(session).await?;
     let session = file.secret.session();
     if let (Some(genesis), Some(roster)) = (&args.genesis, &args.roster) {
-        file.secret.follow(&load_cluster(&load_genesis(genesis)?, Some(roster))?)?;
+        file.secret.follow(roster::open(load_genesis(genesis)?, Some(roster))?.chain().cluster())?;
     }
     let intermediates = read_intermediates(&args.intermediates)?;
     let anchors = trust_anchors(&file.secret.anchors)?;

@@ -1,6 +1,5 @@
 //! Strict clusters.
 
-mod agents;
 mod askers;
 mod audit;
 mod founding;

@@ -140,7 +140,7 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     let application = block_in_place(|| {
         let mut card = choice.open(None)?;
         let kind = choice.kind(card.as_ref());
-        applicant.fill_in(app.agent.cluster.cluster, credential, kind, card.as_mut(), &pin, now())
+        applicant.fill_in(app.agent.roster.configured().cluster, credential, kind, card.as_mut(), &pin, now())
     });
     let mut application = application.map_err(|error| of_card(Label::Pin, &error))?;
     application.kana = kana;

@@ -7,7 +7,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use warifu_client::clock::now;
 use warifu_client::terminal::{clock_ahead, suite_refuses_clock};
-use warifu_protocol::ClusterRecord;
 
 use crate::agent::checkup::{Finding, Part, check_card, check_clock};
 use crate::agent::folder;
@@ -20,8 +19,9 @@ use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::OUTAGE;
 use crate::shared::obstacles::check_terminal;
+use crate::shared::roster::Roster;
 use crate::shared::server::{listen, serve};
-use crate::shared::sessions::{Agent, Loaded, read_cluster};
+use crate::shared::sessions::{Agent, Loaded};
 
 /// A running agent. Dropping it stops the agent.
 #[derive(Debug)]
@@ -62,19 +62,19 @@ pub async fn start_card_agent(config: CardAgentConfig) -> Result<CardAgent, Agen
 }
 
 fn card_relay(config: &CardAgentConfig) -> Result<Relay, AgentError> {
-    let cluster = read_cluster(&config.genesis, config.roster.as_deref())?;
+    let cluster = Roster::open(&config.genesis, config.roster.as_deref(), None, None)?.configured().clone();
     Relay::new(cluster, Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
 }
 
-fn terminal_relay(config: &AgentConfig, cluster: &ClusterRecord) -> Result<Relay, AgentError> {
-    Relay::new(cluster.clone(), Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
+fn terminal_relay(config: &AgentConfig, roster: &Roster) -> Result<Relay, AgentError> {
+    Relay::new(roster.configured().clone(), Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
 }
 
 /// Reads the genesis, keys and certificates that the configuration names. It writes nothing, and opens no socket.
 pub fn check(config: &AnyAgentConfig) -> Result<(), AgentError> {
     match config {
         AnyAgentConfig::Card(config) => card_relay(config).map(drop),
-        AnyAgentConfig::Terminal(config) => terminal_relay(config, &Loaded::read(config.clone())?.cluster).map(drop),
+        AnyAgentConfig::Terminal(config) => terminal_relay(config, &Loaded::read(config.clone())?.roster).map(drop),
     }
 }
 
@@ -84,7 +84,7 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
         AnyAgentConfig::Card(config) => return Ok(card_relay(config)?.check().await),
         AnyAgentConfig::Terminal(config) => config,
     };
-    let Loaded { cluster, terminal, coordinators, .. } = Loaded::read(config.clone())?;
+    let Loaded { roster, terminal, coordinators, .. } = Loaded::read(config.clone())?;
     let others = config.cards.iter().filter(|_| config.holders_by_card || !config.gateways.is_empty());
     let names = Vec::from_iter(config.holders.iter().map(|holder| &holder.card).chain(others).cloned());
     let mut all = check_card(Cards::new(&names, config.reader.as_ref()).0).await;
@@ -101,7 +101,7 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
             }
         },
     ));
-    all.extend(terminal_relay(config, &cluster)?.check_gateways().await.0);
+    all.extend(terminal_relay(config, &roster)?.check_gateways().await.0);
     all.push(check_clock(ahead, |ahead| suite_refuses_clock(Some("rsa-2048"), ahead)));
     Ok(all)
 }
@@ -110,7 +110,7 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
 fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentError> {
     let address = config.listen;
     let agent = Arc::new(Agent::open(config)?);
-    let relay = terminal_relay(&agent.config, &agent.cluster)?;
+    let relay = terminal_relay(&agent.config, &agent.roster)?;
     let mut tasks = serve(listener, router(Arc::clone(&agent), relay, Guard::open(&agent.config)?));
     for index in 0..agent.folders.len() {
         let agent = Arc::clone(&agent);
@@ -122,5 +122,7 @@ fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentErr
     tasks.spawn(Arc::clone(&agent).maintain());
     let trust = Arc::clone(&agent.trust);
     tasks.spawn(async move { trust.follow().await });
+    let follower = Arc::clone(&agent);
+    tasks.spawn(async move { follower.roster.follow(&follower.coordinators).await });
     Ok(Serving { address, agent, tasks })
 }

@@ -94,20 +94,16 @@ impl Health {
                 tokio::time::sleep(pause).await;
             }
         };
-        tokio::join!(
-            self.follow_cluster(&common.coordinators, common.cluster.policy.clock_skew_millis_max),
-            facilities,
-            disk
-        );
+        tokio::join!(self.follow_cluster(common), facilities, disk);
     }
 
-    async fn follow_cluster(&self, coordinators: &ApiClient, skew_millis_max: u64) {
+    async fn follow_cluster(&self, common: &Common) {
         loop {
-            let reasons = match coordinators.status().await {
+            let reasons = match common.coordinators.status().await {
                 Ok(status) => {
                     let for_rsa =
                         clock_ahead(&status, now()).filter(|ahead| suite_refuses_clock(Some("rsa-2048"), *ahead));
-                    let offset = match check_clock(&status, now(), skew_millis_max) {
+                    let offset = match check_clock(&status, now(), common.roster.clock_skew_millis_max()) {
                         Err(TerminalError::Clock { ahead_millis }) => Some(ahead_millis),
                         _ => for_rsa,
                     };

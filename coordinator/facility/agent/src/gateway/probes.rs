@@ -20,7 +20,8 @@ pub(super) fn routes(gateway: Arc<Gateway>) -> Router {
 async fn ready(State(gateway): State<Arc<Gateway>>) -> Response {
     let tenants = gateway.tenants();
     let facilities = tenants.facilities.keys().filter_map(|id| gateway.health.problem_of(id));
-    health::readiness(&gateway.reasons(), &Vec::from_iter(facilities.chain(tenants.common.trust.problems())))
+    let remarks = facilities.chain(tenants.common.trust.problems()).chain(tenants.common.roster.problems());
+    health::readiness(&gateway.reasons(), &Vec::from_iter(remarks))
 }
 
 async fn facility_ready(State(gateway): State<Arc<Gateway>>, Path(id): Path<Name>) -> Response {

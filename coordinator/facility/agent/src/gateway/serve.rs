@@ -176,6 +176,8 @@ async fn maintain(gateway: Arc<Gateway>, reloaded: Arc<Notify>, state: PathBuf) 
         }
         let trust = Arc::clone(&tenants.common.trust);
         tasks.spawn(async move { trust.follow().await });
+        let follower = Arc::clone(&tenants);
+        tasks.spawn(async move { follower.common.roster.follow(&follower.common.coordinators).await });
         let closings = async {
             loop {
                 // A facility that has just left tries with its own client first.

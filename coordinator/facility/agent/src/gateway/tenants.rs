@@ -9,7 +9,7 @@ use tracing::Span;
 use warifu_api::{ApiClient, TerminalShown};
 use warifu_client::files::{self, FileError};
 use warifu_client::keys::TerminalKey;
-use warifu_protocol::{ClusterRecord, Name};
+use warifu_protocol::Name;
 
 use super::access::Applications;
 use super::config::{FACILITIES_DIRECTORY, GatewayConfig};
@@ -20,7 +20,8 @@ use crate::shared::error::AgentError;
 use crate::shared::holder_state::{SESSIONS_DIRECTORY, Stores};
 use crate::shared::holders::{directories_of, dismiss};
 use crate::shared::obstacles::shown;
-use crate::shared::sessions::{Agent, Loaded, read_cluster};
+use crate::shared::roster::Roster;
+use crate::shared::sessions::{Agent, Loaded};
 use crate::shared::tokens::TOKENS_DIRECTORY;
 use crate::shared::trust::Trust;
 
@@ -33,7 +34,7 @@ pub(super) struct Tenants {
 
 /// What the facilities have in common.
 pub(super) struct Common {
-    pub(super) cluster: ClusterRecord,
+    pub(super) roster: Arc<Roster>,
     pub(super) coordinators: ApiClient,
     pub(super) trust: Arc<Trust>,
     /// The terminals, by the client that acts for them.
@@ -58,15 +59,17 @@ impl Facility {
 
 /// Reads every file of the tenants. It writes nothing, and sends no request.
 pub(super) fn read(config: &GatewayConfig, earlier: Option<&Tenants>) -> Result<(Common, Vec<Loaded>), AgentError> {
-    let (cluster, coordinators) =
-        (read_cluster(&config.genesis, config.roster.as_deref())?, config.coordinators.client()?);
     let earlier = earlier.map(|earlier| &earlier.common);
-    if earlier.is_some_and(|earlier| earlier.cluster.cluster != cluster.cluster) {
-        return Err(inconsistent("names the genesis of another cluster, which needs a restart"));
-    }
+    let followed = earlier.map(|earlier| &*earlier.roster);
+    let roster = Arc::new(Roster::open(&config.genesis, config.roster.as_deref(), Some(&config.state), followed)?);
+    let coordinators = config.coordinators.client()?;
     Applications::open(&config.applications, &config.state.join(TOKENS_DIRECTORY), false)?;
-    let trust =
-        Arc::new(Trust::open(config.trust.as_ref(), &cluster, &config.state, earlier.map(|earlier| &*earlier.trust))?);
+    let trust = Arc::new(Trust::open(
+        config.trust.as_ref(),
+        Arc::clone(&roster),
+        &config.state,
+        earlier.map(|earlier| &*earlier.trust),
+    )?);
     let (mut all, mut owners, mut terminals) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     for facility in &config.facilities {
         let (config, terminal, id) =
@@ -79,9 +82,9 @@ pub(super) fn read(config: &GatewayConfig, earlier: Option<&Tenants>) -> Result<
             .entry(config.coordinators.certificate.clone())
             .or_insert_with(|| (coordinators.clone(), Vec::new()));
         group.1.push(shown(id, &terminal));
-        all.push(Loaded { config, cluster: cluster.clone(), terminal, coordinators, trust: Arc::clone(&trust) });
+        all.push(Loaded { config, roster: Arc::clone(&roster), terminal, coordinators, trust: Arc::clone(&trust) });
     }
-    Ok((Common { cluster, coordinators, trust, terminals: terminals.into_values().collect() }, all))
+    Ok((Common { roster, coordinators, trust, terminals: terminals.into_values().collect() }, all))
 }
 
 impl Tenants {
@@ -125,7 +128,7 @@ impl Tenants {
         for (facility, directory) in stored.iter().filter(|(id, _)| !self.facilities.contains_key(id)) {
             let stores = Stores::open(directory)?;
             for (holder, sessions) in directories_of(&directory.join(SESSIONS_DIRECTORY))? {
-                dismiss(&holder, &sessions, &self.common.cluster, &stores)?;
+                dismiss(&holder, &sessions, self.common.roster.configured(), &stores)?;
             }
             stores.closings.pending().into_iter().for_each(|closing| closings.add(closing));
             std::fs::remove_dir_all(directory).map_err(|source| files::system("remove", directory, source))?;

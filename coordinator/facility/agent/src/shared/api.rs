@@ -163,8 +163,15 @@ fn report(
 
 /// Reports the state of the cluster, the clock, the cards and the sessions.
 #[utoipa::path(get, path = "/v1/status", responses((status = 200, description = "The state.", body = StatusResponse)))]
-async fn status(State(api): State<Arc<Api>>) -> Json<StatusResponse> {
-    Json(api.agent.status().await)
+async fn status(State(api): State<Arc<Api>>, headers: HeaderMap) -> Json<StatusResponse> {
+    Json(status_for(&api.agent, &headers).await)
+}
+
+/// Returns the status without the fields that the client did not ask for.
+async fn status_for(agent: &Agent, request: &HeaderMap) -> StatusResponse {
+    let mut status = agent.status().await;
+    status.roster.take_if(|_| !asks_for(request, InterfaceVersion::V5));
+    status
 }
 
 /// Asks for a login, and waits for it.
@@ -244,8 +251,8 @@ async fn sign_batch(
     Ok((fit_to_client(&mut results, &headers), Json(BatchResponse { results })))
 }
 
-fn asks_for_new_fields(request: &HeaderMap) -> bool {
-    request.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for) >= Some(InterfaceVersion::V4)
+fn asks_for(request: &HeaderMap, version: InterfaceVersion) -> bool {
+    request.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for) >= Some(version)
 }
 
 /// Removes the fields that the client did not ask for. Returns the header from which any client learns of warnings.
@@ -254,7 +261,7 @@ fn fit_to_client(outcomes: &mut [SigningOutcome], request: &HeaderMap) -> Header
     for outcome in outcomes {
         let SigningOutcome::Signed(signed) = outcome else { continue };
         codes.extend(signed.warnings.iter().flatten().map(|warning| warning.code.clone()));
-        if !asks_for_new_fields(request) {
+        if !asks_for(request, InterfaceVersion::V4) {
             (signed.warnings, signed.renew) = (None, None);
         }
     }
@@ -275,7 +282,7 @@ async fn verify_document(
     let mut body = api.bodies.receive(body, BODY_BYTES_MAX).await?;
     let VerifyRequest { xml } = body.json()?;
     let report = api.agent.verify(&[xml.as_slice()]).await.swap_remove(0);
-    Ok(Json(if asks_for_new_fields(&headers) { report.with_checks() } else { report }))
+    Ok(Json(if asks_for(&headers, InterfaceVersion::V4) { report.with_checks() } else { report }))
 }
 
 /// Diagnostics for a vendor's support staff. They contain no PINs, tokens or patient data.
@@ -295,10 +302,10 @@ struct Diagnostics {
 
 /// Reports the status with details for support staff.
 #[utoipa::path(get, path = "/v1/diagnostics", responses((status = 200, description = "The details.", body = Diagnostics)))]
-async fn diagnostics(State(api): State<Arc<Api>>) -> Json<Diagnostics> {
+async fn diagnostics(State(api): State<Arc<Api>>, headers: HeaderMap) -> Json<Diagnostics> {
     let (agent, config) = (&api.agent, &api.agent.config);
     Json(Diagnostics {
-        status: agent.status().await,
+        status: status_for(agent, &headers).await,
         system: std::env::consts::OS,
         facility: config.facility.clone(),
         coordinators: config.coordinators.urls.clone(),

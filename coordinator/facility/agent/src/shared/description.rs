@@ -40,7 +40,7 @@ fn describe(url: &str, at_gateway: bool) -> Value {
         "description": "The facility to sign for. An application with only one facility can leave it out.",
         "schema": { "$ref": "#/components/schemas/Name" },
     });
-    let version = json!({
+    let mut version = json!({
         "name": warifu_api::API_VERSION_HEADER,
         "in": "header",
         "description": "With `4`, the response also has `warnings`, and `renew` or `checks`.",
@@ -48,6 +48,10 @@ fn describe(url: &str, at_gateway: bool) -> Value {
     });
     for path in ["/v1/sign", "/v1/sign-batch", "/v1/verify"] {
         description["paths"][path]["post"]["parameters"] = json!([version]);
+    }
+    version["description"] = json!("With `5`, the status also has `roster`.");
+    for path in ["/v1/status", "/v1/diagnostics"] {
+        description["paths"][path]["get"]["parameters"] = json!([version]);
     }
     let paths = description["paths"].as_object_mut().into_iter().flat_map(|paths| paths.values_mut());
     for operation in paths.filter_map(Value::as_object_mut).flat_map(|methods| methods.values_mut()) {

@@ -14,7 +14,7 @@ use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{
     LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
 };
-use warifu_protocol::{Blob, CredentialId, Name, SessionOpening, Statement};
+use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
@@ -132,7 +132,7 @@ impl Agent {
     pub(crate) async fn check_clock(&self) -> Result<i64, ErrorBody> {
         let status = self.coordinators.status();
         let status = status.await.map_err(|error| ErrorBody::from(&error))?;
-        check_clock(&status, now(), self.cluster.policy.clock_skew_millis_max)
+        check_clock(&status, now(), self.roster.clock_skew_millis_max())
             .map_err(|error| self.name_clock(ErrorBody::from(&error)))?;
         let (ahead_millis, start) = (clock_ahead(&status, now()).unwrap_or(0), Instant::now());
         while status.login_reasons.as_ref().is_some_and(|reasons| !reasons.is_empty())
@@ -154,10 +154,11 @@ impl Agent {
         card: CardShown,
         ahead_millis: i64,
     ) -> Result<Offer, ErrorBody> {
-        let (identified, terminal, checked) = tokio::join!(
+        let (identified, terminal, checked, ()) = tokio::join!(
             self.identify(state, &card),
             self.check_terminal(),
-            answer(self.coordinators.check_card(&card))
+            answer(self.coordinators.check_card(&card)),
+            self.roster.check_now(&self.coordinators)
         );
         let ((signer, found), checked) = (terminal.and(identified)?, checked.unwrap_or_default());
         if let Some(problem) = checked.problem {
@@ -175,12 +176,12 @@ impl Agent {
             return Err(self.name_clock(ErrorBody::from(&TerminalError::Clock { ahead_millis })));
         }
         let terms = LoginTerms {
-            cluster: self.cluster.cluster,
+            cluster: self.roster.configured().cluster,
             credential: signer.credential,
             facility: self.config.facility.clone(),
             not_before: now(),
             life_millis: self.life_millis(hours),
-            max_signatures: self.cluster.policy.session_signatures_max,
+            max_signatures: self.session_limit(|policy| policy.session_signatures_max),
         };
         let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
         Ok(Offer { statement: terms.statement(&self.terminal, &key), signer, card, particulars, key })
@@ -190,7 +191,12 @@ impl Agent {
         let Offer { statement, signer, card, particulars, key } = offer;
         let opening = countersign(statement.clone(), card, card_signature, &self.terminal, &key)
             .map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
-        Ok(Login { signer, particulars, secret: SessionSecret::new(statement, key, &self.cluster), opening })
+        Ok(Login {
+            signer,
+            particulars,
+            secret: SessionSecret::new(statement, key, self.roster.chain().cluster()),
+            opening,
+        })
     }
 
     /// Opens the session of an offer that a card on another machine has signed.
@@ -284,7 +290,9 @@ impl Agent {
             self.stores.results.remove_except(&state.config.name, &[]);
         }
         let stored = self.stores.disk.erase_leftovers().and_then(|()| state.signer.store(signer, particulars));
-        let session = stored.map_err(TerminalError::File).and_then(|()| Session::open(path.clone(), &self.cluster));
+        let session = stored
+            .map_err(TerminalError::File)
+            .and_then(|()| Session::open(path.clone(), self.roster.chain().cluster()));
         let mut session = session.map_err(|error| {
             // No logout would find this session, and the next start would resume it.
             self.stores.closings.close(&secret);
@@ -314,7 +322,14 @@ impl Agent {
     }
 
     fn life_millis(&self, hours: u64) -> u64 {
-        hours.max(1).saturating_mul(HOUR_MILLIS).min(self.cluster.policy.session_millis_max)
+        hours.max(1).saturating_mul(HOUR_MILLIS).min(self.session_limit(|policy| policy.session_millis_max))
+    }
+
+    /// Returns a limit of the policy on sessions. A gateway also stays within its own files: the holders' machines reach no
+    /// coordinator, and would refuse a login beyond theirs.
+    fn session_limit<T: Ord>(&self, limit: impl Fn(&Policy) -> T) -> T {
+        let current = limit(&self.roster.chain().cluster().policy);
+        if self.at_gateway { current.min(limit(&self.roster.configured().policy)) } else { current }
     }
 
     /// Returns the hours of the next login: those that an application requested, or else those of the current session.

@@ -151,6 +151,9 @@ pub(crate) struct VerifyRequest {
 pub(crate) struct StatusResponse {
     pub(crate) version: &'static str,
     pub(crate) cluster: ClusterReport,
+    /// Since interface version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) roster: Option<RosterReport>,
     /// Seconds by which this machine's clock is ahead of the nodes' clocks; negative if it is behind.
     pub(crate) clock_ahead_seconds: Option<i64>,
     /// True if the nodes would refuse a holder's documents because of that offset.
@@ -161,6 +164,15 @@ pub(crate) struct StatusResponse {
     /// The sessions that can sign.
     pub(crate) sessions: Vec<SessionResponse>,
     pub(crate) folders: Vec<FolderReport>,
+}
+
+/// The roster from which this machine takes the pinned CAs and the policy.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, ToSchema)]
+pub(crate) struct RosterReport {
+    /// The number of orders since the genesis.
+    pub(crate) revision: u64,
+    /// The reasons why it may be outdated. Signing goes on under the known CAs.
+    pub(crate) problems: Vec<String>,
 }
 
 /// The state of a watched folder.

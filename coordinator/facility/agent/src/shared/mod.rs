@@ -2,7 +2,8 @@
 //!
 //! 1. Configuration and formats: `error` (startup errors), `config`, `error_texts`, `error_body` (request errors),
 //!    `signer`, `messages`, `login_steps` (a login at a gateway).
-//! 2. Building blocks: `keyed_lock`, `cards`, `coordinators`, `trust`, `disk`, `result_cache` (signed documents), `activity`.
+//! 2. Building blocks: `keyed_lock`, `cards`, `coordinators`, `roster`, `trust`, `disk`, `result_cache` (signed
+//!    documents), `activity`.
 //! 3. State: `session_state`, `closings`, `login_requests`, `holder_state`, `holders`, and `sessions`, which defines
 //!    [`Agent`](crate::Agent).
 //! 4. Operations: `obstacles`, `review`, `signing`, `login`, `logout`, `upkeep`.
@@ -33,6 +34,7 @@ pub(crate) mod obstacles;
 pub(crate) mod page_texts;
 pub(crate) mod result_cache;
 pub(crate) mod review;
+pub(crate) mod roster;
 pub(crate) mod server;
 pub(crate) mod session_state;
 pub(crate) mod sessions;

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use warifu_client::files::{self, FileError};
-use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path, trust_anchors};
-use warifu_pki::TrustAnchor;
+use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path};
 use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
 
 use crate::shared::disk::Disk;
@@ -25,8 +24,6 @@ pub(crate) struct Session {
     #[cfg(feature = "gateway")]
     pub(crate) card: Option<warifu_protocol::Sha256>,
     pub(crate) file: Mutex<SessionFile>,
-    /// The CAs that the certificates in responses must chain to.
-    pub(crate) anchors: Vec<TrustAnchor>,
     /// Documents that were sent and whose outcome is unknown.
     pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
     /// True if the nodes accept requests that were signed together. Unset until a coordinator reports it.
@@ -52,7 +49,6 @@ impl Session {
             id: file.secret.session(),
             is_confirmed: false,
             statement: file.secret.statement.clone(),
-            anchors: trust_anchors(&file.secret.anchors)?,
             file: Mutex::new(file),
             unanswered: Mutex::default(),
             tree_signatures: OnceCell::new(),

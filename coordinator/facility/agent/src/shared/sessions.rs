@@ -10,11 +10,10 @@ use tokio::task::block_in_place;
 use warifu_api::ApiClient;
 use warifu_client::card::{CardDescription, CardError};
 use warifu_client::clock::now;
-use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::keys::TerminalKey;
-use warifu_client::terminal::{TerminalError, clock_ahead, trust_anchors};
-use warifu_protocol::{ClusterRecord, Name};
+use warifu_client::terminal::{TerminalError, clock_ahead};
+use warifu_protocol::Name;
 
 use crate::shared::activity::{FolderState, Refusals};
 use crate::shared::cards::Cards;
@@ -26,8 +25,9 @@ use crate::shared::error_texts::{DISK, GATEWAY_CLOCK, GATEWAY_DISK};
 use crate::shared::holder_state::{HolderState, Stores};
 use crate::shared::holders::Holders;
 use crate::shared::keyed_lock::KeyedLock;
-use crate::shared::messages::{CardReport, ClusterReport, FolderReport, SessionResponse, StatusResponse};
+use crate::shared::messages::{CardReport, ClusterReport, FolderReport, RosterReport, SessionResponse, StatusResponse};
 use crate::shared::result_cache::Reference;
+use crate::shared::roster::Roster;
 use crate::shared::trust::Trust;
 
 /// The signing agent. It needs a multi-threaded runtime, because it blocks in place on cards and files.
@@ -36,7 +36,7 @@ pub struct Agent {
     pub(crate) config: AgentConfig,
     /// True if this is one facility of a gateway, which has no cards or PIN pages and serves many holders at once.
     pub(crate) at_gateway: bool,
-    pub(crate) cluster: ClusterRecord,
+    pub(crate) roster: Arc<Roster>,
     pub(crate) terminal: TerminalKey,
     pub(crate) coordinators: ApiClient,
     pub(crate) trust: Arc<Trust>,
@@ -56,7 +56,7 @@ pub struct Agent {
 /// A configuration with the files that it names.
 pub(crate) struct Loaded {
     pub(crate) config: AgentConfig,
-    pub(crate) cluster: ClusterRecord,
+    pub(crate) roster: Arc<Roster>,
     pub(crate) terminal: TerminalKey,
     pub(crate) coordinators: ApiClient,
     pub(crate) trust: Arc<Trust>,
@@ -65,19 +65,11 @@ pub(crate) struct Loaded {
 impl Loaded {
     /// Reads the files. It writes nothing, and sends no request.
     pub(crate) fn read(config: AgentConfig) -> Result<Self, AgentError> {
-        let cluster = read_cluster(&config.genesis, config.roster.as_deref())?;
-        let trust = Arc::new(Trust::open(config.trust.as_ref(), &cluster, &config.state, None)?);
+        let roster = Arc::new(Roster::open(&config.genesis, config.roster.as_deref(), Some(&config.state), None)?);
+        let trust = Arc::new(Trust::open(config.trust.as_ref(), Arc::clone(&roster), &config.state, None)?);
         let (terminal, coordinators) = (TerminalKey::load(&config.terminal_key)?, config.coordinators.client()?);
-        Ok(Self { config, cluster, terminal, coordinators, trust })
+        Ok(Self { config, roster, terminal, coordinators, trust })
     }
-}
-
-pub(crate) fn read_cluster(genesis: &Path, roster: Option<&Path>) -> Result<ClusterRecord, AgentError> {
-    let cluster = load_cluster(&load_genesis(genesis)?, roster)?;
-    trust_anchors(&cluster.anchors).map_err(|_| AgentError::Inconsistent {
-        problem: "refers to a genesis with an unreadable CA certificate".to_owned(),
-    })?;
-    Ok(cluster)
 }
 
 impl Agent {
@@ -91,7 +83,7 @@ impl Agent {
     /// Opens the state directory, or shares that of an `earlier` agent. No session changes before
     /// [`Self::admit_holders`].
     pub(crate) fn new(loaded: Loaded, at_gateway: bool, earlier: Option<&Self>) -> Result<Self, AgentError> {
-        let Loaded { config, cluster, terminal, coordinators, trust } = loaded;
+        let Loaded { config, roster, terminal, coordinators, trust } = loaded;
         let (lock, stores) = match earlier {
             Some(earlier) => (Arc::clone(&earlier.lock), Arc::clone(&earlier.stores)),
             None => (
@@ -107,7 +99,7 @@ impl Agent {
             holders: earlier.map(|earlier| Arc::clone(&earlier.holders)).unwrap_or_default(),
             config,
             at_gateway,
-            cluster,
+            roster,
             terminal,
             coordinators,
             trust,
@@ -117,7 +109,7 @@ impl Agent {
     }
 
     pub(crate) fn admit_holders(&self) -> Result<(), files::FileError> {
-        self.holders.apply(&self.config, &self.cluster, &self.stores)
+        self.holders.apply(&self.config, self.roster.chain().cluster(), &self.stores)
     }
 
     pub(crate) fn holder(&self, holder: &Name) -> Result<Arc<HolderState>, ErrorBody> {
@@ -233,6 +225,10 @@ impl Agent {
         StatusResponse {
             version: env!("CARGO_PKG_VERSION"),
             cluster,
+            roster: Some(RosterReport {
+                revision: self.roster.chain().cluster().revision(),
+                problems: self.roster.problems(),
+            }),
             clock_ahead_seconds: ahead_millis.map(|millis| millis / 1000),
             clock_wrong: ahead_millis.is_some_and(|millis| self.is_clock_wrong(millis)),
             readers,
@@ -246,7 +242,7 @@ impl Agent {
     fn is_clock_wrong(&self, ahead_millis: i64) -> bool {
         let signer =
             |state: Arc<HolderState>| state.signer.current().or_else(|| state.refused_for_clock.lock().clone());
-        ahead_millis.unsigned_abs() / 1000 > self.cluster.policy.clock_skew_millis_max / 1000
+        ahead_millis.unsigned_abs() / 1000 > self.roster.clock_skew_millis_max() / 1000
             || self.holders().filter_map(signer).any(|signer| signer.refuses_clock(ahead_millis))
     }
 }

@@ -501,9 +501,13 @@ impl Agent {
         loop {
             let batch: Vec<&Prepared> = open.iter().map(|index| &documents[*index].1).collect();
             let client = self.coordinators.resending_after(RECONNECT_AFTER + time_for(&batch));
-            match sign_all(&client, &batch, &session.anchors, &[]).await {
+            match sign_all(&client, &batch, &self.trust.authorities().signing, &[]).await {
                 Ok(answers) => {
                     was_sent = true;
+                    // The holder may have been renewed under a CA that was pinned since the last check.
+                    if answers.iter().any(|answer| matches!(answer, Err(TerminalError::Path(_)))) {
+                        self.roster.check_now(&self.coordinators).await;
+                    }
                     for (index, answer) in open.iter().zip(answers) {
                         outcomes[*index] = answer.map_err(|error| ErrorBody::from(&error));
                     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -11,12 +12,14 @@ use warifu_client::clock::now;
 use warifu_client::crl::{FetchError, FetchedCrl, Web, fetch_crls, parse_crls};
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::terminal::trust_anchors;
 use warifu_client::verify::{Verifier, VerifyOptions, load_anchors};
-use warifu_pki::Crl;
-use warifu_protocol::{ClusterRecord, UnixMillis};
+use warifu_pki::{Certificate, Crl, TrustAnchor};
+use warifu_protocol::{AnchorKind, RosterChain, Sha256, UnixMillis};
 
 use crate::shared::config::{TrustConfig, inconsistent, is_url, proxy_of};
 use crate::shared::error::AgentError;
+use crate::shared::roster::Roster;
 
 /// A CA may issue a CRL before its nextUpdate.
 const FETCH_MILLIS: u64 = 60 * 60 * 1000;
@@ -27,7 +30,10 @@ const FETCHES_MAX: usize = 8;
 /// The setting `[trust]` at work. All facilities of a gateway share it.
 #[derive(Debug)]
 pub(crate) struct Trust {
-    pub(crate) verifier: Verifier,
+    roster: Arc<Roster>,
+    /// The CAs of the setting.
+    anchors: Vec<Certificate>,
+    authorities: Mutex<Arc<Authorities>>,
     web: Web,
     /// Keeps the latest CRLs, so that a restart forgets no revocation.
     directory: PathBuf,
@@ -40,28 +46,48 @@ struct Source {
     problem: Option<String>,
 }
 
+/// The trusted CAs under one roster chain.
+#[derive(Debug)]
+pub(crate) struct Authorities {
+    chain: Sha256,
+    /// The CAs that the certificates in the coordinators' responses must chain to.
+    pub(crate) signing: Vec<TrustAnchor>,
+    pub(crate) verifier: Verifier,
+}
+
+impl Authorities {
+    fn new(chain: &RosterChain, others: &[Certificate], earlier: Option<&Self>) -> Arc<Self> {
+        let pinned = &chain.cluster().anchors;
+        let mut verifier = Verifier::new(VerifyOptions { anchors: others.to_vec(), at: None }, pinned);
+        if let Some(earlier) = earlier {
+            verifier = verifier.succeeding(&earlier.verifier);
+        }
+        // A CA that only newer nodes can read must not take the others out of service.
+        let signing = pinned.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
+        let signing = signing.flat_map(|anchor| trust_anchors(std::slice::from_ref(anchor)).unwrap_or_default());
+        Arc::new(Self { chain: chain.hash(), signing: signing.collect(), verifier })
+    }
+}
+
 impl Trust {
     /// Reads the anchors, and the CRLs that are on this machine. It writes nothing, and sends no request.
     pub(crate) fn open(
         config: Option<&TrustConfig>,
-        cluster: &ClusterRecord,
+        roster: Arc<Roster>,
         state: &Path,
         earlier: Option<&Self>,
     ) -> Result<Self, AgentError> {
         let TrustConfig { anchors, crls, proxy } = config.cloned().unwrap_or_default();
         let anchors = load_anchors(&anchors)
             .map_err(|error| inconsistent(format!("has invalid `anchors` in [trust]: {error:#}")))?;
-        let (mut verifier, directory) =
-            (Verifier::new(VerifyOptions { anchors, at: None }, &cluster.anchors), state.join("crls"));
-        if let Some(earlier) = earlier {
-            verifier = verifier.succeeding(&earlier.verifier);
-        }
+        let authorities = Authorities::new(&roster.chain(), &anchors, earlier.map(Self::authorities).as_deref());
+        let directory = state.join("crls");
         let stored = files::files_in(&directory, &["crl"]).unwrap_or_default();
         for der in
             stored.iter().filter(|_| !crls.is_empty()).flat_map(|file| files::read_crls(file).unwrap_or_default())
         {
             // A copy that is damaged, or whose CA is no longer trusted, proves nothing.
-            let _ = Crl::parse(&der).map(|crl| verifier.add_crl(crl, now()));
+            let _ = Crl::parse(&der).map(|crl| authorities.verifier.add_crl(crl, now()));
         }
         let source = |name: String| {
             let known = earlier.and_then(|earlier| Some(earlier.sources.lock().get(&name)?.problem.clone()));
@@ -69,11 +95,28 @@ impl Trust {
             (name, Source { due: UnixMillis(0), problem })
         };
         let (web, sources) = (Web::new(proxy_of(proxy.as_deref())?, &[])?, crls.into_iter().map(source).collect());
-        let trust = Self { verifier, web, directory, sources: Mutex::new(sources) };
+        let trust = Self {
+            roster,
+            anchors,
+            authorities: Mutex::new(authorities),
+            web,
+            directory,
+            sources: Mutex::new(sources),
+        };
         for (name, source) in trust.sources.lock().iter_mut().filter(|(name, _)| !is_url(name)) {
             source.problem = trust.take(name, read_local(name), false).err();
         }
         Ok(trust)
+    }
+
+    /// Returns the CAs under the roster in force.
+    pub(crate) fn authorities(&self) -> Arc<Authorities> {
+        let mut authorities = self.authorities.lock();
+        let chain = self.roster.chain();
+        if authorities.chain != chain.hash() {
+            *authorities = Authorities::new(&chain, &self.anchors, Some(&authorities));
+        }
+        Arc::clone(&authorities)
     }
 
     /// Returns a text for each source that has not given a fresh CRL, or else for each CA that no source covers.
@@ -83,7 +126,7 @@ impl Trust {
             format!("`crls` in [trust] has no fresh CRL of `{name}`, so revocation is not checked below that CA")
         };
         if of_sources.is_empty() {
-            self.verifier.without_crl(now()).into_iter().map(lacks).collect()
+            self.authorities().verifier.without_crl(now()).into_iter().map(lacks).collect()
         } else {
             of_sources
         }
@@ -139,7 +182,7 @@ impl Trust {
         let (mut latest, mut problem) = (BTreeMap::new(), all.iter().find_map(|one| Some(chain(one.as_ref().err()?))));
         for FetchedCrl { der, crl } in all.into_iter().flatten().flatten() {
             let (path, until) = (self.directory.join(format!("{}.crl", crl.series())), crl.next_update());
-            match self.verifier.add_crl(crl, now()) {
+            match self.authorities().verifier.add_crl(crl, now()) {
                 Ok(true) => drop(latest.insert(path, (der, until))),
                 Ok(false) => {}
                 Err(error) => problem = Some(format!("{name}: {error}")),
@@ -171,17 +214,17 @@ fn read_local(source: &str) -> Vec<Fetched> {
 
 #[cfg(test)]
 mod tests {
+    use warifu_client::terminal::FollowedRoster;
+    use warifu_testkit::Officers;
+
     use super::*;
 
     #[test]
     fn a_url_that_was_not_fetched_is_no_problem_offline() {
         let source = |name: &str| (name.to_owned(), Source { due: UnixMillis(0), problem: Some(name.to_owned()) });
-        let trust = Trust {
-            verifier: Verifier::default(),
-            web: Web::new(None, &[]).expect("a client"),
-            directory: PathBuf::new(),
-            sources: Mutex::new(["absent.crl", "http://ca.example/crl"].map(source).into()),
-        };
+        let followed = FollowedRoster::open(Officers::default().found(|_| {}), None, None).expect("opens");
+        let trust = Trust::open(None, Arc::new(Roster::new(followed)), Path::new("nowhere"), None).expect("opens");
+        *trust.sources.lock() = ["absent.crl", "http://ca.example/crl"].map(source).into();
         assert_eq!(trust.offline_problems(), ["absent.crl"]);
     }
 }

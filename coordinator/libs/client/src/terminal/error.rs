@@ -115,7 +115,7 @@ pub enum TerminalError {
     /// The certificate in the response does not chain to a pinned CA.
     #[error(
         "the certificate in the coordinator's response does not chain to any pinned CA that this terminal knows; \
-         nothing was written. If CAs were added, sign again with the cluster's current roster; if there is an \
+         nothing was written. If CAs were added, log in again to fetch the current roster; if there is an \
          intermediate CA, supply its certificate"
     )]
     Path(#[from] PathError),

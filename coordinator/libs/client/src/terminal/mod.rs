@@ -6,6 +6,7 @@
 mod answer;
 mod error;
 mod login;
+mod roster;
 mod session_file;
 mod sign;
 
@@ -15,6 +16,7 @@ pub use login::{
     LoginTerms, check_clock, clock_ahead, close, close_by_card, countersign, enquire, open_session, prepare, show,
     suite_refuses_clock,
 };
+pub use roster::{FollowError, FollowFailure, FollowedRoster};
 pub use session_file::{Numbering, SessionFile, SessionSecret};
 pub use session_file::{check_ended, journal_path};
 pub use sign::{Draft, Prepared, SignedDocument, sign_all};

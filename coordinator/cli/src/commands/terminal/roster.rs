@@ -1,0 +1,32 @@
+//! The roster of a terminal without an agent.
+
+use std::path::Path;
+
+use warifu_api::ApiClient;
+use warifu_client::cluster::user_state_directory;
+use warifu_client::error::chain;
+use warifu_client::terminal::{FollowFailure, FollowedRoster};
+use warifu_protocol::Genesis;
+
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// A desk takes chains by other rules, so a terminal does not share its memory.
+const MEMORY_DIRECTORY: &str = "terminal";
+
+pub(super) fn open(genesis: Genesis, file: Option<&Path>) -> Result<FollowedRoster, CommandError> {
+    let state = user_state_directory().map(|state| state.join(MEMORY_DIRECTORY));
+    Ok(FollowedRoster::open(genesis, file, state.as_deref())?)
+}
+
+/// Takes a newer roster. A failure only warns, because the known CAs may well be enough.
+pub(super) async fn catch_up(roster: &FollowedRoster, client: &ApiClient, console: Console) {
+    if let Err(error) = roster.catch_up(client).await
+        && !matches!(error.failure, FollowFailure::TooOld)
+    {
+        console.warn(chain(&error));
+    }
+    if let Err(error) = roster.remember() {
+        console.warn(format!("this machine cannot remember the roster: {}", chain(&error)));
+    }
+}

@@ -1,1 +1,0 @@
-//! Agents and gateways follow the roster chain.

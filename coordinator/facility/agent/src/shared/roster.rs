@@ -1,0 +1,157 @@
+//! The upkeep of the roster, from which the pinned CAs and the policy come.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rand::Rng as _;
+use tokio::task::block_in_place;
+use tokio::time::{sleep, timeout};
+use warifu_api::{ApiClient, ApiError};
+use warifu_client::cluster::load_genesis;
+use warifu_client::error::chain;
+use warifu_client::terminal::{FollowError, FollowFailure, FollowedRoster, trust_anchors};
+use warifu_protocol::{ClusterRecord, RosterChain};
+
+use crate::shared::config::inconsistent;
+use crate::shared::error::AgentError;
+
+/// The mean pause between two checks. With it, 100,000 agents send each coordinator 170 requests a second.
+const CHECK_PAUSE: Duration = Duration::from_secs(10 * 60);
+/// The mean pause after a failure. It doubles with each further one, up to [`CHECK_PAUSE`].
+const RETRY_PAUSE: Duration = Duration::from_secs(15);
+/// The factor on each pause, so that machines which start together do not go on asking together.
+const JITTER: Range<f64> = 0.5..1.5;
+/// A holder waits this long for a newer roster, and then goes on with the known one.
+const HOLDER_WAIT: Duration = Duration::from_secs(3);
+
+/// The roster in force. All facilities of a gateway share it.
+#[derive(Debug)]
+pub(crate) struct Roster {
+    followed: FollowedRoster,
+    problems: Mutex<BTreeMap<Source, String>>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Source {
+    Coordinator(String),
+    Disk,
+}
+
+impl Roster {
+    /// Reads the files. It writes nothing, and sends no request.
+    pub(crate) fn open(
+        genesis: &Path,
+        file: Option<&Path>,
+        state: Option<&Path>,
+        earlier: Option<&Self>,
+    ) -> Result<Self, AgentError> {
+        let mut followed = FollowedRoster::open(load_genesis(genesis)?, file, state)?;
+        trust_anchors(&followed.configured().anchors)
+            .map_err(|_| inconsistent("refers to a genesis with an unreadable CA certificate"))?;
+        if let Some(earlier) = earlier {
+            if earlier.configured().cluster != followed.configured().cluster {
+                return Err(inconsistent("names the genesis of another cluster, which needs a restart"));
+            }
+            followed = followed.succeeding(&earlier.followed);
+        }
+        Ok(Self::new(followed))
+    }
+
+    pub(crate) fn new(followed: FollowedRoster) -> Self {
+        Self { followed, problems: Mutex::default() }
+    }
+
+    /// Returns the cluster of the genesis or the roster file.
+    pub(crate) fn configured(&self) -> &ClusterRecord {
+        self.followed.configured()
+    }
+
+    pub(crate) fn chain(&self) -> Arc<RosterChain> {
+        self.followed.chain()
+    }
+
+    pub(crate) fn clock_skew_millis_max(&self) -> u64 {
+        self.chain().cluster().policy.clock_skew_millis_max
+    }
+
+    /// Returns the reasons why the roster may be outdated. None of them stops signing.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        self.problems.lock().values().cloned().collect()
+    }
+
+    /// Keeps the roster current, forever. Each coordinator is asked on its own, so that none can withhold a change alone.
+    pub(crate) async fn follow(&self, coordinators: &ApiClient) {
+        let follow_one = |coordinator: ApiClient| async move {
+            let mut failures = 0_u32;
+            loop {
+                failures = if self.check(&coordinator).await { 0 } else { failures.saturating_add(1) };
+                sleep(pause_after(failures)).await;
+            }
+        };
+        futures::future::join_all(coordinators.each().into_iter().map(follow_one)).await;
+    }
+
+    /// Asks the coordinator in use, while a holder waits.
+    pub(crate) async fn check_now(&self, coordinators: &ApiClient) {
+        // The background check has no such deadline, and reports what is wrong.
+        let _ = timeout(HOLDER_WAIT, self.check(&coordinators.each()[0])).await;
+    }
+
+    /// Returns true if this machine has and remembers the coordinator's roster.
+    async fn check(&self, coordinator: &ApiClient) -> bool {
+        let followed = self.followed.catch_up(coordinator).await;
+        // An outage has its own report, and says nothing new about the roster.
+        let is_outage = matches!(
+            followed,
+            Err(FollowError {
+                failure: FollowFailure::Silent(ApiError::Unreachable { .. } | ApiError::Deadline { .. }),
+                ..
+            })
+        );
+        if !is_outage {
+            self.note(
+                Source::Coordinator(coordinator.url().to_owned()),
+                followed.as_ref().err().map(ToString::to_string),
+            );
+        }
+        let stored = block_in_place(|| self.followed.remember());
+        let unstored =
+            stored.as_ref().err().map(|error| format!("a restart would forget the newest roster: {}", chain(error)));
+        self.note(Source::Disk, unstored);
+        followed.is_ok() && stored.is_ok()
+    }
+
+    fn note(&self, source: Source, problem: Option<String>) {
+        let mut problems = self.problems.lock();
+        let before = problems.remove(&source);
+        let Some(problem) = problem else { return };
+        if before.as_ref() != Some(&problem) {
+            tracing::warn!(problem, "the roster may be outdated");
+        }
+        problems.insert(source, problem);
+    }
+}
+
+fn pause_after(failures: u32) -> Duration {
+    let backoff = |doublings| RETRY_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(CHECK_PAUSE);
+    failures.checked_sub(1).map_or(CHECK_PAUSE, backoff).mul_f64(rand::thread_rng().gen_range(JITTER))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn checks_of_the_roster_are_spread_and_back_off() {
+        for (failures, seconds) in [(0, 300..=900), (1, 7..=22), (3, 30..=90), (u32::MAX, 300..=900)] {
+            let pauses = BTreeSet::from_iter((0..100).map(|_| pause_after(failures).as_secs()));
+            assert!(pauses.len() > 1 && pauses.iter().all(|pause| seconds.contains(pause)), "{failures}: {pauses:?}");
+        }
+    }
+}
