@@ -18,10 +18,11 @@ use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, CeremonyOverdue, CertificateHash,
-    Checkpoint, Command, CredentialId, CrlSet, EncodedPoint, Enrolment, Epoch, EpochReceipt, EpochRetired, ImportAbort,
-    ImportConfirm, ImportFailure, ImportPacket, KeyImport, NodeId, NodeStarted, OrderCommand, OrderId, Policy,
-    RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart, RepairPartKind, RepairStart, SessionId,
-    Sha256, SharesFound, SharesLost, StoreId, SubjectFields, TerminalId, log_entry_version,
+    Checkpoint, Command, Conversion, CredentialId, CrlSet, EncodedPoint, Enrolment, Epoch, EpochReceipt, EpochRetired,
+    ImportAbort, ImportConfirm, ImportFailure, ImportPacket, KeyImport, KeyRules, NodeId, NodeStarted, OrderCommand,
+    OrderId, Policy, RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart, RepairPartKind,
+    RepairStart, RosterChain, SessionId, Sha256, SharesFound, SharesLost, StoreId, SubjectFields, TerminalId,
+    log_entry_version,
 };
 use warifu_testkit::{HOUR, coordinator_entry, node_entry_of};
 
@@ -104,6 +105,7 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     super::inbox::use_inbox(trial)?;
     revise(trial)?;
     let session = open(trial, doctor, &desk, &mut card)?;
+    make_strict(trial)?;
     Ok(Life { doctor, key, card: card.certificate, session, import, being_dealt })
 }
 
@@ -348,5 +350,20 @@ fn revise(trial: &mut Trial) -> anyhow::Result<()> {
     trial.order(OrderCommand::Retention(warifu_protocol::RetentionOrder::EraseLog { through: "2000-01".parse()? }))?;
     let store = StoreId::new([0xbb; StoreId::LEN]);
     trial.order(OrderCommand::ReplaceStore { node: node_entry_of(last, SECOND_KEYS + last.get()), store })?;
+    Ok(())
+}
+
+/// Converts the cluster, and then goes back to the legacy state, for which the kept inputs were written.
+fn make_strict(trial: &mut Trial) -> anyhow::Result<()> {
+    let legacy = trial.state.clone();
+    let chain = RosterChain::verify(&trial.genesis, legacy.roster_orders(0, usize::MAX)?, &[])?;
+    trial.order(OrderCommand::MakeStrict(Conversion {
+        chain: chain.hash(),
+        unconsented: chain.unconsented().to_vec(),
+        applicant_cas: Vec::new(),
+        administrators: Vec::new(),
+    }))?;
+    trial.order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL })?;
+    trial.state = legacy;
     Ok(())
 }

@@ -77,8 +77,9 @@ fn judged(bytes: &[u8]) -> Option<Result<Applied, Refusal>> {
     };
     if outcome.verdict.outcome.is_err() {
         let of_nothing = SessionClosing { session: SessionId::new([0; SessionId::LEN]), signature: Blob::default() };
-        let at = entry.map_or(UnixMillis(0), |entry| entry.at);
-        let refused = LogEntry::new(at, Command::SessionClosed(of_nothing)).encode().expect("a short entry");
+        let (at, version) = entry.map_or((UnixMillis(0), 1), |entry| (entry.at, entry.version));
+        let refused =
+            LogEntry::new(at, Command::SessionClosed(of_nothing)).in_version(version).encode().expect("a short entry");
         let left = apply(&mut Overlay::new(state), index, &refused).expect("the store does not fail").root;
         assert_eq!(outcome.root, left, "a refused entry changed something");
     }
