@@ -11,7 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{Registry as _, applied_consents};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::NodeStatus;
@@ -393,7 +393,10 @@ impl AdminService {
             AdminRequest::Roster => {
                 let state = self.state.clone();
                 let read = move || {
-                    anyhow::Ok(RosterFile { orders: state.view()?.roster_orders(0, usize::MAX)?, consents: Vec::new() })
+                    let view = state.view()?;
+                    // Released programs refuse a file with consents.
+                    let consents = if view.cluster()?.is_strict() { applied_consents(&view)? } else { Vec::new() };
+                    anyhow::Ok(RosterFile { orders: view.roster_orders(0, usize::MAX)?, consents })
                 };
                 look(move || read().map_or_else(refused, AdminReply::Roster)).await
             }

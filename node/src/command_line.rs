@@ -12,6 +12,7 @@ use warifu_protocol::{NodeId, Sha256, printable, probe};
 
 use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveRequest, RotationOutcome};
 use crate::cluster::replacement;
+use crate::cluster::store_pin::PinSource;
 use crate::config::NodeConfig;
 use crate::keys::NodeKeys;
 use crate::recovery::{BackupRequest, RecoverCommand};
@@ -65,6 +66,8 @@ enum NodeCommand {
         /// The cluster's signed genesis.toml. Required with --replace.
         #[arg(long, value_name = "FILE", requires = "replace")]
         genesis: Option<PathBuf>,
+        #[command(flatten)]
+        pin: PinSource,
     },
     /// Print the entry for the genesis again, from keys that `init` has generated.
     Entry {
@@ -238,7 +241,7 @@ enum AdminCommand {
         #[command(subcommand)]
         action: Option<inbox_command::InboxAction>,
     },
-    /// Print the roster file, for a coordinator that cannot start without it.
+    /// Print the roster file, for a coordinator or a new store that cannot start without it.
     Roster,
     /// Print the roster pin, for desks and new stores. They take one that t sites print alike.
     RosterPin,
@@ -289,11 +292,12 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
     match arguments.command {
-        Some(NodeCommand::Init { dir, id, address, replace, genesis }) => {
+        Some(NodeCommand::Init { dir, id, address, replace, genesis, pin }) => {
             let id = NodeId::new(id).context("a node id must be 1 to 15")?;
             let text = match (replace, genesis) {
                 (Some(data), Some(genesis)) => {
-                    toml::to_string(&replacement::prepare(&dir, &data, &genesis, id, &address)?)?
+                    let pin = pin.resolve(&start_files::read_genesis(&genesis)?, id)?;
+toml::to_string(&replacement::prepare(&dir, &data, &genesis, id, &address, pin)?)?
                 }
                 _ => toml::to_string(
                     &NodeKeys::init(&dir, id, &address)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{GenerationReads as _, Registry as _, StateStore};
 use warifu_core::{describe, officer_reserve, registry};
+use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::{
     AuditEntry, AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
 };
@@ -128,7 +129,7 @@ impl ConsentService {
         anyhow::ensure!(
             rule.holds,
             "there is no roster pin yet: {} of {} sites have reported `replacements_need_consent`; the sites' \
-             administrators must follow runbooks/consent-rule.md",
+             administrators must follow runbooks/legacy-cluster.md",
             rule.demanded_by.len(),
             cluster.threshold.0
         );
@@ -154,6 +155,7 @@ fn check<S: StateStore>(
     if body.not_after < now {
         return Err(Refusal::OrderExpired { not_after: body.not_after }.into());
     }
+    cluster.check_key_rules(&body.command)?;
     let class = body.command.class();
     let logged = registry::logged_consents(state, order)?;
     if !class.needs_consent() && (logged.is_none() || !order.consents.is_empty()) {
@@ -170,10 +172,50 @@ fn check<S: StateStore>(
     } else {
         registry::check_rsa_fits(state, &cluster.revised(body)?)??;
     }
+    if let Some(conversion) = body.command.conversion() {
+        let active = registry::log_version(state)?;
+        if active < STRICT_SINCE {
+            return Err(Refusal::LogVersionUnused { found: STRICT_SINCE, active }.into());
+        }
+        registry::check_conversion(state, conversion)??;
+    }
     if order.consents.iter().any(|consent| consent.node == identity.node())
         || logged.is_some_and(|logged| logged.sites.contains(&identity.node()))
     {
         return Err(ConsentError::GivenAlready);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{Conversion, StoreId};
+    use warifu_testkit::{World, identity, node, node_entry_of};
+
+    use super::*;
+
+    fn answer(world: &mut World, command: OrderCommand) -> String {
+        let order = warifu_testkit::unapproved(world.order_body(command));
+        let checked = check(&world.store, &identity(world.cluster(), 1), &order, world.now);
+        checked.map_or_else(|error| format!("{error:?}"), |()| "consents".to_owned())
+    }
+
+    #[test]
+    fn a_site_consents_only_to_a_conversion_that_states_its_own_chain() {
+        let mut world = World::founded();
+        world.must_order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 99), store: StoreId::new([9; 16]) });
+        let honest = world.conversion();
+        assert!(answer(&mut world, OrderCommand::MakeStrict(honest.clone())).contains("LogVersionUnused"));
+        world.upgrade();
+        for (conversion, words) in [
+            (Conversion { unconsented: Vec::new(), ..honest.clone() }, "misstates"),
+            (Conversion { chain: Sha256::new([1; 32]), ..honest.clone() }, "another roster chain"),
+            (honest, "consents"),
+        ] {
+            let answer = answer(&mut world, OrderCommand::MakeStrict(conversion));
+            assert!(answer.contains(words), "{answer}");
+        }
+        world.convert();
+        assert!(answer(&mut world, OrderCommand::Enrol { enrolments: Vec::new() }).contains("KeyRuleForbids"));
+    }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::sync::watch;
 use warifu_archive::{Archive, StoreInfo};
+use warifu_core::registry::Registry as _;
 use warifu_protocol::transport::{PeerClient, Role, Server};
 use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, Command, Genesis};
 
@@ -25,6 +26,7 @@ use crate::cluster::leader_changes::LeaderChanges;
 use crate::cluster::membership;
 use crate::cluster::roster_trust::FILE_REFUSED;
 use crate::cluster::stale_leader::{self, StaleEntries};
+use crate::cluster::store_pin;
 use crate::config::NodeConfig;
 use crate::consent::ConsentService;
 use crate::gate::Gate;
@@ -99,7 +101,7 @@ impl Node {
             crate::blocking::keep_priority();
         }
         let id = config.node.id;
-        let StartFiles { genesis, roster: trust, keys } = StartFiles::read(&config)?;
+        let StartFiles { genesis, roster: mut trust, keys } = StartFiles::read(&config)?;
         let file = trust.file.as_ref().map(|file| file.cluster().clone());
         let identity = keys.identity(id, genesis.cluster());
         crate::recovery::refuse_retired(&config, &identity.public_key())?;
@@ -127,18 +129,24 @@ impl Node {
             store: local.meta().store,
         };
         let gate = Arc::new(Gate::new(local.meta().boot));
-        let current = {
+        let (current, trust) = {
             let (state, own, addresses, gate) =
                 (state.clone(), own.clone(), config.peer_addresses(), Arc::clone(&gate));
-            let trust = Arc::clone(&trust);
-            let open = move || -> anyhow::Result<CurrentCluster> {
+            let settings = config.node.clone();
+            let open = move || {
                 let view = state.view().context("the state store")?;
+                let applied = view.cluster().context("the state store")?;
+                if trust.pin.is_none() && !applied.is_strict() && trust.is_new_store(&applied) {
+                    trust.pin = store_pin::from_journal(&settings, &trust.genesis);
+                }
                 trust.check_file(&view).context(FILE_REFUSED)?;
+                trust.warn_of_file(&applied);
+                let trust = Arc::new(trust);
                 let current =
                     CurrentCluster::open(&view, file, own, founder, addresses, gate).context("the state store")?;
-                Ok(current.checked_by(trust))
+                anyhow::Ok((Arc::new(current.checked_by(Arc::clone(&trust))), trust))
             };
-            Arc::new(crate::blocking::run(open).await.context("reading the roster")??)
+            crate::blocking::run(open).await.context("reading the roster")??
         };
         check_entry(&current.cluster(), id, &own.identity, own.tls_spki)?;
         crate::founding::leave_markers(&config, genesis.cluster());

@@ -106,6 +106,7 @@ impl Pages {
         }
         if let Ok(view) = self.state.view() {
             metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());
+            metrics.strict.set(view.cluster().is_ok_and(|applied| applied.is_strict()).into());
             let inbox = cluster.officers.iter().filter_map(|officer| inbox_used_percent(&view, &officer.id).ok());
             metrics.limit_used.with_label_values(&["inbox"]).set(whole(inbox.max().unwrap_or(0)));
             let counted = |pending: Result<usize, _>| whole(pending.unwrap_or(0));

@@ -163,6 +163,8 @@ pub struct NodeMetrics {
     pub cluster_threshold: IntGauge,
     /// 1 once replacing a store needs the consent of t sites.
     pub replacements_need_consent: IntGauge,
+    /// 1 if the applied state is a strict cluster's.
+    pub strict: IntGauge,
     /// Appends to the Raft log.
     pub raft_writes: RaftWrites,
     /// Time of a proposal that succeeded.
@@ -471,6 +473,7 @@ impl NodeMetrics {
                 "replacements_need_consent",
                 "1 once replacing a store needs the consent of t sites",
             ),
+            strict: gauge("strict", "1 in a strict cluster, 0 in a legacy cluster"),
             raft_writes: RaftWrites {
                 seconds: histogram("raft_write_seconds", "Time from an append to the Raft log until it is on disk"),
                 entries: counter("raft_written_entries_total", "Entries written to the Raft log"),

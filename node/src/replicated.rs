@@ -27,7 +27,7 @@ use warifu_core::site::{OwnStart, Watcher};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::Verdict;
-use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256};
+use warifu_protocol::{Refusal, Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256};
 
 use crate::budget::Budgets;
 use crate::clock;
@@ -49,9 +49,9 @@ use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
 
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
-/// Kinds of commands after which other nodes may belong to the cluster, or vote.
-const CHANGES_CLUSTER: [&str; 6] =
-    ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", "consent-demanded", NODE_STARTED];
+/// Kinds of commands that may change the cluster record, the voters or the log's version.
+const CHANGES_CLUSTER: [&str; 9] =
+    ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", "minority-threshold-set", "made-strict", "key-rules-set", "consent-demanded", NODE_STARTED];
 
 /// The progress of applying, for other parts of the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -233,7 +233,9 @@ impl NodeState {
             cluster_changes |= refusal.is_none() && CHANGES_CLUSTER.contains(&outcome.kind);
             let label = if refusal.is_some() { "refused" } else { "applied" };
             self.metrics.entries_applied.with_label_values(&[outcome.kind, label]).inc();
-            if let Some(refusal) = &refusal {
+            if outcome.kind == NODE_STARTED && refusal == Some(Refusal::OrderReplayed) {
+                tracing::info!(index = entry.index, "a node's start was logged twice; the repeat changes nothing");
+            } else if let Some(refusal) = &refusal {
                 tracing::info!(index = entry.index, kind = outcome.kind, code = refusal.code(), %refusal, "entry refused");
             } else {
                 tracing::debug!(index = entry.index, kind = outcome.kind, "entry applied");

@@ -13,6 +13,7 @@ use warifu_protocol::{
 };
 
 use crate::cluster::roster_trust::{FILE_REFUSED, RosterTrust};
+use crate::cluster::store_pin;
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::{FileKek, KekError, KekProvider as _};
 use crate::keys::NodeKeys;
@@ -21,7 +22,7 @@ use crate::{founding, vm_clone};
 /// The genesis, the roster file and the node's keys.
 pub(crate) struct StartFiles {
     pub(crate) genesis: Arc<Genesis>,
-    pub(crate) roster: Arc<RosterTrust>,
+    pub(crate) roster: RosterTrust,
     pub(crate) keys: NodeKeys,
 }
 
@@ -30,15 +31,17 @@ impl StartFiles {
         let genesis = Arc::new(read_genesis(&config.node.genesis)?);
         let keys = NodeKeys::load(&config.node.keys).context("the node's keys")?;
         let file = config.node.roster.as_deref().map(|path| read_roster(path, &genesis)).transpose()?;
-        let roster = Arc::new(RosterTrust { genesis: Arc::clone(&genesis), file, pin: config.node.roster_pin });
+        let roster = RosterTrust { genesis: Arc::clone(&genesis), file, pin: store_pin::read(&config.node)?,
+ identity: keys.identity(config.node.id, genesis.cluster()).public_key(), demands_consent: config.node.replacements_need_consent };
         Ok(Self { genesis, roster, keys })
     }
 
-    /// Returns a note if the roster file at `path` has a replacement whose consents are not beside it. Only the store
+    /// Returns a note if the legacy roster file at `path` has a replacement whose consents are not beside it. Only the store
     /// knows whether the node needs them.
     fn missing_consents(&self, path: &Path) -> Option<String> {
         let pin = self.roster.pin.unwrap_or_else(|| RosterChain::founded(&self.genesis).hash());
-        let Err(PinError::Unconsented { node, .. }) = self.roster.file.as_ref()?.check_pin(pin) else { return None };
+        let file = self.roster.file.as_ref().filter(|file| !file.cluster().is_strict())?;
+        let Err(PinError::Unconsented { node, .. }) = file.check_pin(pin) else { return None };
         let beside = ConsentsFile::beside(path);
         Some(format!(
             "the roster file replaces the store of node {node}, but {} {}; under the consent rule, a node that has not \
@@ -56,8 +59,7 @@ impl StartFiles {
             .file
             .as_ref()
             .map_or_else(|| ClusterRecord::founded(&self.genesis), |file| file.cluster().clone());
-        let identity = self.keys.identity(id, cluster.cluster).public_key();
-        check_entry(&cluster, id, &identity, self.keys.tls.spki_hash())
+        check_entry(&cluster, id, &self.roster.identity, self.keys.tls.spki_hash())
     }
 }
 
@@ -135,8 +137,8 @@ pub(crate) fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 }
 
 fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<RosterChain> {
-    let refused = || format!("the roster {} is refused", path.display());
-    let RosterFile { orders, .. } = RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
+    let refused = || format!("the roster {} is refused; export it again", path.display());
+    let RosterFile { orders, consents: inside } = RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
     let beside = ConsentsFile::beside(path);
     let ConsentsFile { consents } = if beside.exists() {
         serde_json::from_str(&read_bounded(&beside, "consents file")?)
@@ -144,7 +146,7 @@ fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<RosterChain> {
     } else {
         ConsentsFile::default()
     };
-    RosterChain::verify(genesis, orders, &consents).with_context(refused)
+    RosterChain::verify(genesis, orders, &[inside, consents].concat()).with_context(refused)
 }
 
 fn read_bounded(path: &Path, what: &str) -> anyhow::Result<String> {

@@ -65,6 +65,13 @@ pub fn shortages_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<S
         shortages(&cluster.policy, officers)
     } else if let OrderCommand::UpdatePolicy { policy } = command {
         shortages(&cluster.effective_policy(policy), &cluster.officers)
+    } else if let Some(conversion) = command.conversion() {
+        let mut officers = cluster.officers.clone();
+        officers.retain(|officer| !conversion.administrators.contains(&officer.id));
+        let mut found = shortages(&cluster.policy.clone().with_strict_defaults(), &officers);
+        // The conversion takes the administrators' classes away.
+        found.retain(|shortage| shortage.role != OfficerRole::Administrator);
+        found
     } else {
         Vec::new()
     }

@@ -11,7 +11,7 @@ use warifu_core::registry::{self, MembershipPlans, ProgramOutdated, Registry as 
 use warifu_protocol::transport::{PeerEntry, PeerId, PeerRoster};
 use warifu_protocol::{ClusterRecord, NodeEntry, NodeId, SpkiHash, StoreId, log_entry_version};
 
-use super::roster_trust::{FILE_REFUSED, RosterTrust};
+use super::roster_trust::{FILE_REFUSED, RosterTrust, TrustError};
 use crate::gate::Gate;
 
 /// This node's own keys and store, to be found again in the roster.
@@ -129,6 +129,9 @@ impl CurrentCluster {
             self.gate.outdate(outdated);
         }
         let file_stands_in = applied.revision() < self.cluster().revision() && !self.drops_file(state, &applied);
+        if !file_stands_in && applied != *self.cluster() && self.refuses_applied(state)? {
+            return Ok(());
+        }
         {
             let mut known = self.known.write();
             (known.plans, known.store, known.log_version) = (plans, store, log_version);
@@ -140,6 +143,20 @@ impl CurrentCluster {
         }
         self.judge_self();
         Ok(())
+    }
+
+    /// Raises an alarm if the log has led to a roster that this node's pin rules out.
+    fn refuses_applied<S: StateStore>(&self, state: &S) -> Result<bool, StateStoreError> {
+        match self.trust.as_ref().map_or(Ok(()), |trust| trust.check_applied(state)) {
+            Ok(()) => Ok(false),
+            Err(TrustError::State(error)) => Err(error),
+            Err(error) => {
+                let text = format!("the log contradicts this node's roster file: {error}");
+                tracing::error!(text, "ALARM: this node has stopped signing");
+                self.gate.raise_alarm(text);
+                Ok(true)
+            }
+        }
     }
 
     /// A new store keeps its file until its admission is applied, since it would otherwise take itself for replaced.

@@ -9,5 +9,6 @@ pub mod peer_watch;
 pub mod replacement;
 pub(crate) mod roster_trust;
 pub mod stale_leader;
+pub(crate) mod store_pin;
 
 pub use current::{CurrentCluster, OwnKeys};

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
-use warifu_protocol::{NodeEntry, NodeId, StoreId};
+use warifu_protocol::{NodeEntry, NodeId, Sha256, StoreId};
 
 use crate::keys::NodeKeys;
 use crate::local::LocalStore;
@@ -22,11 +22,11 @@ pub struct Replacement {
 }
 
 /// Makes keys in `keys` and an empty store in `data`, both of which must not be there yet. The node starts on them
-/// without being founded, once the order is applied.
+/// without being founded, once the order is applied. The store keeps the roster pin.
 ///
 /// # Errors
 /// When something is there already, or cannot be made.
-pub fn prepare(keys: &Path, data: &Path, genesis: &Path, id: NodeId, address: &str) -> anyhow::Result<Replacement> {
+pub fn prepare(keys: &Path, data: &Path, genesis: &Path, id: NodeId, address: &str, pin: Option<Sha256>) -> anyhow::Result<Replacement> {
     let genesis = read_genesis(genesis)?;
     let path = data.join("local.redb");
     anyhow::ensure!(
@@ -36,6 +36,7 @@ pub fn prepare(keys: &Path, data: &Path, genesis: &Path, id: NodeId, address: &s
     );
     let node = NodeKeys::init(keys, id, address).context("cannot generate the keys")?;
     std::fs::create_dir_all(data).with_context(|| format!("cannot create {}", data.display()))?;
+    super::store_pin::write(data, pin)?;
     let database = Database::open(&path, DatabaseOptions::default()).context("the local store")?;
     let local = LocalStore::open_locked(database, id, genesis.cluster()).context("the local store")?;
     Ok(Replacement { store: local.meta().store, node })

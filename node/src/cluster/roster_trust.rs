@@ -1,19 +1,27 @@
 //! The roster chains that a node believes before it has applied them: its roster file's, and a snapshot's.
 //!
-//! Officers alone can sign a chain that replaces stores. A new store therefore takes a pin from its settings. Once its
-//! state has reached that pin, or has the rule that replacements need consent, the applied chain is the pin.
+//! Officers alone can sign a chain that replaces stores, so a chain needs the sites' consents after the node's pin.
+//! The pin is the [one that the store was given](super::store_pin), until the state has reached it, and else the
+//! applied chain, which is the genesis in an empty store. Only a node that sees no sign of the consent rule has none.
 
 use std::sync::Arc;
 
-use warifu_core::registry::{Registry as _, StateStore, StateStoreError, consent_rule};
-use warifu_protocol::{Consent, Genesis, NodeSigned, Order, PinError, RosterChain, RosterChainError, Sha256};
+use warifu_core::registry::{Registry as _, StateStore, StateStoreError, applied_consents, consent_rule};
+use warifu_protocol::{
+    ClusterRecord, Consent, Genesis, NodeSigned, Order, PinError, PublicKey, RosterChain, RosterChainError, Sha256,
+    chain_hash,
+};
 
 /// What the node's settings say about the roster.
 pub(crate) struct RosterTrust {
     pub(crate) genesis: Arc<Genesis>,
-    /// The chain of the roster file, with the consents beside it.
+    /// The chain of the roster file, with its consents.
     pub(crate) file: Option<RosterChain>,
     pub(crate) pin: Option<Sha256>,
+    /// The node's identity key.
+    pub(crate) identity: PublicKey,
+    /// The setting `replacements_need_consent`.
+    pub(crate) demands_consent: bool,
 }
 
 /// A chain is not believed.
@@ -28,21 +36,41 @@ pub(crate) enum TrustError {
 }
 
 /// What the administrator does about a roster file that is not believed.
-pub(crate) const FILE_REFUSED: &str = "the roster file is refused; export it again with `warifu roster export`, install \
-    its `.consents.json` file beside it, and compare `roster_pin` with what t sites print";
+pub(crate) const FILE_REFUSED: &str = "the roster file is refused; install all that `warifu roster export` writes now, \
+    and set `roster_pin` to what t sites print with `admin roster-pin`; if they have no pin yet, start a new store \
+    without `replacements_need_consent`";
 
 impl RosterTrust {
-    /// Checks the roster file against the configured pin alone, as for an empty store.
-    pub(crate) fn check_without_state(&self) -> Result<(), PinError> {
-        let founded = RosterChain::founded(&self.genesis);
-        self.pin.map_or(Ok(()), |pin| self.file.as_ref().unwrap_or(&founded).check_pin(pin))
+    /// Returns true if the order that admits this store is still to be applied.
+    pub(crate) fn is_new_store(&self, applied: &ClusterRecord) -> bool {
+        applied.nodes.iter().all(|node| node.identity != self.identity)
     }
 
-    /// Checks the roster file, unless the state has come as far.
+    /// Checks the roster file as for an empty store.
+    pub(crate) fn check_without_state(&self) -> Result<(), PinError> {
+        let founded = RosterChain::founded(&self.genesis);
+        self.pin_for(&founded, false).map_or(Ok(()), |pin| self.file.as_ref().unwrap_or(&founded).check_pin(pin))
+    }
+
+    /// Checks the roster file, or the state if that has come as far.
     pub(crate) fn check_file(&self, state: &impl StateStore) -> Result<(), TrustError> {
-        let Some((applied, pin)) = self.pinned(state)? else { return Ok(()) };
-        let newer = self.file.as_ref().filter(|file| file.orders().len() > applied.orders().len());
-        Ok(newer.unwrap_or(&applied).check_pin(pin)?)
+        let revision = state.cluster()?.revision();
+        let Some(file) = self.file.as_ref().filter(|file| file.cluster().revision() > revision) else {
+            return self.check_applied(state);
+        };
+        let pin = self.pin_for(&self.applied(state)?, consent_rule(state)?.holds);
+        Ok(pin.map_or(Ok(()), |pin| file.check_pin(pin))?)
+    }
+
+    /// Checks a state that takes the roster file's place. Under a legacy genesis, a leader could feed an empty store a
+    /// log that never reaches the pin, or leaves the conversion out.
+    pub(crate) fn check_applied(&self, state: &impl StateStore) -> Result<(), TrustError> {
+        for pin in self.pin.into_iter().chain(self.conversion()) {
+            if !self.applied(state)?.goes_through(pin) {
+                return Err(PinError::NotReached { pin }.into());
+            }
+        }
+        Ok(())
     }
 
     /// Checks the orders that a snapshot has beyond the applied ones. A beginning of the roster file passes, because a
@@ -53,29 +81,56 @@ impl RosterTrust {
         orders: &[Order],
         consents: &[NodeSigned<Consent>],
     ) -> Result<(), TrustError> {
-        let Some((applied, pin)) = self.pinned(state)? else { return Ok(()) };
-        let chain = RosterChain::verify(&self.genesis, [applied.orders(), orders].concat(), consents)?;
+        let applied = self.applied(state)?;
+        let consents = [applied.consents(), consents].concat();
+        let chain = RosterChain::verify(&self.genesis, [applied.orders(), orders].concat(), &consents)?;
+        let Some(pin) = self.pin_for(&applied, consent_rule(state)?.holds) else {
+            warn_of_unconsented("a snapshot", &chain, applied.cluster());
+            return Ok(());
+        };
         if self.file.as_ref().is_some_and(|file| file.goes_through(chain.hash()) && file.check_pin(pin).is_ok()) {
             return Ok(());
         }
         Ok(chain.check_pin(pin)?)
     }
 
-    /// Returns the applied chain and the pin that counts, if there is one.
-    fn pinned(&self, state: &impl StateStore) -> Result<Option<(RosterChain, Sha256)>, TrustError> {
-        if self.pin.is_none() && !consent_rule(state)?.holds {
-            return Ok(None);
+    /// Logs the replacements that an accepted roster file brings on the officers' word alone.
+    pub(crate) fn warn_of_file(&self, applied: &ClusterRecord) {
+        if let (Some(file), None) = (&self.file, self.pin) {
+            warn_of_unconsented("the roster file", file, applied);
         }
-        let applied = RosterChain::verify(&self.genesis, state.roster_orders(0, usize::MAX)?, &[])?;
-        let pin = self.pin.filter(|pin| !applied.goes_through(*pin)).unwrap_or_else(|| applied.hash());
-        Ok(Some((applied, pin)))
+    }
+
+    fn applied(&self, state: &impl StateStore) -> Result<RosterChain, TrustError> {
+        Ok(RosterChain::verify(&self.genesis, state.roster_orders(0, usize::MAX)?, &applied_consents(state)?)?)
+    }
+
+    /// Returns the hash of the roster file's chain up to its conversion, if it has one.
+    fn conversion(&self) -> Option<Sha256> {
+        let orders = self.file.as_ref()?.orders();
+        let place = orders.iter().position(|order| order.body.command.conversion().is_some())?;
+        Some(chain_hash(self.genesis.cluster(), &orders[..=place]))
+    }
+
+    /// Returns the pin that counts, if there is one.
+    fn pin_for(&self, applied: &RosterChain, rule_holds: bool) -> Option<Sha256> {
+        // An admitted store must follow the replacements that its cluster applies before t sites have the setting.
+        let is_demanded = self.demands_consent && self.is_new_store(applied.cluster());
+        let is_pinned = self.pin.is_some() || rule_holds || is_demanded || self.conversion().is_some();
+        is_pinned.then(|| self.pin.filter(|pin| !applied.goes_through(*pin)).unwrap_or_else(|| applied.hash()))
+    }
+}
+
+fn warn_of_unconsented(source: &str, chain: &RosterChain, applied: &ClusterRecord) {
+    for replacement in chain.unconsented().iter().filter(|one| one.revision > applied.revision()) {
+        tracing::warn!(source, "{}; see runbooks/legacy-cluster.md", replacement.describe().en);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{BootId, Command, ConsentDemand, OrderCommand, StoreId};
-    use warifu_testkit::{World, identity, node, node_entry_of};
+    use warifu_protocol::{BootId, Command, ConsentDemand, KeyRules, OrderCommand, StoreId};
+    use warifu_testkit::{World, founded_store, identity, node, node_entry_of};
 
     use super::*;
     use crate::cluster::{CurrentCluster, OwnKeys};
@@ -88,9 +143,27 @@ mod tests {
         let order =
             world.order(OrderCommand::ReplaceStore { node: node_entry_of(node(3), 99), store: StoreId::new([9; 16]) });
         let file = RosterChain::verify(&world.genesis, vec![order], &[]).expect("a chain");
-        let trust =
-            RosterTrust { genesis: Arc::new(Genesis::clone(&world.genesis)), file: Some(file.clone()), pin: None };
+        let trust = trust_of(&world, &file, 1);
         (world, file, Arc::new(trust))
+    }
+
+    /// Returns the settings of a site that has this roster file and nothing else.
+    fn trust_of(world: &World, file: &RosterChain, site: u8) -> RosterTrust {
+        RosterTrust {
+            genesis: Arc::new(world.genesis.clone()),
+            file: Some(file.clone()),
+            pin: None,
+            identity: file.cluster().node(node(site)).expect("a node").identity,
+            demands_consent: false,
+        }
+    }
+
+    fn replacement(world: &mut World) -> Order {
+        world.order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 98), store: StoreId::new([8; 16]) })
+    }
+
+    fn consents_to(order: &Order) -> [NodeSigned<Consent>; 3] {
+        [1, 2, 3].map(|site| identity(order.body.cluster, site).sign(Consent { order: order.body.digest() }))
     }
 
     fn begin_rule(world: &mut World) {
@@ -130,5 +203,82 @@ mod tests {
         let consents = [1, 2, 4].map(|site| identity(world.cluster(), site).sign(Consent { order }));
         assert!(matches!(trust.check_snapshot(&world.store, file.orders(), &consents[..2]), Err(TrustError::Pin(_))));
         assert!(trust.check_snapshot(&world.store, file.orders(), &consents).is_ok());
+    }
+
+    #[test]
+    fn the_setting_alone_pins_a_new_store_to_the_genesis() {
+        let (world, file, _) = unconsented();
+        for (site, demands_consent, pin, is_believed) in
+            [(3, true, None, false), (3, true, Some(file.hash()), true), (3, false, None, true), (1, true, None, true)]
+        {
+            let trust = RosterTrust { demands_consent, pin, ..trust_of(&world, &file, site) };
+            let verdicts = [
+                trust.check_without_state().is_ok(),
+                trust.check_file(&world.store).is_ok(),
+                trust.check_snapshot(&world.store, file.orders(), &[]).is_ok(),
+            ];
+            assert_eq!(verdicts, [is_believed; 3], "site {site}, {demands_consent}, {pin:?}");
+        }
+    }
+
+    #[test]
+    fn an_empty_store_without_a_pin_demands_a_strict_snapshots_consents() {
+        let mut converted = World::founded();
+        converted.convert();
+        for mut world in [World::strict(KeyRules::default()), converted] {
+            let trust = trust_of(&world, &RosterChain::founded(&world.genesis), 1);
+            let order = replacement(&mut world);
+            let consents = consents_to(&order);
+            for consent in &consents {
+                world.must(Command::ReplacementConsented(consent.clone()));
+            }
+            world.must(Command::Order(order));
+            let empty = founded_store(&world.genesis);
+            let check = |consents| trust.check_snapshot(&empty, world.roster_chain().orders(), consents);
+            assert!(matches!(check(&consents[..2]), Err(TrustError::Chain(_))));
+            check(&consents).expect("t consents");
+            trust.check_snapshot(&world.store, &[], &[]).expect("the state has the consents that it applied");
+        }
+    }
+
+    #[test]
+    fn a_converted_roster_with_an_unconsented_past_needs_a_pin() {
+        let mut world = World::founded();
+        let order = replacement(&mut world);
+        world.must(Command::Order(order));
+        world.convert();
+        let file = world.roster_chain();
+        let trust = trust_of(&world, &file, 5);
+        let empty = founded_store(&world.genesis);
+        assert!(matches!(trust.check_file(&empty), Err(TrustError::Pin(PinError::Unconsented { .. }))));
+        trust.check_file(&world.store).expect("its own state is its pin");
+        RosterTrust { pin: Some(file.hash()), ..trust }.check_file(&empty).expect("the sites' pin");
+    }
+
+    #[test]
+    fn a_log_that_passes_by_the_pin_or_the_conversion_never_becomes_the_roster() {
+        for converts in [false, true] {
+            let (mut world, forged, _) = unconsented();
+            let honest = world.order(if converts {
+                OrderCommand::MakeStrict(world.conversion())
+            } else {
+                OrderCommand::SetMinorityThreshold { allowed: true }
+            });
+            let file = RosterChain::verify(&world.genesis, vec![honest], &[]).expect("a chain");
+            let trust = Arc::new(RosterTrust { pin: (!converts).then(|| file.hash()), ..trust_of(&world, &file, 1) });
+            let entry = &file.cluster().nodes[0];
+            let store = StoreId::new([9; 16]);
+            let own = OwnKeys { node: entry.id, tls_spki: entry.tls_spki, identity: entry.identity, store };
+            let gate = Arc::new(Gate::new(BootId::new([1; 16])));
+            let known = Some(file.cluster().clone());
+            let current = CurrentCluster::open(&world.store, known, own, false, [].into(), Arc::clone(&gate));
+            let current = current.expect("a state").checked_by(Arc::clone(&trust));
+
+            world.must(Command::Order(forged.orders()[0].clone()));
+            current.refresh(&world.store).expect("a state");
+            assert_eq!(*current.cluster(), *file.cluster());
+            assert!(gate.alarm().is_some());
+            assert!(trust.check_file(&world.store).is_err(), "a restart changes nothing");
+        }
     }
 }

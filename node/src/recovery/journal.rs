@@ -15,7 +15,7 @@ use warifu_core::recovery::{CrlNumbers, JournalEntry, JournalLine, Journals, Res
 use warifu_core::registry::{self, Registry as _};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
-use warifu_protocol::{NodeId, UnixMillis};
+use warifu_protocol::{Genesis, NodeId, RosterChain, UnixMillis};
 
 use crate::local::{Mark, Waiting};
 use crate::replicated::Progress;
@@ -240,6 +240,14 @@ pub(super) fn read(directory: &Path, node: NodeId, since: UnixMillis) -> anyhow:
         outcome.with_context(|| format!("cannot read {}", path.display()))?;
     }
     Ok(journals)
+}
+
+/// Returns the roster chain that a site's stores have applied, if every later replacement needs consent.
+pub(crate) fn journalled_chain(directory: &Path, node: NodeId, genesis: &Genesis) -> anyhow::Result<Option<RosterChain>> {
+    let journal = read(directory, node, UnixMillis(u64::MAX))?.into_extract();
+    let chain = RosterChain::verify(genesis, journal.roster, &journal.consents)
+        .with_context(|| format!("the journal in {} does not fit this genesis", directory.display()))?;
+    Ok((journal.has_consent_rule || chain.cluster().is_strict()).then_some(chain))
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ mod site;
 pub(crate) use command::RecoverCommand;
 pub(crate) use fence::refuse_retired;
 pub use journal::Journal;
+pub(crate) use journal::journalled_chain;
 pub(crate) use point_files::PointFiles;
 pub(crate) use points::PointSlot;
 pub use points::{BackupRequest, BackupService, BackupStatus, PreparedPoint};

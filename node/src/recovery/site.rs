@@ -9,8 +9,8 @@ use anyhow::{Context as _, ensure};
 use warifu_archive::atomic_file::sync_parent;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, PointSummary, store_of};
-use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
-use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, UnixMillis, verify_roster_chain};
+use warifu_core::registry::{Registry as _, applied_consents, consent_rule};
+use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, RosterChain, UnixMillis};
 
 use super::fence::Fence;
 use super::point_files::count_matching;
@@ -92,8 +92,8 @@ impl Site {
         points.iter_mut().for_each(|one| {
             one.is_journalled &= !journal.roster.iter().skip(one.point.revision as usize).any(was_lost)
         });
-        let roster = verify_roster_chain(&self.genesis, &journal.roster).context("the journal's roster")?;
-        let entry = roster.node(node).with_context(|| format!("the journal's roster has no node {node}"))?;
+        let roster = RosterChain::verify(&self.genesis, journal.roster.clone(), &journal.consents).context("the journal's roster")?;
+        let entry = roster.cluster().node(node).with_context(|| format!("the journal's roster has no node {node}"))?;
         let (identity, address) = (self.saved_identity(entry)?, address.unwrap_or(&entry.address));
         let successor = (!is_drill).then(|| self.new_keys(entry)).transpose()?.map(|keys| keys.entry(node, address));
         Ok(identity.sign(Offer { cluster, made_at: clock::now(), successor, points, journal }))
@@ -176,7 +176,7 @@ impl Site {
         ensure!(point.index == files.index, "its file has the registry of point {}", point.index);
         let roster = Extract {
             roster: view.roster_orders(0, usize::MAX)?,
-            consents: roster_consents(&view, 0, usize::MAX)?.into_iter().flat_map(|(_, consents)| consents).collect(),
+            consents: applied_consents(&view)?,
             has_consent_rule: consent_rule(&view)?.holds,
             ..Extract::default()
         };

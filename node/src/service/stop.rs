@@ -134,6 +134,13 @@ impl StopService {
             // A node whose clock is wrong refuses the entries of every leader, so another one would not help.
             let takes_entries = !is_behind && !self.orders.peer_watch.is_clock_wrong();
             let due = self.context.holds.due(now, status.leader.is_some() && !status.is_leader && takes_entries);
+            for (object, kind) in due.stranded {
+                tracing::error!(
+                    %object,
+                    %kind,
+                    "a stop cannot be logged, because its approvals no longer suffice; this node enforces it, and the officers must order it again"
+                );
+            }
             for stop in due.propose {
                 let orders = Arc::clone(&self.orders);
                 tokio::spawn(async move { orders.propose(stop.into_command()).await });

@@ -48,6 +48,7 @@ mod samples;
 mod seed;
 mod signer;
 mod softhsm;
+mod strict;
 mod waiting;
 mod world;
 

@@ -174,7 +174,7 @@ async fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow:
     let config = cluster.config_mut(node);
     (config.node.keys, config.node.data) = (directory.join("keys"), directory.join("data"));
     let (files, address) = (config.node.clone(), config.listen.quic.to_string());
-    let new = tokio::task::spawn_blocking(move || prepare(&files.keys, &files.data, &files.genesis, node, &address))
+    let new = tokio::task::spawn_blocking(move || prepare(&files.keys, &files.data, &files.genesis, node, &address, None))
         .await??;
     Ok(cluster.order_at(0xa0 + site, version, OrderCommand::ReplaceStore { node: new.node, store: new.store }, 2))
 }

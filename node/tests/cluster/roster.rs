@@ -101,7 +101,7 @@ pub(crate) async fn replace(
     let keys = cluster.directory.path().join(format!("new-keys-{version}"));
     let (new_keys, node) = (keys.clone(), old.node.clone());
     let prepare =
-        move || warifu_node::cluster::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address);
+        move || warifu_node::cluster::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address, None);
     let replacement = tokio::task::spawn_blocking(prepare).await??;
     let filled = old.clone();
     tokio::task::spawn_blocking(move || fill(&filled)).await??;

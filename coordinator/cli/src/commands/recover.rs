@@ -146,13 +146,11 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             }
             let plan = Plan::of(&genesis, file.plan.clone())?;
             let chain = plan.signed_chain(&genesis, &file)?;
-            let (orders, consents) = (chain.orders().to_vec(), chain.consents().to_vec());
-            files::replace(
-                &ConsentsFile::beside(&roster_out),
-                &files::json_bytes(&ConsentsFile { consents }),
-                MODE_PUBLIC,
-            )?;
-            files::replace(&roster_out, &files::json_bytes(&RosterFile { orders, consents: Vec::new() }), MODE_PUBLIC)?;
+            if !chain.cluster().is_strict() {
+                let consents = ConsentsFile { consents: chain.consents().to_vec() };
+                files::replace(&ConsentsFile::beside(&roster_out), &files::json_bytes(&consents), MODE_PUBLIC)?;
+            }
+            files::replace(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
             files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
             console.print(format!(
                 "next: each named site runs `warifu-node recover apply`, and each coordinator gets {}",

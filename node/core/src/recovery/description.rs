@@ -58,13 +58,17 @@ impl Plan {
         };
         let changes = self.chain.orders().iter().skip(self.point.revision as usize);
         section("These later changes of the cluster hold", changes.flat_map(|order| order.body.describe()).collect());
+        section(
+            "The roster has these earlier replacements; make sure that each store is its site's",
+            self.chain.unconsented().iter().map(|one| one.describe().en).collect(),
+        );
         let describe = |one: &Restriction| match one.order.body.describe().swap_remove(0) {
             signed if signed == one.summary => signed,
             signed => format!("{signed} ({})", one.summary),
         };
         section("These later restrictions hold", self.restrictions.certain.iter().map(describe).collect());
         section(
-            "Too few journals have these outdated orders, so they ONLY SUSPEND; repeat those that are meant",
+            "These outdated orders have too few journals or approvals, so they ONLY SUSPEND; repeat those that are meant",
             self.restrictions.doubtful.iter().map(describe).collect(),
         );
         section(
@@ -84,7 +88,9 @@ impl Plan {
             lines
                 .push("GAPS IN THE JOURNALS ARE ACCEPTED: what was revoked after the point may sign again.".to_owned());
         }
-        if let Some(offer) = self.body.offers.iter().find(|offer| offer.body.journal.has_consent_rule) {
+        if cluster.is_strict() {
+            lines.push("The cluster stays strict.".to_owned());
+        } else if let Some(offer) = self.body.offers.iter().find(|offer| offer.body.journal.has_consent_rule) {
             lines.push(format!("Replacing a store needs the consent of sites, as site {} reports.", offer.node));
         }
         lines.push("All sessions and all orders in the inbox end.".to_owned());

@@ -176,7 +176,11 @@ impl Journals {
                 JournalEntry::Covers { point, line } => covered.extend((gap <= line).then_some(point)),
                 JournalEntry::Restriction(new) => {
                     let (stop, index) = (StopCommand::Order(new.order.clone()).id(), new.index);
-                    let known = self.restrictions.entry(stop).or_insert(new);
+                    let known = self.restrictions.entry(stop).or_insert_with(|| new.clone());
+                    // The applied copy may have approvals that the held one lacked.
+                    if index.is_some() {
+                        known.order = new.order;
+                    }
                     known.index = index.or(known.index);
                 }
                 JournalEntry::HoldEnded { stop, applied } => {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{ClusterRecord, NodeId, Order, OrderCommand, OrderId, RecoveryFate};
+use warifu_protocol::{ClusterRecord, NodeId, Order, OrderCommand, OrderId, RecoveryFate, Refusal};
 
 use super::{PlanBody, PointSummary, RecoveryError, Restriction};
 
@@ -11,7 +11,8 @@ use super::{PlanBody, PointSummary, RecoveryError, Restriction};
 pub struct Restrictions {
     /// In the sequence of the log.
     pub certain: Vec<Restriction>,
-    /// Irreversible orders that no log would take any more, and that only liars may have offered. They only suspend.
+    /// Irreversible orders that no log would take any more, and that only liars may have offered or that a
+    /// conversion has overtaken. They only suspend.
     pub doubtful: Vec<Restriction>,
     /// Orders whose approvals are invalid.
     pub ignored: BTreeSet<OrderId>,
@@ -28,15 +29,20 @@ impl Restrictions {
                 && rosters.iter().rev().any(|roster| approves(roster, order))
         };
         let (mut all, mut offered) = (Self::default(), BTreeMap::<_, BTreeMap<NodeId, &Restriction>>::new());
+        let mut overtaken = BTreeMap::new();
         for offer in &body.offers {
             for one in offer.body.journal.restrictions.iter().filter(|one| one.is_later_than(point)) {
                 if is_valid(&one.order) {
                     offered.entry(one.order.body.digest()).or_default().insert(offer.node, one);
+                } else if rosters.iter().any(|roster| one.is_overtaken_in(roster)) {
+                    overtaken.insert(one.order.body.digest(), one);
                 } else {
                     all.ignored.insert(one.order.body.id);
                 }
             }
         }
+        overtaken.retain(|digest, _| !offered.contains_key(digest));
+        all.doubtful.extend(overtaken.into_values().cloned());
         for order in &body.added {
             let added = Restriction { order: order.clone(), index: None, summary: "added by the officers".to_owned() };
             if !is_valid(order) || !added.is_later_than(point) {
@@ -65,6 +71,19 @@ impl Restrictions {
 }
 
 impl Restriction {
+    /// Returns true for a held revocation that lacks only the approval which the conversion added.
+    fn is_overtaken_in(&self, roster: &ClusterRecord) -> bool {
+        let body = &self.order.body;
+        self.index.is_none()
+            && roster.is_converted()
+            && body.cluster == roster.cluster
+            && matches!(body.command, OrderCommand::Revoke { .. })
+            && matches!(
+                roster.check_approvals(&self.order, body.command.class()),
+                Err(Refusal::ApprovalsMissing { present: 1.., .. })
+            )
+    }
+
     /// Only a stop that a site still held outlasts its expiry.
     fn is_later_than(&self, point: &PointSummary) -> bool {
         let is_unexpired = self.order.body.not_after >= point.at;

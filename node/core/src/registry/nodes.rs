@@ -41,6 +41,10 @@ pub(super) fn started<S: StateStore>(
             share_report_seq: context.index,
         },
         Some(record) if record.store != body.store => return Err(Refusal::NodeStoreChanged { node }.into()),
+        // A node proposes its start until it has applied it. Released auditors could not read a refusal of its own.
+        Some(record) if record.has_started() && (record.boot, record.incarnation) == (body.boot, body.incarnation) => {
+            return Err(Refusal::OrderReplayed.into());
+        }
         Some(record) if record.has_started() && !body.earlier.contains(&record.boot) => {
             return Err(Refusal::NodeRolledBack { node }.into());
         }

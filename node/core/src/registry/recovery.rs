@@ -8,15 +8,16 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_pki::{Crl, CrlNumber};
+use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::{CredentialState, CrlPlace};
 use warifu_protocol::{
     Command, CredentialId, Epoch, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, UnixMillis, chain_hash,
 };
 
-use super::ceremony::{ed25519, refreshes_due, rsa};
+use super::ceremony::{ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::{
-    CeremonyKind, CeremonyStep, Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans,
+    Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans,
     Overlay, Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings,
     credentials, decode, encode, history, key, log_version, nodes, orders, plan, roster, state_root, table,
 };
@@ -67,11 +68,13 @@ pub fn recover<S: StateStore>(
     if state_root::root(store)? != plan.point.root || !chain.goes_through(applied) {
         return Err(StateStoreError { reason: "it is not the registry of the plan's backup point".to_owned() });
     }
-    let (now, version) = (plan.body.at.max(store.time()?), log_version(store)?);
+    let now = plan.body.at.max(store.time()?);
+    // The point may be older than the conversion.
+    let version = log_version(store)?.max(if cluster.is_strict() { STRICT_SINCE } else { 0 });
     let context = Context { index: plan.index(), now, version, cluster, verified: None };
     let mut steps = Steps { store, write };
     steps.run(|state| {
-        end_ceremonies(state)?;
+        ending::end_open(state, |_| true)?;
         rsa::generation::cluster_revised(state, &Context { cluster: &before, ..context }, cluster)
     })?;
     for table in DROPPED {
@@ -146,20 +149,6 @@ pub(super) fn had_newer_crl<S: StateStore>(state: &S, place: CrlPlace, crl: &Crl
 
 fn lost_crl_key((issuer, series): CrlPlace) -> Vec<u8> {
     key(table::TOMBSTONE, &[&[table::CRL], issuer.as_ref(), series.as_ref()])
-}
-
-fn end_ceremonies<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), ApplyAbort> {
-    for (id, mut record) in state.open_ceremonies(usize::MAX)? {
-        if record.kind == CeremonyKind::Generate {
-            record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))?;
-        }
-        record.step = CeremonyStep::Failed;
-        ed25519::generation::finish(state, id, &record)?;
-    }
-    for (id, record) in state.open_imports(usize::MAX)? {
-        ed25519::dealing::fail(state, id, record)?;
-    }
-    state.open_dealings(usize::MAX)?.into_iter().try_for_each(|(id, record)| rsa::dealing::give_up(state, id, record))
 }
 
 fn admit_stores<S: StateStore>(

@@ -88,6 +88,14 @@ pub fn roster_consents<S: StateStore>(
     state.scan(&from, &[table::ROSTER_CONSENTS + 1], limit)?.iter().map(|(_, value)| decode(value)).collect()
 }
 
+/// Returns the consents of all applied replacements.
+///
+/// # Errors
+/// When the store fails.
+pub fn applied_consents<S: StateStore>(state: &S) -> Result<Consents, StateStoreError> {
+    Ok(roster_consents(state, 0, usize::MAX)?.into_iter().flat_map(|(_, consents)| consents).collect())
+}
+
 /// Records a site's demand. One that changes nothing is refused as a replay, which keeps it out of the log.
 pub(super) fn demand<S: StateStore>(
     state: &mut Overlay<'_, S>,

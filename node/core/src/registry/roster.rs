@@ -10,7 +10,7 @@ use warifu_protocol::{
     AnchorEntry, BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
 };
 
-use super::ceremony::{ed25519, refreshes_due, rsa};
+use super::ceremony::{ed25519, ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
@@ -68,6 +68,10 @@ pub(super) fn revise<S: StateStore>(
             refreshes_due::store_replaced(state, context, node.id);
         }
         _ => {}
+    }
+    if revised.key_rules() != context.cluster.key_rules() {
+        let is_forbidden = |opening: Order| revised.check_key_rules(&opening.body.command).is_err();
+        ending::end_open(state, |opening| opening.is_some_and(is_forbidden))?;
     }
     rsa::generation::cluster_revised(state, context, &revised)?;
     state.put(key(table::ROSTER_ORDER, &[&revised.revision().to_be_bytes()]), encode(order));

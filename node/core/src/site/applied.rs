@@ -24,9 +24,9 @@ pub struct OwnStart {
 impl OwnStart {
     /// Notes that an entry with this node's present boot id took effect or was refused. The same start may be logged
     /// twice: the first that counted stays. What the node has not signed is somebody else's invention, and says nothing
-    /// about its store.
+    /// about its store. That includes the entry's version, which a strict cluster may refuse as malformed.
     fn note(known: &mut Option<Self>, boot: BootId, index: u64, outcome: Result<Sha256, Refusal>) {
-        if matches!(outcome, Err(Refusal::SignatureInvalid { .. })) {
+        if matches!(outcome, Err(Refusal::SignatureInvalid { .. } | Refusal::Malformed { .. })) {
             return;
         }
         if known.as_ref().is_none_or(|start| start.boot != boot || start.outcome.is_err()) {
@@ -111,6 +111,8 @@ mod tests {
         let root = Sha256::new([3; 32]);
         let mut known = None;
         OwnStart::note(&mut known, boot, 5, Err(forged.clone()));
+        let too_old = Refusal::Malformed { what: "log entry".to_owned(), reason: "version 1".to_owned() };
+        OwnStart::note(&mut known, boot, 5, Err(too_old));
         assert_eq!(known, None, "its own start is still to come");
         OwnStart::note(&mut known, boot, 6, Err(rolled_back.clone()));
         assert_eq!(known, Some(OwnStart { boot, index: 6, outcome: Err(rolled_back.clone()) }));

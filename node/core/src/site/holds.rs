@@ -11,11 +11,15 @@
 //! Each node that holds a stop also proposes it to the log, and has a leader replaced that does not log it within
 //! five seconds, with pauses that double. A hold ends when this node, confirmed, has applied that very stop, or
 //! when the log has refused it for its object's sake. Then the state itself says that the object is stopped.
+//!
+//! A change of the cluster can overtake a stop and void its approvals, as a conversion does to one operator's
+//! revocation. No leader can log such a **stranded** stop. Its receipts stay true: the node holds the object and
+//! reports it, until the officers have stopped it again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::RwLock;
-use warifu_protocol::{Refusal, StopCommand, StopId, StopKind, StopObject, UnixMillis};
+use warifu_protocol::{ClusterRecord, Order, Refusal, StopCommand, StopId, StopKind, StopObject, UnixMillis};
 
 use super::hold_record::{HoldEnd, HoldRecord};
 use super::hold_schedule::HoldSchedule;
@@ -58,6 +62,9 @@ struct OpenHold {
     known: bool,
     kind: StopKind,
     schedule: HoldSchedule,
+    /// The revision of the cluster under which its approvals were last checked.
+    checked_at: Option<u64>,
+    is_stranded: bool,
 }
 
 /// The actions that are due for the stops that are not in the log yet.
@@ -67,6 +74,8 @@ pub struct HoldsDue {
     pub propose: Vec<StopCommand>,
     /// Whether the leader has kept one back for too long, and another node is to be elected.
     pub replace_leader: bool,
+    /// Stranded stops to report.
+    pub stranded: Vec<(StopObject, StopKind)>,
 }
 
 /// A moment, to tell whether a hold was taken or ended since.
@@ -103,7 +112,7 @@ impl Holds {
         let mut index = self.index.write();
         index.note(object);
         index.objects.entry(object).or_default().open.insert(id);
-        index.open.entry(id).or_insert(OpenHold { stop, object, known, kind, schedule });
+        index.open.entry(id).or_insert(OpenHold { stop, object, known, kind, schedule, checked_at: None, is_stranded: false });
     }
 
     /// Notes that the state refuses an object from now on: work that was checked before gives no share.
@@ -153,10 +162,29 @@ impl Holds {
         let mut due = HoldsDue::default();
         for hold in self.index.write().open.values_mut() {
             let step = hold.schedule.step(now);
+            if hold.is_stranded {
+                due.stranded.extend(step.propose.then_some((hold.object, hold.kind)));
+                continue;
+            }
             due.propose.extend(step.propose.then(|| hold.stop.clone()));
             due.replace_leader |= step.replace_leader && follows;
         }
         due
+    }
+
+    /// Notes and returns whether a held order is stranded. Its signatures are verified once for each revision, outside the
+    /// lock that signing takes.
+    pub(super) fn check_stranded(&self, id: StopId, order: &Order, cluster: &ClusterRecord) -> bool {
+        let revision = Some(cluster.revision());
+        if let Some(hold) = self.index.read().open.get(&id).filter(|hold| hold.checked_at == revision) {
+            return hold.is_stranded;
+        }
+        let is_stranded = cluster.check_approvals(order, order.body.command.class()).is_err();
+        if let Some(hold) = self.index.write().open.get_mut(&id) {
+            hold.checked_at = revision;
+            hold.is_stranded = is_stranded;
+        }
+        is_stranded
     }
 
     /// Returns true if this stop is held, and this refusal would end the hold once the log gives it.

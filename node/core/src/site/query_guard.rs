@@ -124,6 +124,10 @@ fn check_grant<S: StateStore>(
             if officer.key.verify(&grant.message(), signature.as_slice()).is_err() {
                 return Err(Refusal::SignatureInvalid { signer: format!("officer {name}") }.into());
             }
+            if cluster.only_loads_crls(officer.role) {
+                let reason = format!("officer {name} is an administrator, who may only load CRLs");
+                return Err(AuditRefusal::Forbidden { reason });
+            }
             let access = match officer.role {
                 OfficerRole::Auditor | OfficerRole::SecurityOfficer => Access::Everything,
                 OfficerRole::Administrator | OfficerRole::Operator => Access::Counts(name.clone()),

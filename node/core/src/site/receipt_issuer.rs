@@ -11,7 +11,7 @@ use super::holds::Holds;
 use crate::identity::NodeIdentity;
 use crate::registry::{
     Registry as _, StateStore, StateStoreError, StopStanding, check_stop, is_stop_logged, is_stop_misnamed,
-    is_stop_object_known,
+    is_stop_object_known, is_stopped,
 };
 use crate::signer::MonotonicMillis;
 
@@ -107,6 +107,7 @@ impl ReceiptIssuer<'_> {
             return Ok(ended);
         }
         let time = state.time()?;
+        let cluster = state.cluster()?;
         for (id, stop) in stops {
             if is_stop_logged(state, stop)? {
                 ended.push((*id, HoldEnd::Logged(applied)));
@@ -115,6 +116,13 @@ impl ReceiptIssuer<'_> {
             let StopCommand::Order(order) = stop else { continue };
             if is_stop_misnamed(state, order)? {
                 ended.push((*id, HoldEnd::Refused(applied)));
+                continue;
+            }
+            if self.holds.check_stranded(*id, order, &cluster)
+                && let Some((object, kind)) = stop.target()
+                && is_stopped(state, object, kind)?
+            {
+                ended.push((*id, HoldEnd::Logged(applied)));
                 continue;
             }
             let known =

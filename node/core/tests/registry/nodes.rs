@@ -54,7 +54,8 @@ fn a_node_may_only_go_forward_from_what_is_remembered_of_it() {
         ("a forged signature", "signature-invalid", forged),
         ("another node's signature", "signature-invalid", in_anothers_name),
         ("from outside the roster", "node-unknown", started(&world, 9, |_| {})),
-        ("said again", "node-rolled-back", good),
+        ("said again", "order-replayed", good),
+        ("a copy's start", "node-rolled-back", started(&world, 1, |body| body.boot = boot(10))),
         ("a lower incarnation", "node-rolled-back", started(&world, 1, |body| body.incarnation = 2)),
         ("a smaller audit log", "node-rolled-back", restarted(&world, |body| body.audit_size = 9)),
         ("a shorter raft log", "node-rolled-back", restarted(&world, |body| body.raft_index = 19)),
@@ -93,7 +94,7 @@ fn the_root_at_a_start_is_kept_for_whoever_asks_and_at_no_other_entry() {
     let command = Command::NodeStarted(started(&world, 1, |_| {}));
     world.must(command.clone());
     assert_eq!(world.store.root_at(1).unwrap(), Some(rebuilt_root(&world.store)));
-    world.refuses("said again", "node-rolled-back", command);
+    world.refuses("said again", "order-replayed", command);
     assert_eq!(world.store.root_at(2).unwrap(), None);
 }
 

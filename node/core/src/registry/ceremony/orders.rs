@@ -21,6 +21,10 @@ impl Kept {
         key(table::CEREMONY_ORDER, &[id.as_ref(), &[self as u8]])
     }
 
+    pub(super) fn read<S: StateStore>(self, state: &S, id: CeremonyId) -> Result<Option<Order>, StateStoreError> {
+        read(state, &self.key(id))
+    }
+
     pub(in crate::registry) fn write<S: StateStore>(
         self,
         state: &mut Overlay<'_, S>,
@@ -54,7 +58,7 @@ pub(crate) fn is_ordered<S: StateStore>(
     }
     let cluster = state.cluster()?;
     let kept = |kept: Kept| {
-        let order: Option<Order> = read(state, &kept.key(id))?;
+        let order = kept.read(state, id)?;
         Ok::<_, StateStoreError>(order.filter(|order| order.body.cluster == cluster.cluster))
     };
     let is_approved = |mut order: Order| {

@@ -94,7 +94,7 @@ impl Issuers {
 /// When the store fails.
 pub fn crls_missing<S: StateStore>(state: &S) -> Result<BTreeSet<String>, StateStoreError> {
     let mut missing = BTreeSet::new();
-    for entry in &state.cluster()?.anchors {
+    for entry in state.cluster()?.node_anchors() {
         // Every pinned certificate was parsed when it was pinned.
         let Ok(anchor) = TrustAnchor::from_entry(entry) else { continue };
         if !has_crl(state, anchor.certificate.spki_hash())? {

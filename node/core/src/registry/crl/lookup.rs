@@ -60,10 +60,10 @@ pub fn crls_in_use<S: StateStore + ?Sized>(
     mut after: Option<CrlPlace>,
     limit: usize,
 ) -> Result<Vec<(CrlPlace, CrlRecord)>, StateStoreError> {
-    let anchors = state.cluster()?.anchors;
+    let cluster = state.cluster()?;
     let pinned = Vec::from_iter(
-        anchors
-            .iter()
+        cluster
+            .node_anchors()
             .filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok())
             .map(|anchor| anchor.spki_hash()),
     );

@@ -118,6 +118,7 @@ fn endorse<S: StateStore>(
         return Err(Refusal::TooLarge { what: "approvals or consents".to_owned(), limit: APPROVALS_MAX as u64 }.into());
     }
     let Some(stored) = collecting(&entry, context.now) else { return Ok(()) };
+    context.cluster.check_key_rules(&stored.body.command)?;
     let mut order = stored.clone();
     context.cluster.retain_valid(&mut order);
     for approval in approvals {

@@ -127,6 +127,9 @@ fn check_dealer(context: &Context<'_>, dealer: &Name) -> Result<(), ApplyAbort> 
         Some(officer) if officer.role == OfficerRole::Auditor => {
             Err(refused(format!("officer {dealer} is an auditor; name another dealer")))
         }
+        Some(officer) if context.cluster.is_strict() && officer.role == OfficerRole::Administrator => {
+            Err(refused(format!("officer {dealer} is an administrator; name another dealer")))
+        }
         Some(_) => Ok(()),
     }
 }

@@ -128,6 +128,10 @@ fn current<S: StateStore>(
     }
     if entry.state.is_open() && entry.not_after < now {
         entry.state = InboxState::Expired;
+    } else if entry.state.is_open()
+        && let Some(Err(forbidden)) = entry.order.as_ref().map(|order| cluster.check_key_rules(&order.body.command))
+    {
+        entry.state = InboxState::Blocked { reason: forbidden.to_string() };
     } else if let Some(order) = entry.order.as_mut().filter(|_| is_collecting) {
         cluster.retain_valid(order);
         entry.approved_by = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
