@@ -297,7 +297,7 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             let text = match (replace, genesis) {
                 (Some(data), Some(genesis)) => {
                     let pin = pin.resolve(&start_files::read_genesis(&genesis)?, id)?;
-toml::to_string(&replacement::prepare(&dir, &data, &genesis, id, &address, pin)?)?
+                    toml::to_string(&replacement::prepare(&dir, &data, &genesis, id, &address, pin)?)?
                 }
                 _ => toml::to_string(
                     &NodeKeys::init(&dir, id, &address)

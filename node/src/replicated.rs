@@ -27,7 +27,7 @@ use warifu_core::site::{OwnStart, Watcher};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::Verdict;
-use warifu_protocol::{Refusal, Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256};
+use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Refusal, Sha256};
 
 use crate::budget::Budgets;
 use crate::clock;
@@ -50,8 +50,17 @@ use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
 /// Kinds of commands that may change the cluster record, the voters or the log's version.
-const CHANGES_CLUSTER: [&str; 9] =
-    ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", "minority-threshold-set", "made-strict", "key-rules-set", "consent-demanded", NODE_STARTED];
+const CHANGES_CLUSTER: [&str; 9] = [
+    "policy-updated",
+    "anchors-updated",
+    "roster-updated",
+    "store-replaced",
+    "minority-threshold-set",
+    "made-strict",
+    "key-rules-set",
+    "consent-demanded",
+    NODE_STARTED,
+];
 
 /// The progress of applying, for other parts of the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -31,8 +31,13 @@ impl StartFiles {
         let genesis = Arc::new(read_genesis(&config.node.genesis)?);
         let keys = NodeKeys::load(&config.node.keys).context("the node's keys")?;
         let file = config.node.roster.as_deref().map(|path| read_roster(path, &genesis)).transpose()?;
-        let roster = RosterTrust { genesis: Arc::clone(&genesis), file, pin: store_pin::read(&config.node)?,
- identity: keys.identity(config.node.id, genesis.cluster()).public_key(), demands_consent: config.node.replacements_need_consent };
+        let roster = RosterTrust {
+            genesis: Arc::clone(&genesis),
+            file,
+            pin: store_pin::read(&config.node)?,
+            identity: keys.identity(config.node.id, genesis.cluster()).public_key(),
+            demands_consent: config.node.replacements_need_consent,
+        };
         Ok(Self { genesis, roster, keys })
     }
 
@@ -138,7 +143,8 @@ pub(crate) fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 
 fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<RosterChain> {
     let refused = || format!("the roster {} is refused; export it again", path.display());
-    let RosterFile { orders, consents: inside } = RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
+    let RosterFile { orders, consents: inside } =
+        RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
     let beside = ConsentsFile::beside(path);
     let ConsentsFile { consents } = if beside.exists() {
         serde_json::from_str(&read_bounded(&beside, "consents file")?)

@@ -26,7 +26,14 @@ pub struct Replacement {
 ///
 /// # Errors
 /// When something is there already, or cannot be made.
-pub fn prepare(keys: &Path, data: &Path, genesis: &Path, id: NodeId, address: &str, pin: Option<Sha256>) -> anyhow::Result<Replacement> {
+pub fn prepare(
+    keys: &Path,
+    data: &Path,
+    genesis: &Path,
+    id: NodeId,
+    address: &str,
+    pin: Option<Sha256>,
+) -> anyhow::Result<Replacement> {
     let genesis = read_genesis(genesis)?;
     let path = data.join("local.redb");
     anyhow::ensure!(

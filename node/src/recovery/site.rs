@@ -92,7 +92,8 @@ impl Site {
         points.iter_mut().for_each(|one| {
             one.is_journalled &= !journal.roster.iter().skip(one.point.revision as usize).any(was_lost)
         });
-        let roster = RosterChain::verify(&self.genesis, journal.roster.clone(), &journal.consents).context("the journal's roster")?;
+        let roster = RosterChain::verify(&self.genesis, journal.roster.clone(), &journal.consents)
+            .context("the journal's roster")?;
         let entry = roster.cluster().node(node).with_context(|| format!("the journal's roster has no node {node}"))?;
         let (identity, address) = (self.saved_identity(entry)?, address.unwrap_or(&entry.address));
         let successor = (!is_drill).then(|| self.new_keys(entry)).transpose()?.map(|keys| keys.entry(node, address));

@@ -60,7 +60,7 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
         backups.push(made);
     }
 
-    let order = cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 1);
+    let order = cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2);
     let stop = StopCommand::Order(order.clone());
     cluster
         .until_proposed(node_id(1), Command::Order(order))

@@ -26,6 +26,7 @@ mod signing;
 mod sites_change;
 mod stops;
 mod store_reads;
+mod strict;
 mod support;
 mod vm_clone;
 mod vouching;

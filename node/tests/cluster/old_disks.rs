@@ -9,7 +9,7 @@ use warifu_node::keys::NodeKeys;
 use warifu_node::{daemon, offline_store};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
-use warifu_protocol::{BootId, NodeId, Policy};
+use warifu_protocol::{BootId, NodeId};
 use warifu_testkit::ensure_matches;
 
 use crate::cluster::corrupt_members::client;
@@ -109,7 +109,8 @@ async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyhow::Result<()> {
-    let mut cluster = TestCluster::found(5, 4, Policy::default())?;
+    // In a strict cluster, too few sites would be left to consent.
+    let mut cluster = TestCluster::found_legacy(5, 4)?;
     // What a site keeps of its key-encryption key survives its disk.
     cluster.configure(|config| config.kek.directory = Some(config.kek_directory()));
     cluster.start_all().await?;

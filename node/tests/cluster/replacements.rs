@@ -1,3 +1,5 @@
+//! Legacy clusters under the consent rule.
+//!
 //! Officers alone replace no store, a wrong number stops no cluster, and lost disks can still be replaced.
 
 use std::path::PathBuf;
@@ -9,7 +11,7 @@ use warifu_node::cluster::replacement::prepare;
 use warifu_node::keys::NodeKeys;
 use warifu_node::site_inbox::{InboxRequest, SiteItem};
 use warifu_protocol::{
-    Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Policy, Posting,
+    Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Posting,
     RosterFile, Sha256, StoreId, chain_hash, verify_roster_chain,
 };
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, node_entry, until, until_some};
@@ -23,14 +25,14 @@ use crate::cluster::vouching::{ask, refusal_of};
 /// Entries between two snapshots, so that a replacement fits in.
 const SELDOM: u64 = 4 * SNAPSHOT_ENTRIES;
 
-/// Starts a cluster in which the first `demanding` sites have the setting.
+/// Starts a legacy cluster in which the first `demanding` sites have the setting.
 pub(crate) async fn start(
     nodes: u8,
     threshold: u8,
     demanding: u8,
     snapshot_entries: u64,
 ) -> anyhow::Result<TestCluster> {
-    let mut cluster = TestCluster::found(nodes, threshold, Policy::default())?;
+    let mut cluster = TestCluster::found_legacy(nodes, threshold)?;
     cluster.configure(|config| {
         config.node.replacements_need_consent = config.node.id.get() <= demanding;
         config.raft.snapshot_entries = snapshot_entries;
@@ -56,26 +58,26 @@ pub(crate) async fn until_pinned(cluster: &TestCluster, sites: u8, orders: &[Ord
     Ok(pin)
 }
 
-fn fails<T>(outcome: anyhow::Result<T>, words: &str) -> anyhow::Result<()> {
+pub(crate) fn fails<T>(outcome: anyhow::Result<T>, words: &str) -> anyhow::Result<()> {
     let error = format!("{:#}", outcome.err().with_context(|| format!("no refusal with `{words}`"))?);
     ensure!(error.contains(words), "{error}");
     Ok(())
 }
 
 /// An order of two security officers that gives a site keys of theirs, and another address.
-fn takeover(cluster: &TestCluster, site: u8) -> Order {
+pub(crate) fn takeover(cluster: &TestCluster, site: u8) -> Order {
     let port = cluster.config(node_id(site)).listen.quic.port();
     let node = NodeEntry { address: format!("localhost:{port}"), ..node_entry(site) };
     cluster.order_at(0xe0, 1, OrderCommand::ReplaceStore { node, store: StoreId::new([7; 16]) }, 2)
 }
 
-fn roster_file(cluster: &TestCluster, name: &str, orders: &[Order]) -> anyhow::Result<PathBuf> {
+pub(crate) fn roster_file(cluster: &TestCluster, name: &str, orders: &[Order]) -> anyhow::Result<PathBuf> {
     let path = cluster.directory.path().join(name);
     std::fs::write(&path, serde_json::to_vec(&RosterFile { orders: orders.to_vec(), consents: Vec::new() })?)?;
     Ok(path)
 }
 
-async fn start_fails(cluster: &mut TestCluster, node: NodeId, words: &str) -> anyhow::Result<()> {
+pub(crate) async fn start_fails(cluster: &mut TestCluster, node: NodeId, words: &str) -> anyhow::Result<()> {
     cluster.start_node(node, false);
     fails(cluster.ended_node(node).await, words)
 }
@@ -144,9 +146,16 @@ async fn officers_alone_replace_nothing(nodes: u8, threshold: u8) -> anyhow::Res
         pairs.insert(key(table::CLUSTER, &[]), encode(&revised));
     });
     without_rule.content = changed(&without_rule.content, |pairs| drop(pairs.remove(&key(table::CONSENT_DEMAND, &[]))));
+    let mut downgraded = Parts::read(&path)?;
+    downgraded.content =
+        changed(&downgraded.content, |pairs| drop(pairs.insert(key(table::LOG_VERSION, &[]), encode(&3_u16))));
     cluster.stop_node(last).await?;
     let unconsented = format!("with the consent of {one_short}");
-    for (mut forged, words) in [(replaced, unconsented.as_str()), (without_rule, "lacks the rule")] {
+    for (mut forged, words) in [
+        (replaced, unconsented.as_str()),
+        (without_rule, "lacks the rule"),
+        (downgraded, "older roster or log version"),
+    ] {
         forged.position = (forged.position.0 + 100, nodes.into(), forged.position.2 + 1_000);
         let refusal = refusal_of(&cluster, &forged, last, node_id(1)).await?;
         ensure!(refusal.contains(words), "{refusal}");
@@ -174,8 +183,9 @@ async fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow:
     let config = cluster.config_mut(node);
     (config.node.keys, config.node.data) = (directory.join("keys"), directory.join("data"));
     let (files, address) = (config.node.clone(), config.listen.quic.to_string());
-    let new = tokio::task::spawn_blocking(move || prepare(&files.keys, &files.data, &files.genesis, node, &address, None))
-        .await??;
+    let new =
+        tokio::task::spawn_blocking(move || prepare(&files.keys, &files.data, &files.genesis, node, &address, None))
+            .await??;
     Ok(cluster.order_at(0xa0 + site, version, OrderCommand::ReplaceStore { node: new.node, store: new.store }, 2))
 }
 

@@ -16,7 +16,7 @@ use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
     BootId, Command, ConsentsFile, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy,
-    RosterFile, SpkiHash, StoreId, UnixMillis, verify_roster_chain,
+    SpkiHash, StoreId, UnixMillis, verify_roster_chain,
 };
 use warifu_testkit::until_some;
 
@@ -56,7 +56,14 @@ pub(crate) async fn export(cluster: &TestCluster, from: u8, to: &Path) -> anyhow
             other => bail!("no orders: {other:?}"),
         }
     }
-    std::fs::write(to, serde_json::to_vec(&RosterFile { orders: orders.clone(), consents: Vec::new() })?)?;
+    let socket = cluster.config(node_id(from)).admin_socket();
+    let AdminReply::Roster(file) = admin::ask(&socket, &AdminRequest::Roster).await? else { bail!("no roster file") };
+    assert_eq!(file.orders, orders);
+    std::fs::write(to, serde_json::to_vec(&file)?)?;
+    if verify_roster_chain(&cluster.genesis, &orders)?.is_strict() {
+        return Ok(orders);
+    }
+    assert_eq!(file.consents, [], "released programs must be able to read it");
     let read = OrderCall::Read(Read::RosterConsents { after: 0 });
     if let OrderReply::View(Some(View::RosterConsents(kept))) = cluster.call(node_id(from), &read).await?
         && !kept.is_empty()
@@ -100,15 +107,17 @@ pub(crate) async fn replace(
     let address = cluster.genesis.node(victim).context("a founder")?.address.clone();
     let keys = cluster.directory.path().join(format!("new-keys-{version}"));
     let (new_keys, node) = (keys.clone(), old.node.clone());
-    let prepare =
-        move || warifu_node::cluster::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address, None);
+    let prepare = move || {
+        warifu_node::cluster::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address, None)
+    };
     let replacement = tokio::task::spawn_blocking(prepare).await??;
     let filled = old.clone();
     tokio::task::spawn_blocking(move || fill(&filled)).await??;
     let command = OrderCommand::ReplaceStore { node: replacement.node.clone(), store: replacement.store };
     let other = if victim == node_id(1) { 2 } else { 1 };
     // The proposer consents last, and so has applied all consents.
-    let consents = |site: &u8| old.node.replacements_need_consent && cluster.is_running(node_id(*site));
+    let needs_consent = cluster.genesis.body().is_strict() || old.node.replacements_need_consent;
+    let consents = |site: &u8| needs_consent && cluster.is_running(node_id(*site));
     let sites = Vec::from_iter((1..=NodeId::MAX).rev().filter(consents));
     must(cluster, other, cluster.change(0xa0 + version as u8, version, command, &sites).await?).await?;
     let file = cluster.directory.path().join(format!("roster-{version}.json"));

@@ -68,7 +68,7 @@ async fn a_node_obeys_a_stop_without_a_leader_remembers_it_and_logs_it_when_ther
     cluster.stop_node(node_id(2)).await?;
     cluster.stop_node(node_id(3)).await?;
 
-    let command = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 1));
+    let command = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
     let object = StopObject::Credential(CREDENTIAL);
     let receipt = must_obey(&cluster, alone, &command).await?;
     check_receipt(cluster.genesis.cluster(), &cluster.genesis.body().nodes, &command, &receipt)?;
@@ -114,7 +114,7 @@ async fn a_node_that_is_not_confirmed_holds_a_stop_and_gives_no_receipt() -> any
     }
     cluster.start_node(node_id(1), false);
     cluster.until(node_id(1), "back", |_| true).await?;
-    let command = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 1));
+    let command = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
     assert_eq!(stop(&cluster, node_id(1), &command).await?, StopAnswer::Unconfirmed);
     let held = kept(&cluster, node_id(1), command.id()).await?.context("it is held")?;
     assert_eq!((held.receipt, held.logged), (None, None));
@@ -153,7 +153,8 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     twice.approvals.push(twice.approvals[0].clone());
     let resume = cluster.order(6, OrderCommand::Resume { credential: CREDENTIAL }, 2);
     let table = [
-        (revoke(2, 0), "approvals-missing"),
+        (cluster.order(8, OrderCommand::Suspend { credential: CREDENTIAL }, 0), "approvals-missing"),
+        (revoke(2, 1), "revocation-incomplete"),
         (foreign, "wrong-cluster"),
         (forged, "signature-invalid"),
         (twice, "approval-duplicate"),
@@ -171,7 +172,7 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let keys = NodeKeys::load(&cluster.config(node_id(2)).node.keys)?;
     let peer =
         PeerClient::new(&keys.tls, std::sync::Arc::new(PeerRoster::new(cluster.genesis.cluster(), entries.collect())))?;
-    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 1)))))?;
+    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 2)))))?;
     let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node relays no stop");
     assert!(matches!(error, CallError::Refused { .. }), "{error}");
     let item = csr_item(&cluster, &nodes).await?;

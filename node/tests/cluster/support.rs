@@ -21,8 +21,8 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
-    AnchorKind, AuditEvent, Command, CredentialId, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand,
-    Policy, Refusal, Threshold,
+    AnchorKind, AuditEvent, Command, CredentialId, Genesis, KeyRules, NodeEntry, NodeId, ObjectVersion, Order,
+    OrderCommand, Policy, Refusal, Threshold,
 };
 use warifu_testkit::{Ca, Officers, cluster_directory, eventually, http, order_body, test_directory, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
@@ -101,8 +101,8 @@ impl TestCluster {
         self.configs.keys().copied().collect()
     }
 
-    /// Waits until all nodes are confirmed and have applied each other's starts. A node that is confirmed before it has
-    /// applied the last start still uses log version 1, and refuses newer commands.
+    /// Waits until all nodes are confirmed and have applied each other's starts. Until it has applied the last
+    /// start, a legacy cluster's node still uses log version 1, and refuses newer commands.
     pub(crate) async fn until_founded(&self) -> anyhow::Result<()> {
         let nodes = self.nodes();
         self.until_confirmed(&nodes).await?;
@@ -116,7 +116,16 @@ impl TestCluster {
         Ok(())
     }
 
+    /// Founds a strict cluster that allows every kind of key.
     pub(crate) fn found(nodes: u8, threshold: u8, policy: Policy) -> anyhow::Result<Self> {
+        Self::found_as(nodes, threshold, policy, Some(KeyRules::ALLOW_ALL))
+    }
+
+    pub(crate) fn found_legacy(nodes: u8, threshold: u8) -> anyhow::Result<Self> {
+        Self::found_as(nodes, threshold, Policy::default(), None)
+    }
+
+    fn found_as(nodes: u8, threshold: u8, policy: Policy, key_rules: Option<KeyRules>) -> anyhow::Result<Self> {
         keep_log()?;
         let directory = cluster_directory()?;
         let mut entries = Vec::new();
@@ -135,6 +144,9 @@ impl TestCluster {
             (body.nodes, body.threshold, body.liars) = (entries, Threshold(threshold), u8::from(nodes >= 5));
             body.coordinators[0].tls_spki = tls.spki_hash();
             body.anchors = vec![holders_authority.anchor(), cards_authority.anchor()];
+            if let Some(rules) = key_rules {
+                body.make_strict(rules);
+            }
         });
         for config in configs.values() {
             std::fs::write(&config.node.genesis, genesis.document().to_toml())?;

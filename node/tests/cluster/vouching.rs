@@ -13,7 +13,7 @@ use warifu_node::state::StateDatabase;
 use warifu_node::store::DatabaseOptions;
 use warifu_protocol::transport::{CallError, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{AuditEvent, NodeId, Sha256, StateMark};
+use warifu_protocol::{AuditEvent, KeyRules, NodeId, Sha256, StateMark, Strictness};
 use warifu_testkit::{ensure_contains, ensure_matches, eventually, until_some};
 
 use crate::cluster::corrupt_members::changed;
@@ -70,7 +70,15 @@ async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::R
         Ok(forged)
     };
     let forged = forge(key(table::SESSION, &[&[0x5e; 32]]), vec![1])?;
-    let downgraded = forge(key(table::LOG_VERSION, &[]), encode(&3_u16))?;
+    let strictness = key(table::CLUSTER, &[b"strict"]);
+    let other_rules = forge(strictness.clone(), encode(&Strictness { since: 0, key_rules: KeyRules::default() }))?;
+    let mut downgraded = forge(key(table::LOG_VERSION, &[]), encode(&3_u16))?;
+    downgraded.content = changed(&downgraded.content, |pairs| drop(pairs.remove(&strictness)));
+    let mut legacy = downgraded.clone();
+    legacy.content = changed(&legacy.content, |pairs| {
+        pairs.insert(key(table::LOG_VERSION, &[]), encode(&5_u16));
+        pairs.insert(key(table::CONSENT_DEMAND, &[]), encode(&1_u64));
+    });
     let mut liars = Vec::new();
     for liar in (nodes + 2 - threshold..=nodes).map(node_id) {
         liars.push(vouch_falsely(&mut cluster, liar, forged.mark()?).await?);
@@ -85,8 +93,12 @@ async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::R
     )?;
     let reason = format!("vouched for by {} other nodes, and needs {threshold}", threshold - 1);
     ensure!(refusals.0.contains(&reason) && refusals.1.contains(&reason), "{refusals:?}");
-    let refusal = refusal_of(&cluster, &downgraded, sender, restarted).await?;
-    ensure!(refusal.contains("older roster or log version"), "{refusal}");
+    for (snapshot, words) in
+        [(downgraded, "older roster or log version"), (legacy, "do not lead"), (other_rules, "do not lead")]
+    {
+        let refusal = refusal_of(&cluster, &snapshot, sender, restarted).await?;
+        ensure!(refusal.contains(words), "{refusal}");
+    }
     // A restart on its own store needs only f + 1, which the honest nodes are.
     cluster.until_confirmed(&[restarted]).await?;
     ensure!(cluster.write(running, 100).await? < forged.position.2);

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_client::clock::now;
-use warifu_client::cluster::load_genesis;
+use warifu_client::cluster::{ChainMemory, load_genesis};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
 use warifu_desk::orders::OrderFile;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{ConsentsFile, NodeId, NodeSigned, Refusal, RosterFile, Sha256};
 
 use crate::args::PassphraseArgs;
@@ -152,6 +153,16 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             }
             files::replace(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
             files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            if chain.cluster().is_strict()
+                && let Some(memory) = ChainMemory::of_user(genesis.cluster())
+                && let Err(error) = memory.advance(&genesis, &chain)
+            {
+                console.warn(format!(
+                    "this machine cannot remember the new roster: {}; if it remembers a plan that was given up, run \
+                     `warifu roster forget` and this command again",
+                    error_chain(&error)
+                ));
+            }
             console.print(format!(
                 "next: each named site runs `warifu-node recover apply`, and each coordinator gets {}",
                 roster_out.display()

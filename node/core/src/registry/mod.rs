@@ -59,7 +59,9 @@ pub use reader::{
 };
 pub use records::*;
 pub use recovery::recover;
-pub use replacements::{LoggedConsents, applied_consents, consent_rule, logged_consents, replacement_consents, roster_consents};
+pub use replacements::{
+    LoggedConsents, applied_consents, consent_rule, logged_consents, replacement_consents, roster_consents,
+};
 pub use roster::{check_rsa_fits, rsa_misfit};
 pub(crate) use stops::is_stopped;
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};

@@ -17,9 +17,9 @@ use warifu_protocol::{
 use super::ceremony::{ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::{
-    Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans,
-    Overlay, Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings,
-    credentials, decode, encode, history, key, log_version, nodes, orders, plan, roster, state_root, table,
+    Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans, Overlay, Registry as _,
+    SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials, decode, encode,
+    history, key, log_version, nodes, orders, plan, roster, state_root, table,
 };
 use crate::recovery::{Plan, Restrictions, store_of};
 

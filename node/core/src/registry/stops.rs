@@ -175,7 +175,11 @@ pub fn is_stop_object_known<S: StateStore>(state: &S, object: StopObject) -> Res
 }
 
 /// Whether the state refuses the object at least as strongly as this kind of stop does.
-pub(crate) fn is_stopped<S: StateStore>(state: &S, object: StopObject, kind: StopKind) -> Result<bool, StateStoreError> {
+pub(crate) fn is_stopped<S: StateStore>(
+    state: &S,
+    object: StopObject,
+    kind: StopKind,
+) -> Result<bool, StateStoreError> {
     if is_final(state, object, kind)? {
         return Ok(true);
     }

@@ -112,7 +112,15 @@ impl Holds {
         let mut index = self.index.write();
         index.note(object);
         index.objects.entry(object).or_default().open.insert(id);
-        index.open.entry(id).or_insert(OpenHold { stop, object, known, kind, schedule, checked_at: None, is_stranded: false });
+        index.open.entry(id).or_insert(OpenHold {
+            stop,
+            object,
+            known,
+            kind,
+            schedule,
+            checked_at: None,
+            is_stranded: false,
+        });
     }
 
     /// Notes that the state refuses an object from now on: work that was checked before gives no share.

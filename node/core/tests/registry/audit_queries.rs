@@ -4,7 +4,7 @@ use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, CALL_BYTES_MAX, CallBody, Filter, Grant, Records, SignedCall, SignedGrant,
 };
-use warifu_protocol::{Blob, Challenge, ClusterId, OrderCommand, UnixMillis};
+use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, UnixMillis};
 use warifu_testkit::{Card, HOUR, Holder, Signer, World, name, node};
 
 use crate::support::Steps as _;
@@ -151,4 +151,15 @@ fn a_holder_cannot_crowd_out_an_auditor() {
     assert!((0..300).any(|millis| ask(&card, now.plus(millis)) == "busy"));
     let officer = security_officer(&world);
     assert_eq!(ask(&officer, now), "admitted");
+}
+
+#[test]
+fn a_strict_clusters_administrator_counts_nothing() {
+    let mut world = World::founded_with(|body| body.officers[0].role = OfficerRole::Administrator);
+    let administrator = by_officer(grant(&world, Asker::Officer(name("op-1"))), 0x01);
+    let count = AuditCall::Count { from: world.now, to: world.now, bucket_millis: MINUTE };
+    let call = signed(&administrator, world.now, count);
+    assert_eq!(word(guard().admit(&world.store, world.now, &call)), "admitted");
+    world.convert();
+    assert_eq!(word(guard().admit(&world.store, world.now, &call)), "forbidden");
 }

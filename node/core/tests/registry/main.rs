@@ -42,6 +42,8 @@ mod sessions;
 mod shares_lost;
 mod states;
 mod stops;
+mod strict;
+mod strict_policy;
 mod support;
 mod versions;
 mod witnessing;

@@ -16,12 +16,12 @@ fn holder(number: u8) -> Enrolment {
     enrolment(number.into(), &format!("doctor-{number}"))
 }
 
-fn new_keys(holders: &[u8], bits: u16, dealer: &str) -> OrderCommand {
+pub(crate) fn new_keys(holders: &[u8], bits: u16, dealer: &str) -> OrderCommand {
     OrderCommand::NewRsaKeys { enrolments: holders.iter().copied().map(holder).collect(), bits, dealer: name(dealer) }
 }
 
 /// Holders 1 and 2 get keys from op-1.
-fn ordered() -> (World, Order) {
+pub(crate) fn ordered() -> (World, Order) {
     let mut world = upgraded(World::founded());
     let order = world.order(new_keys(&[1, 2], 2048, "op-1"));
     world.must(Command::Order(order.clone()));
@@ -37,7 +37,7 @@ fn dealing(world: &mut World, order: &Order, number: u8, by: &[&str], edit: impl
     world.approve(OrderBody { id: OrderId::of_dealing(ObjectVersion(1), fresh.to_be_bytes()), ..body }, by)
 }
 
-fn deal(world: &mut World, order: &Order, number: u8) -> Command {
+pub(crate) fn deal(world: &mut World, order: &Order, number: u8) -> Command {
     Command::Order(dealing(world, order, number, &["op-1"], |_| {}))
 }
 

@@ -9,8 +9,8 @@ use warifu_core::recovery::{
 use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, Command, CredentialId, Enrolment, NodeEntry, Order, OrderCommand, Sha256, StopCommand, TerminalId,
-    UnixMillis, chain_hash,
+    ClusterId, Command, CredentialId, Enrolment, KeyRules, NodeEntry, Order, OrderCommand, Sha256, StopCommand,
+    TerminalId, UnixMillis, chain_hash,
 };
 use warifu_testkit::{DAY, DESK, Holder, World, identity, name, node, node_entry_of, node_key, rebuilt_root};
 
@@ -61,7 +61,8 @@ impl Disaster {
         self.journal.push(if JournalEntry::records(&order.body.command) {
             JournalEntry::of_order(&self.world.store, order.clone(), index).unwrap()
         } else {
-            JournalEntry::Roster { revision: 1, order: order.clone(), consents: Vec::new() }
+            let earlier = self.journal.iter().filter(|entry| matches!(entry, JournalEntry::Roster { .. })).count();
+            JournalEntry::Roster { revision: earlier as u64 + 1, order: order.clone(), consents: Vec::new() }
         });
     }
 
@@ -340,6 +341,60 @@ fn a_crl_that_was_superseded_after_the_point_is_refused_and_one_site_cannot_bloc
     disaster.world.store = disaster.recover_by(body, disaster.point.clone()).unwrap();
     assert!(format!("{:?}", disaster.world.load_list(&older, 2)).contains("CrlOlder"));
     disaster.world.must_load_list(&newest, 3);
+}
+
+#[test]
+fn a_point_from_before_the_conversion_recovers_a_strict_cluster() {
+    let (mut world, [Holder { credential, .. }, _]) = World::ready();
+    world.put(registry::table::LOG_VERSION, &[], registry::encode(&4_u16));
+    let mut disaster = Disaster::after(world);
+    disaster.world.upgrade();
+    disaster.order(OrderCommand::Revoke { credential });
+    disaster.order(OrderCommand::MakeStrict(disaster.world.conversion()));
+    let rules = KeyRules { imports: false, ..KeyRules::default() };
+    disaster.order(OrderCommand::SetKeyRules { rules });
+
+    let mut world = disaster.recover();
+    let cluster = world.store.cluster().unwrap();
+    assert_eq!((cluster.key_rules(), registry::log_version(&world.store).unwrap()), (rules, 5));
+    assert_eq!(*world.roster_chain().cluster(), cluster);
+    assert_eq!(world.credential(credential).state, CredentialState::Revoked);
+    world.refuses_order("officers alone", "consents-missing", replacement(5, 1));
+}
+
+#[test]
+fn a_strict_plan_takes_no_offer_with_an_unconsented_replacement() {
+    let mut disaster = Disaster::after(World::strict(KeyRules::default()));
+    let forged = disaster.world.order(replacement(5, 1));
+    let body = disaster.body(|offer| offer.journal.roster = vec![forged.clone()]);
+    assert!(matches!(Plan::of(&disaster.world.genesis, body), Err(RecoveryError::Roster { .. })));
+    assert!(disaster.recover().roster_chain().cluster().is_strict());
+}
+
+/// Returns a converted cluster whose sites still held one operator's revocation at the point.
+fn with_overtaken_revocation() -> (Disaster, Order, CredentialId) {
+    let (mut world, [Holder { credential, .. }, _]) = ready();
+    let revocation = world.order(OrderCommand::Revoke { credential });
+    world.convert();
+    let chain = world.roster_chain();
+    let mut disaster = Disaster::after(world);
+    disaster.note(&chain.orders()[0], None);
+    disaster.note(&revocation, None);
+    (disaster, revocation, credential)
+}
+
+#[test]
+fn a_held_revocation_that_the_conversion_overtook_suspends() {
+    let (disaster, _, credential) = with_overtaken_revocation();
+    assert_eq!(disaster.recover().credential(credential).state, CredentialState::Suspended);
+}
+
+#[test]
+fn a_held_revocation_that_got_its_second_approval_holds() {
+    let (mut disaster, held, credential) = with_overtaken_revocation();
+    let completed = disaster.world.approve(held.body, &["op-1", "op-2"]);
+    disaster.note(&completed, Some(1_000));
+    assert_eq!(disaster.recover().credential(credential).state, CredentialState::Revoked);
 }
 
 /// Returns the JSON pointers of all values.

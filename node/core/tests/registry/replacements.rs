@@ -1,6 +1,6 @@
 //! The consent of sites to replacements of stores, in the registry and in a chain that an asker verifies.
 
-use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
+use warifu_core::registry::consent_rule;
 use warifu_protocol::{
     Command, Consent, ConsentDemand, InboxCommand, InboxState, LogEntry, NodeSigned, Order, PinError, Refusal,
     RosterChain, SiteDeclining, Threshold, chain_hash,
@@ -27,16 +27,10 @@ fn consent(order: &Order, site: u8) -> NodeSigned<Consent> {
     identity(order.body.cluster, site).sign(Consent { order: order.body.digest() })
 }
 
-fn consent_all(world: &mut World, order: &Order, sites: impl IntoIterator<Item = u8>) {
+pub(crate) fn consent_all(world: &mut World, order: &Order, sites: impl IntoIterator<Item = u8>) {
     for site in sites {
         world.must(Command::ReplacementConsented(consent(order, site)));
     }
-}
-
-fn chain_of(world: &World) -> RosterChain {
-    let kept = roster_consents(&world.store, 0, 100).unwrap();
-    let consents = Vec::from_iter(kept.into_iter().flat_map(|(_, consents)| consents));
-    RosterChain::verify(&world.genesis, world.store.roster_orders(0, 100).unwrap(), &consents).unwrap()
 }
 
 #[test]
@@ -86,7 +80,7 @@ fn replacement_needs_t_consents_to_that_very_order() {
 
         consent_all(&mut world, &order, [threshold]);
         world.must(Command::Order(order));
-        assert_eq!(chain_of(&world).check_pin(chain_hash(world.cluster(), &[])), Ok(()));
+        assert_eq!(world.roster_chain().check_pin(chain_hash(world.cluster(), &[])), Ok(()));
         assert!(consent_rule(&world.store).unwrap().holds, "a site that demanded it is gone, and it still holds");
     }
 }
@@ -115,10 +109,10 @@ fn replacement_waits_in_the_inbox_where_a_site_objects_until_it_consents() {
 #[test]
 fn pin_refuses_a_later_replacement_without_consents() {
     let mut world = upgraded(World::founded());
-    let genesis_pin = chain_of(&world).hash();
+    let genesis_pin = world.roster_chain().hash();
     world.must_order(replacement(5, 1));
     reach(&mut world);
-    let before = chain_of(&world);
+    let before = world.roster_chain();
     assert!(matches!(before.check_pin(genesis_pin), Err(PinError::Unconsented { present: 0, needed: 3, .. })));
     let pin = before.hash();
     assert_eq!((before.check_pin(pin), pin), (Ok(()), chain_hash(world.cluster(), before.orders())));

@@ -1,0 +1,260 @@
+//! How a cluster becomes strict, and what then holds for its log and its roster.
+
+use warifu_core::registry::{Registry as _, consent_rule, log_version};
+use warifu_protocol::cluster::revisions;
+use warifu_protocol::genesis::{FORMAT_LEGACY, FORMAT_STRICT, GenesisError};
+use warifu_protocol::{
+    AnchorEntry, AnchorKind, Blob, BootId, Command, Conversion, Genesis, GenesisBody, KeyRules, LogEntry, NodeStarted,
+    OrderCommand, Refusal, RosterChain, RosterFile, Sha256, StoreId, Threshold, verify_roster_chain,
+};
+use warifu_testkit::{Ca, Officers, World, identity, name};
+
+use crate::inbox::upgraded;
+use crate::replacements::consent_all;
+use crate::roster::{reach, replacement, roster};
+use crate::support::{Steps as _, policy};
+
+/// Clusters of 2 of 3 and 3 of 5.
+const SIZES: [(u8, u8); 2] = [(2, 3), (3, 5)];
+
+fn founded((threshold, nodes): (u8, u8), is_strict: bool) -> World {
+    World::founded_with(|body| {
+        body.nodes.truncate(nodes.into());
+        body.threshold = Threshold(threshold);
+        body.liars = threshold - 2;
+        if is_strict {
+            body.make_strict(KeyRules::default());
+        }
+    })
+}
+
+/// Returns clusters of both sizes that became strict in both ways, with their thresholds.
+fn strict_clusters() -> impl Iterator<Item = (World, u8)> {
+    SIZES.into_iter().flat_map(|size| {
+        let mut converted = founded(size, false);
+        converted.convert();
+        [(founded(size, true), size.0), (converted, size.0)]
+    })
+}
+
+fn start(world: &World, site: u8, log_version: u16) -> Command {
+    Command::NodeStarted(identity(world.cluster(), site).sign(NodeStarted {
+        store: StoreId::new([site; 16]),
+        incarnation: 1,
+        boot: BootId::new([site; 16]),
+        audit_size: 1,
+        raft_index: 1,
+        earlier: Vec::new(),
+        log_version,
+    }))
+}
+
+fn applicants_ca() -> AnchorEntry {
+    Ca::new(AnchorKind::ApplicantJpki, "Applicants").anchor()
+}
+
+#[test]
+fn a_genesis_is_wholly_strict_or_not_at_all() {
+    let officers = Officers::default();
+    let legacy = officers.genesis_body();
+    let strict = officers.found(|body| body.make_strict(KeyRules::default()));
+    assert_eq!(Genesis::from_toml(&strict.document().to_toml()).as_ref(), Ok(&strict));
+    for (body, error) in [
+        (GenesisBody { format: FORMAT_STRICT, ..legacy.clone() }, GenesisError::PartlyStrict),
+        (GenesisBody { format: FORMAT_LEGACY, ..strict.body().clone() }, GenesisError::PartlyStrict),
+        (GenesisBody { format: 3, ..legacy }, GenesisError::UnknownFormat { format: 3 }),
+    ] {
+        assert_eq!(body.check(), Err(error));
+    }
+    let mut weakened = strict.document().clone();
+    weakened.genesis.key_rules = Some(KeyRules::ALLOW_ALL);
+    assert_ne!(weakened.genesis.cluster(), strict.cluster());
+    assert!(matches!(Genesis::new(weakened), Err(GenesisError::BadSignature { .. })));
+}
+
+#[test]
+fn a_legacy_cluster_takes_neither_applicants_cas_nor_key_rules() {
+    let mut world = upgraded(World::founded());
+    let mut body = world.genesis.body().clone();
+    body.anchors.push(applicants_ca());
+    assert_eq!(body.check(), Err(GenesisError::ApplicantCaInLegacy));
+    world.refuses_order("by order", "anchors-refused", OrderCommand::UpdateAnchors { anchors: body.anchors });
+    world.refuses_order("rules", "policy-refused", OrderCommand::SetKeyRules { rules: KeyRules::default() });
+}
+
+#[test]
+fn whichever_site_is_late_a_replacement_needs_t_consents() {
+    for size @ (threshold, nodes) in SIZES {
+        for late in 1..=nodes {
+            let mut world = founded(size, true);
+            let present = Vec::from_iter((1..=nodes).filter(|site| *site != late));
+            for site in &present {
+                world.must(start(&world, *site, 5));
+                for victim in 1..=nodes {
+                    world.refuses_order("officers alone", "consents-missing", replacement(victim, 1));
+                }
+            }
+            crate::backups::open(&mut world, present[0]);
+            let order = world.order(replacement(late, 1));
+            for site in present.into_iter().take(threshold.into()) {
+                world.refuses("too few", "consents-missing", Command::Order(order.clone()));
+                consent_all(&mut world, &order, [site]);
+            }
+            world.must(Command::Order(order));
+        }
+    }
+}
+
+#[test]
+fn no_node_lowers_a_strict_logs_version() {
+    for (mut world, _) in strict_clusters() {
+        assert!(consent_rule(&world.store).unwrap().holds);
+        for version in 1..5 {
+            world.refuses("an old program", "program-outdated", start(&world, 1, version));
+        }
+        world.must(start(&world, 1, 5));
+        assert_eq!(log_version(&world.store).unwrap(), 5);
+    }
+}
+
+#[test]
+fn no_leader_stamps_a_strict_entry_below_version_4() {
+    for (mut world, _) in strict_clusters() {
+        let order = Command::Order(world.order(OrderCommand::EnrolFacility { facility: name("clinic") }));
+        for version in 1..4 {
+            let entry = LogEntry::new(world.now, order.clone()).in_version(version).encode().unwrap();
+            world.refuses_bytes("an old stamp", "malformed", entry, false);
+        }
+        world.must(order);
+    }
+}
+
+#[test]
+fn a_strict_chain_verifies_only_with_its_consents_which_one_file_carries() {
+    for (mut world, threshold) in strict_clusters() {
+        let order = world.order(replacement(3, 1));
+        consent_all(&mut world, &order, 1..=threshold);
+        world.must(Command::Order(order));
+        let mut file = RosterFile::of(&world.roster_chain());
+        let text = serde_json::to_string(&file).unwrap();
+        assert_eq!(RosterFile::follow(&text, &world.genesis).unwrap(), world.store.cluster().unwrap());
+
+        file.consents[0] = file.consents[1].clone();
+        let error = RosterChain::verify(&world.genesis, file.orders, &file.consents).unwrap_err();
+        assert_eq!(error.refusal, Refusal::ConsentsMissing { needed: threshold, present: threshold - 1 });
+    }
+}
+
+#[test]
+fn a_legacy_roster_file_keeps_its_released_form() {
+    let mut world = upgraded(World::founded());
+    let order = world.order(replacement(3, 1));
+    consent_all(&mut world, &order, 1..=3);
+    world.must(Command::Order(order));
+    assert_eq!(serde_json::json!(RosterFile::of(&world.roster_chain())).get("consents"), None);
+}
+
+#[test]
+fn a_conversion_needs_version_5_two_security_officers_and_t_sites() {
+    for size @ (threshold, _) in SIZES {
+        let mut world = founded(size, false);
+        let command = OrderCommand::MakeStrict(world.conversion());
+        let mut order = world.order(command.clone());
+        let early = LogEntry::for_log(world.now, Command::Order(order.clone()), 5);
+        world.refuses_bytes("before the upgrade", "log-version-unused", early.encode().unwrap(), false);
+        assert!(early.in_version(4).encode().is_err());
+        world.upgrade();
+        world.refuses_approvals("one officer", "approvals-missing", command, &["so-1"]);
+        order.consents.truncate(usize::from(threshold) - 1);
+        world.refuses("one site short", "consents-missing", Command::Order(order.clone()));
+        world.must(Command::Order(world.consent(order, &[threshold])));
+        let cluster = world.store.cluster().unwrap();
+        assert_eq!((cluster.is_converted(), cluster.revision(), cluster.key_rules()), (true, 1, KeyRules::default()));
+    }
+}
+
+#[test]
+fn a_strict_cluster_is_not_converted_again() {
+    for (mut world, _) in strict_clusters() {
+        world.refuses_order("again", "roster-refused", OrderCommand::MakeStrict(world.conversion()));
+    }
+}
+
+#[test]
+fn a_conversion_names_each_unconsented_replacement() {
+    let mut world = upgraded(World::founded());
+    for (site, consenting) in [(5, 2), (4, 3)] {
+        let order = world.order(replacement(site, consenting));
+        consent_all(&mut world, &order, 1..=consenting);
+        world.must(Command::Order(order));
+        reach(&mut world);
+    }
+    let honest = world.conversion();
+    assert_eq!(Vec::from_iter(honest.unconsented.iter().map(|one| (one.node.get(), one.consents))), [(5, 2)]);
+    let mut moved = honest.unconsented.clone();
+    moved[0].address = "elsewhere:1".to_owned();
+    for unconsented in [Vec::new(), moved] {
+        let lie = Conversion { unconsented, ..honest.clone() };
+        world.refuses_order("misstated", "roster-refused", OrderCommand::MakeStrict(lie));
+    }
+    world.must_order(OrderCommand::MakeStrict(honest));
+}
+
+#[test]
+fn a_conversion_for_another_chain_is_not_applied() {
+    let mut world = upgraded(World::founded());
+    let outdated = OrderCommand::MakeStrict(world.conversion());
+    world.must_order(policy(|_| {}));
+    world.refuses_order("the policy has changed", "roster-refused", outdated);
+}
+
+#[test]
+fn a_conversion_grafted_onto_another_chain_does_not_verify() {
+    let mut world = World::founded();
+    let grafted = Conversion { chain: Sha256::new([1; 32]), ..world.conversion() };
+    let orders = vec![world.order(OrderCommand::MakeStrict(grafted))];
+    assert!(verify_roster_chain(&world.genesis, &orders).is_err());
+    assert!(revisions(&world.genesis, &orders).is_err());
+    assert!(RosterChain::verify(&world.genesis, orders, &[]).is_err());
+}
+
+#[test]
+fn a_conversion_pins_only_applicants_cas() {
+    let mut world = upgraded(World::founded());
+    let with =
+        |world: &World, ca| OrderCommand::MakeStrict(Conversion { applicant_cas: vec![ca], ..world.conversion() });
+    let of_cards = AnchorEntry { kind: AnchorKind::JpkiUserAuthentication, ..applicants_ca() };
+    let unreadable = AnchorEntry { certificate: Blob(vec![1]), ..applicants_ca() };
+    for ca in [of_cards, unreadable] {
+        world.refuses_order("no applicants' CA", "anchors-refused", with(&world, ca));
+    }
+    world.must_order(with(&world, applicants_ca()));
+    assert_eq!(world.store.cluster().unwrap().anchors.len(), 4);
+}
+
+#[test]
+fn a_conversion_demotes_only_operators_and_leaves_two() {
+    let mut world = upgraded(World::founded());
+    for named in [&["so-1"][..], &["nobody"], &["op-3", "op-3"], &["op-2", "op-3"]] {
+        let conversion = Conversion { administrators: named.iter().copied().map(name).collect(), ..world.conversion() };
+        world.refuses_order(named[0], "roster-refused", OrderCommand::MakeStrict(conversion));
+    }
+}
+
+#[test]
+fn no_order_that_was_kept_back_undoes_a_conversion() {
+    let mut world = World::founded();
+    let anchors = OrderCommand::UpdateAnchors { anchors: world.genesis.body().anchors.clone() };
+    let commands = [policy(|_| {}), anchors, roster(&world, |_| {})];
+    let kept_back = commands.clone().map(|command| world.order(command));
+    world.convert();
+    for order in kept_back {
+        world.refuses("kept back", "object-version-moved", Command::Order(order));
+    }
+    for command in commands {
+        world.must_order(command);
+    }
+    let cluster = world.store.cluster().unwrap();
+    assert_eq!((cluster.is_strict(), cluster.revision()), (true, 4));
+    assert_eq!(*world.roster_chain().cluster(), cluster);
+}

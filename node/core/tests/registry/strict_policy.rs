@@ -1,0 +1,261 @@
+//! The policy of a strict cluster: rules on keys, administrators, applicants' CAs and revocations.
+
+use warifu_core::officer_reserve::shortages_after;
+use warifu_core::registry::{Registry as _, check_stop, crls_in_use, crls_missing};
+use warifu_core::signer::MonotonicMillis;
+use warifu_core::site::ReceiptIssuer;
+use warifu_core::site::gate::{Confirmed, Gate};
+use warifu_core::site::holds::Holds;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{
+    AnchorKind, ApprovalRule, BootId, Command, CommandClass, Conversion, InboxState, KeyMaking, KeyRule, KeyRules,
+    KeyToDeal, OfficerRole, OrderCommand, Refusal, Sha256, StopCommand, StopKind, StopObject, StoreId,
+};
+use warifu_testkit::{Ca, Card, Holder, World, identity, name, unapproved};
+
+use crate::imports::import;
+use crate::inbox::{decline, entry, post, upgraded};
+use crate::new_keys::{deal, new_keys, ordered};
+use crate::support::{Steps as _, enrolment, install, policy};
+
+fn dealing(number: u8, made: KeyMaking) -> OrderCommand {
+    let enrolment = enrolment(number.into(), &format!("doctor-{number}"));
+    let key = Sha256::new([number; 32]);
+    let keys = vec![KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }];
+    OrderCommand::DealKeys { keys }
+}
+
+/// Returns each order that opens a ceremony, with the rule that covers it.
+fn openings() -> [(KeyRule, OrderCommand); 4] {
+    [
+        (KeyRule::Ed25519, OrderCommand::Enrol { enrolments: vec![enrolment(1, "doctor-1")] }),
+        (KeyRule::Imports, OrderCommand::Import { import: import(2) }),
+        (KeyRule::Imports, dealing(3, KeyMaking::Imported)),
+        (KeyRule::Dealers, dealing(4, KeyMaking::Dealt)),
+    ]
+}
+
+fn all_but(rule: KeyRule) -> KeyRules {
+    KeyRules { imports: rule != KeyRule::Imports, dealers: rule != KeyRule::Dealers, ed25519: rule != KeyRule::Ed25519 }
+}
+
+/// Converts a cluster, with op-3 as the key that loads CRLs.
+fn with_administrator(world: World) -> World {
+    let mut world = upgraded(world);
+    let conversion = Conversion { administrators: vec![name("op-3")], ..world.conversion() };
+    world.must_order(OrderCommand::MakeStrict(conversion));
+    world
+}
+
+#[test]
+fn each_key_rule_refuses_its_orders_and_no_others() {
+    for rule in KeyRule::ALL {
+        let mut world = World::strict(all_but(rule));
+        for (covered_by, command) in openings().into_iter().chain([(KeyRule::Dealers, new_keys(&[5], 2048, "op-1"))]) {
+            if covered_by == rule {
+                let refusal = world.refuses_order("forbidden", "key-rule-forbids", command);
+                assert_eq!(refusal, Refusal::KeyRuleForbids { rule });
+            } else {
+                world.must_order(command);
+            }
+        }
+        let generation = world.generation_order(vec![enrolment(6, "doctor-6")], 2048);
+        world.must(Command::Order(generation));
+    }
+}
+
+#[test]
+fn a_forbidden_order_is_not_posted() {
+    let mut world = World::strict(KeyRules::default());
+    let order = unapproved(world.order_body(new_keys(&[1], 2048, "op-1")));
+    world.refuses("before any approval", "key-rule-forbids", post(&world, &order, "op-1"));
+}
+
+#[test]
+fn key_rules_change_only_with_two_security_officers_and_t_sites() {
+    let mut world = World::strict(KeyRules::default());
+    let allow = OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL };
+    world.refuses_approvals("one officer", "approvals-missing", allow.clone(), &["so-1"]);
+    world.refuses_approvals("no site", "consents-missing", allow.clone(), &["so-1", "so-2"]);
+    world.must_order(allow);
+    world.must_order(policy(|_| {}));
+    assert_eq!(world.store.cluster().unwrap().key_rules(), KeyRules::ALLOW_ALL);
+}
+
+#[test]
+fn a_new_key_rule_ends_the_ceremonies_that_it_forbids() {
+    for rule in KeyRule::ALL {
+        let mut world = World::strict(KeyRules::ALLOW_ALL);
+        for (_, command) in openings() {
+            world.must_order(command);
+        }
+        world.must_order(OrderCommand::SetKeyRules { rules: all_but(rule) });
+        world.must_order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL });
+        for (covered_by, command) in openings() {
+            let credential = world.store.credential(command.enrolments()[0].credential).unwrap();
+            assert_eq!(credential.is_none(), covered_by == rule, "{rule}: {}", command.kind());
+            if covered_by == rule {
+                world.must_order(command);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_conversion_blocks_a_dealers_order_in_the_inbox() {
+    let (mut world, order) = ordered();
+    let begun = deal(&mut world, &order, 1);
+    world.must(begun);
+    world.convert();
+    let reason = Refusal::KeyRuleForbids { rule: KeyRule::Dealers }.to_string();
+    assert_eq!(entry(&world, &order).state, InboxState::Blocked { reason });
+    assert!(world.store.open_dealings(1).unwrap().is_empty());
+    let next = deal(&mut world, &order, 2);
+    world.refuses("the dealer goes on", "key-rule-forbids", next);
+    world.must(decline(&world, &order, "so-1"));
+    assert!(!entry(&world, &order).state.is_open());
+}
+
+#[test]
+fn a_waiting_order_takes_no_approval_once_it_is_forbidden() {
+    let mut world = upgraded(World::founded());
+    let order = world.order(new_keys(&[1], 2048, "op-1"));
+    world.must(post(&world, &unapproved(order.body.clone()), "op-1"));
+    world.convert();
+    world.refuses("with approvals", "key-rule-forbids", post(&world, &order, "so-1"));
+}
+
+#[test]
+fn an_administrator_approves_crls_and_no_other_class() {
+    let mut world = with_administrator(World::founded());
+    let cluster = world.store.cluster().unwrap();
+    let order = world.approved(OrderCommand::update_crl(&world.card_ca.crl(1, world.now, &[]), 1, None), &["op-3"]);
+    for class in CommandClass::ALL.into_iter().filter(|class| *class != CommandClass::UpdateCrl) {
+        assert!(matches!(cluster.check_approvals(&order, class), Err(Refusal::OfficerRole { .. })), "{class:?}");
+    }
+    let mut legacy = World::founded_with(|body| body.officers[2].role = OfficerRole::Administrator);
+    legacy.refuses_approvals("as released", "officer-role", order.body.command.clone(), &["op-3"]);
+    assert!(cluster.is_complete(&order));
+    world.must(Command::Order(order));
+    world.must_load_signing_list(1, &[]);
+}
+
+#[test]
+fn an_administrator_posts_nothing() {
+    let mut world = with_administrator(World::founded());
+    let order = world.order(OrderCommand::EnrolFacility { facility: name("clinic") });
+    world.refuses("an administrator", "inbox-refused", post(&world, &order, "op-3"));
+}
+
+#[test]
+fn an_administrator_is_no_dealer() {
+    let mut world = with_administrator(World::founded());
+    world.must_order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL });
+    world.refuses_order("an administrator", "dealing-refused", new_keys(&[1], 2048, "op-3"));
+}
+
+#[test]
+fn a_conversion_takes_the_administrators_old_classes_away() {
+    let mut world = World::founded_with(|body| {
+        body.officers[2].role = OfficerRole::Administrator;
+        body.policy.approvals.insert(CommandClass::Revoke, ApprovalRule { role: OfficerRole::Administrator, count: 1 });
+    });
+    world.convert();
+    let rule = world.store.cluster().unwrap().policy.approvals_for(CommandClass::Revoke);
+    assert_eq!(rule, ApprovalRule { role: OfficerRole::Operator, count: 2 });
+}
+
+#[test]
+fn a_conversion_that_takes_the_spare_operator_warns() {
+    let world = World::founded();
+    for (administrators, warns) in [(Vec::new(), false), (vec![name("op-3")], true)] {
+        let conversion = OrderCommand::MakeStrict(Conversion { administrators, ..world.conversion() });
+        let shortages = shortages_after(&world.store.cluster().unwrap(), &conversion);
+        assert_eq!(shortages.iter().any(|shortage| shortage.role == OfficerRole::Operator), warns);
+    }
+}
+
+#[test]
+fn an_applicants_ca_needs_no_crl_and_issues_nothing_at_the_nodes() {
+    let (mut world, [holder, _]) = World::certified();
+    world.upgrade();
+    let jpki = Ca::new(AnchorKind::ApplicantJpki, "JPKI applicants");
+    let hpki = Ca::new(AnchorKind::ApplicantHpki, "HPKI applicants");
+    let applicant_cas = vec![jpki.anchor(), hpki.anchor()];
+    world.must_order(OrderCommand::MakeStrict(Conversion { applicant_cas, ..world.conversion() }));
+    assert!(crls_missing(&world.store).unwrap().is_empty());
+    for ca in [&jpki, &hpki] {
+        let outcome = world.load_list(&ca.crl(1, world.now, &[]), 1).outcome;
+        assert!(matches!(outcome, Err(Refusal::CrlRefused { .. })), "{outcome:?}");
+    }
+    world.refuses_binding("a card", "card-refused", holder.credential, &Card::p384(&jpki, 7, |_| {}), None);
+    let certificate = hpki.certify(8, &world.group_key(holder.credential), &holder.subject, holder.role, |_| {});
+    world.refuses_order("a certificate", "certificate-refused", install(holder.credential, certificate));
+}
+
+#[test]
+fn the_crl_of_a_ca_that_stays_only_for_applicants_is_out_of_use() {
+    let mut world = World::equipped();
+    world.convert();
+    let mut anchors = world.genesis.body().anchors.clone();
+    anchors[2].kind = AnchorKind::ApplicantHpki;
+    world.must_order(OrderCommand::UpdateAnchors { anchors });
+    assert_eq!(crls_in_use(&world.store, None, 9).unwrap().len(), 2);
+}
+
+#[test]
+fn one_operator_suspends_and_only_two_revoke() {
+    let omitting = World::founded_with(|body| {
+        body.make_strict(KeyRules::ALLOW_ALL);
+        body.policy.approvals.clear();
+    });
+    for founded in [omitting, World::founded()] {
+        let (mut world, [holder, _]) = World::generated_in(founded);
+        let credential = holder.credential;
+        world.must_install(&holder, 7, |_| {});
+        if !world.genesis.body().is_strict() {
+            world.convert();
+        }
+        let alone = world.approved(OrderCommand::Revoke { credential }, &["op-1"]);
+        let direct = check_stop(&world.store, world.now, &StopCommand::Order(alone.clone())).unwrap();
+        assert_eq!(direct, Err(Refusal::RevocationIncomplete { needed: 2, present: 1 }));
+        world.must_order(policy(|policy| policy.approvals.clear()));
+        world.refuses("under a policy without the row", "revocation-incomplete", Command::Order(alone.clone()));
+        world.must(post(&world, &alone, "op-1"));
+        assert_eq!(entry(&world, &alone).state, InboxState::Waiting);
+        world.must_order(OrderCommand::Suspend { credential });
+        world.must(Command::Order(world.approve(alone.body, &["op-1", "op-2"])));
+        assert_eq!(world.credential(credential).state, CredentialState::Revoked);
+    }
+}
+
+#[test]
+fn a_revocation_that_a_conversion_overtakes_stays_held_and_deposes_no_leader() {
+    let (mut world, [Holder { credential, .. }, _]) = World::ready();
+    let object = StopObject::Credential(credential);
+    let gate = Gate::new(BootId::new([1; 16]));
+    gate.confirm(gate.boot(), Confirmed { index: 1, by: Vec::new() });
+    gate.unlock();
+    let holds = Holds::new(Vec::new(), 0, MonotonicMillis(0));
+    let identity = identity(world.cluster(), 1);
+    let issuer = ReceiptIssuer { identity: &identity, store: StoreId::new([1; 16]), gate: &gate, holds: &holds };
+    let tick = |world: &World, minutes: u64| {
+        let now = MonotonicMillis(minutes * 60_000);
+        issuer.settle(&holds.open(), (&world.store, 1), now).unwrap();
+        holds.due(now, true)
+    };
+    holds.hold(StopCommand::Order(world.order(OrderCommand::Revoke { credential })), true, MonotonicMillis(0));
+    assert!(tick(&world, 1).replace_leader);
+
+    world.convert();
+    world.must_order(OrderCommand::Suspend { credential });
+    for minutes in [2, 3] {
+        let due = tick(&world, minutes);
+        assert_eq!((due.replace_leader, due.propose.len(), due.stranded), (false, 0, vec![(object, StopKind::Revoke)]));
+        assert_eq!(holds.refuses(&[object], holds.mark()), Some(Refusal::Stopped { object }));
+    }
+    let again = world.approved(OrderCommand::Revoke { credential }, &["op-1", "op-2"]);
+    world.must(Command::Order(again));
+    tick(&world, 4);
+    assert_eq!(holds.counts(), (0, 0));
+}

@@ -1,0 +1,97 @@
+//! Nodes of a strict cluster need no setting, and wait for no late site.
+
+use std::process::Command;
+
+use anyhow::ensure;
+use warifu_node::cluster::replacement::Replacement;
+use warifu_protocol::facts::FactQuery;
+use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
+use warifu_protocol::{Challenge, Conversion, OrderCommand, Policy, chain_hash, verify_roster_chain};
+use warifu_testkit::{ensure_contains, ensure_matches, until};
+
+use crate::cluster::replacements::{fails, roster_file, start_fails, takeover, until_pinned};
+use crate::cluster::roster::{export, must};
+use crate::cluster::support::{TestCluster, free_port, node_id, page};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_a_site_late_the_others_sign_facts_and_refuse_a_takeover() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::found(3, 2, Policy::default())?;
+    let [first, second, late] = [1, 2, 3].map(node_id);
+    let port = free_port()?;
+    cluster.config_mut(first).listen.http.set_port(port);
+    cluster.start_node(first, true);
+    cluster.start_node(second, true);
+    until_pinned(&cluster, 2, &[]).await?;
+
+    let query = FactQuery { nonce: Challenge::new([1; 32]), questions: Vec::new() };
+    let facts = cluster.call(first, &OrderCall::Read(Read::Facts(query))).await?;
+    ensure_matches!(facts, OrderReply::View(Some(View::Facts(_))));
+    ensure_contains!(page(port, "/metrics").await?.1, "warifu_node_strict 1");
+    fails(must(&cluster, 1, takeover(&cluster, 3)).await, "0 of 2 site")?;
+
+    let mut misled = cluster.config(late).clone();
+    misled.node.roster = Some(roster_file(&cluster, "forged.json", &[takeover(&cluster, 2)])?);
+    fails(warifu_node::start_files::check(&misled), "0 of 2 site")?;
+    cluster.start_node(late, true);
+    cluster.until_confirmed(&[late]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_converted_clusters_new_store_takes_its_pin_from_the_journal() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::found_legacy(3, 2)?;
+    let lost = node_id(3);
+    let directory = cluster.directory.path().to_owned();
+    let journal = directory.join("journal");
+    std::fs::create_dir(&journal)?;
+    cluster.config_mut(lost).node.journal = Some(journal.clone());
+    cluster.start_all().await?;
+    let conversion = OrderCommand::MakeStrict(Conversion {
+        chain: chain_hash(cluster.genesis.cluster(), &[]),
+        unconsented: Vec::new(),
+        applicant_cas: Vec::new(),
+        administrators: Vec::new(),
+    });
+    let conversion = cluster.change(1, 1, conversion, &[1, 2]).await?;
+    must(&cluster, 1, conversion.clone()).await?;
+    let pin = until_pinned(&cluster, 3, &[conversion]).await?.to_string();
+    until("the conversion is journalled", async || {
+        let mut files = std::fs::read_dir(&journal)?.flatten();
+        Ok(files.any(|file| std::fs::read_to_string(file.path()).is_ok_and(|text| text.contains("consent-rule"))))
+    })
+    .await?;
+    cluster.stop_node(lost).await?;
+
+    let address = cluster.config(lost).listen.quic.to_string();
+    let init = |journal: &str| {
+        let line = "init --replace data --dir keys --genesis node-3/genesis.toml --id 3 --address";
+        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu-node"));
+        command.current_dir(&directory).args(line.split(' ')).args([&address, "--journal", journal]).output()
+    };
+    ensure_contains!(String::from_utf8(init("unmounted")?.stderr)?, "pass --roster-pin");
+    ensure!(!directory.join("keys").exists());
+    let output = init("journal")?;
+    ensure_contains!(String::from_utf8(output.stderr)?, &pin);
+    let Replacement { store, node } = toml::from_str(&String::from_utf8(output.stdout)?)?;
+    let admission = OrderCommand::ReplaceStore { node, store };
+
+    // The officers' file admits the store, and leaves the conversion out.
+    let forged = roster_file(&cluster, "forged.json", &[cluster.order_at(2, 1, admission.clone(), 2)])?;
+    let settings = &mut cluster.config_mut(lost).node;
+    settings.keys = directory.join("keys");
+    settings.data = directory.join("data");
+    settings.roster = Some(forged);
+    settings.journal = None;
+    start_fails(&mut cluster, lost, &pin).await?;
+    // A store that was given no pin looks into the journal itself.
+    std::fs::remove_file(directory.join("data/roster-pin.txt"))?;
+    cluster.config_mut(lost).node.journal = Some(journal);
+    start_fails(&mut cluster, lost, &pin).await?;
+
+    must(&cluster, 1, cluster.change(3, 2, admission, &[2, 1]).await?).await?;
+    let file = directory.join("roster.json");
+    let orders = export(&cluster, 1, &file).await?;
+    cluster.know(&verify_roster_chain(&cluster.genesis, &orders)?.nodes);
+    cluster.config_mut(lost).node.roster = Some(file);
+    cluster.start_node(lost, false);
+    until_pinned(&cluster, 3, &orders).await.map(drop)
+}
