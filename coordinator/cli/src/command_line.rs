@@ -8,7 +8,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use warifu_client::error::chain;
 use warifu_protocol::printable;
 
-use crate::args::ConnectionArgs;
+use crate::args::{ConnectionArgs, TrustArgs};
 use crate::commands::anchors::{self, AnchorsCommand};
 use crate::commands::apply::{self, ApplyArgs};
 use crate::commands::audit::{self, AuditCommand};
@@ -120,6 +120,8 @@ enum Command {
         /// Print the status as JSON
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        trust: TrustArgs,
         #[command(flatten)]
         connection: ConnectionArgs,
     },
@@ -247,14 +249,8 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Completions(args) => completions::run(&args, self::command()),
             Command::Manual(args) => manual::run(&args, self::command())?,
             Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
-            Command::Status { json, connection } => {
-                let client = connection.client()?;
-                let first = client.url().to_owned();
-                let able = status::run(&client, Console::new(json)).await?;
-                if client.url() != first {
-                    Console::new(json).warn(format!("the coordinator at {first} failed, so another one was asked"));
-                }
-                status::warn_of_reserve(&client, Console::new(json)).await;
+            Command::Status { json, trust, connection } => {
+                let able = status::run(&trust, &connection, Console::new(json)).await?;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
             Command::Recover(group) => recover::run(group.command, Console::new(group.json))?,

@@ -10,6 +10,7 @@
 //! what is still so. A stop therefore neither waits for a fact nor is skipped because of one.
 
 pub mod applications;
+mod assessment;
 mod claims;
 mod csr;
 pub mod directory;
@@ -20,6 +21,7 @@ mod origins;
 mod rosters;
 mod sites;
 
+pub use assessment::Assessment;
 pub use claims::Claim;
 pub use csr::is_csr_of;
 pub use csr::key_id;

@@ -15,7 +15,7 @@ use warifu_protocol::{ClusterRecord, Sha256};
 use crate::authority::Exchange;
 use crate::error::Failure;
 use crate::service::{Registrar, verify};
-use crate::{examine, holder};
+use crate::{examine, holder, pinned};
 
 /// The time for the sites while a reader waits. She then gets the stored state, and is not told "ready to sign".
 const READER_DEADLINE: Duration = Duration::from_secs(5);
@@ -42,21 +42,38 @@ impl Registrar {
         // An application's age counts only when it is handed in.
         let cards = self.check_cards(&Vec::from_iter(due.iter().map(|dossier| &**dossier)), cluster, u16::MAX).await?;
         for (part, cards) in due.chunks_mut(CHECKS_MAX).zip(cards.chunks(CHECKS_MAX)) {
-            let checked =
-                join_all(part.iter_mut().zip(cards).map(|(dossier, card)| self.check_one(dossier, card.clone())));
+            let checked = join_all(
+                part.iter_mut().zip(cards).map(|(dossier, card)| self.check_one(dossier, card.clone(), cluster)),
+            );
             checked.await.into_iter().collect::<Result<(), _>>()?;
         }
         Ok(dossiers)
     }
 
-    async fn check_one(&self, dossier: &mut Dossier, card: Result<(), Failure>) -> Result<(), Failure> {
+    async fn check_one(
+        &self,
+        dossier: &mut Dossier,
+        card: Result<(), Failure>,
+        cluster: &ClusterRecord,
+    ) -> Result<(), Failure> {
         let (id, stage) = (dossier.id(), dossier.standing.stage);
         let holder = if stage == Stage::Review { self.find_holder(dossier).await.ok() } else { None };
         let licence = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         // The certificate may expire while an accepted application is carried out.
         let valid_at = dossier.acceptance().map_or_else(now, |decision| decision.at);
         let original = self.store(|store| store.original(id));
-        let signer = block_in_place(|| self.issuers.check(&verify(&original?)?.signer, valid_at, now()));
+        let signer = block_in_place(|| {
+            let certificate = verify(&original?)?.signer;
+            let signer = self.issuers.check(&certificate, valid_at, now())?;
+            // A refusal is final, and the officers may only have forgotten to pin this CA.
+            match pinned::check_signer(&certificate, cluster, valid_at) {
+                Ok(()) => Ok(signer),
+                Err(_) => Err(Failure::Unavailable(format!(
+                    "the cluster does not pin `{}` for this applicant; officers must pin that CA, or refuse the application",
+                    signer.issuer
+                ))),
+            }
+        });
         let checks = Checks { signer: signer.map_err(Hold::from), card: card.map_err(Hold::from), licence, holder };
         *dossier = self.apply(id, Event::Checked(checks.into()))?;
         if let Some(refusal) = &dossier.standing.refusal {

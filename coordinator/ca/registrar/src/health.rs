@@ -40,9 +40,12 @@ impl Health {
     pub(crate) async fn follow(self: Arc<Self>) {
         let registrar = &self.registrar;
         loop {
-            let failures = [registrar.cluster().await.err(), self.check_store().err()];
+            let cluster = registrar.cluster().await;
+            let misfits = cluster.as_ref().map(|cluster| registrar.misfits(cluster)).unwrap_or_default();
+            let failures = [cluster.err(), self.check_store().err()];
             let mut reasons: Vec<String> = failures.iter().flatten().map(Failure::to_string).collect();
             reasons.extend(block_in_place(|| registrar.issuers.warnings(now())));
+            reasons.extend(misfits.fatal);
             // The fault itself may quote the register, and this page is open to everybody.
             let warning = "warning: the licence register cannot be read; `warifu registrar serve --check` says why";
             let warnings = block_in_place(|| registrar.licences.is_unreadable()).then(|| warning.to_owned());
@@ -53,7 +56,8 @@ impl Health {
                     tracing::warn!(?reasons, "the registrar is not ready");
                 }
             }
-            *self.found.lock() = (reasons, Vec::from_iter(warnings));
+            let unpinned = misfits.warnings.iter().map(|text| format!("warning: {text}"));
+            *self.found.lock() = (reasons, unpinned.chain(warnings).collect());
             tokio::time::sleep(CHECK_PAUSE).await;
         }
     }

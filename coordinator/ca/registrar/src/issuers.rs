@@ -47,8 +47,7 @@ impl Issuers {
         valid_at: UnixMillis,
         now: UnixMillis,
     ) -> Result<Signer, Failure> {
-        let anchors = self.issuers.iter().map(|issuer| &issuer.anchor);
-        let issuer = &self.issuers[SignerAnchor::find(anchors, certificate, valid_at)?];
+        let issuer = &self.issuers[SignerAnchor::find(self.anchors(), certificate, valid_at)?];
         let crls = issuer.crls().map_err(Failure::Unavailable)?;
         let covering: Vec<&Crl> = crls.iter().filter(|crl| crl.covers(certificate).is_ok()).collect();
         if covering.iter().any(|crl| crl.is_revoked(certificate.serial()).is_some()) {
@@ -65,6 +64,10 @@ impl Issuers {
             crl: crl.hash(),
             crl_number: crl.number().to_string(),
         })
+    }
+
+    pub(crate) fn anchors(&self) -> impl Iterator<Item = &SignerAnchor> {
+        self.issuers.iter().map(|issuer| &issuer.anchor)
     }
 
     /// Names each CA that has no fresh CRL.

@@ -12,11 +12,12 @@ use tokio::net::TcpListener;
 use tokio::task::{JoinSet, block_in_place};
 use tokio_util::task::TaskTracker;
 use warifu_client::clock::now;
-use warifu_client::cluster::load_genesis;
+use warifu_client::cluster::{ChainMemory, load_genesis};
 use warifu_client::files;
 use warifu_daemon::{Process, ReloadError, Reloaded};
 use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_https::{Validity, log_renewal, tls_config_for};
+use warifu_protocol::RosterChain;
 use warifu_protocol::transport::KnownKeys;
 
 use crate::config::Config;
@@ -24,6 +25,7 @@ use crate::error::StartError;
 use crate::health::Health;
 use crate::issuers::Issuers;
 use crate::licences::Licences;
+use crate::pinned::Misfits;
 use crate::service::Registrar;
 use crate::store::{Backup, Store};
 use crate::{http, notifier, worker};
@@ -122,11 +124,18 @@ impl Serving {
 /// Returns warnings.
 pub fn check(config: &Config) -> Result<Vec<String>, StartError> {
     server_tls(config, None)?;
-    load_genesis(&config.genesis)?;
+    let genesis = load_genesis(&config.genesis)?;
+    let remembered = ChainMemory::new(&config.data, genesis.cluster()).load(&genesis)?;
+    let roster = remembered.unwrap_or_else(|| RosterChain::founded(&genesis));
     config.connection().client()?;
     Store::check_not_lost(&config.data, &config.sealing_key)?;
     Licences::load(&config.licences, &config.directory)?;
-    Ok(Issuers::load(&config.issuers, config.crl_hours)?.warnings(now()))
+    let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
+    let misfits = Misfits::of(&config.keys, &issuers, roster.cluster()).all();
+    Ok(misfits
+        .map(|text| format!("by the roster that this registrar knows, {text}"))
+        .chain(issuers.warnings(now()))
+        .collect())
 }
 
 /// Creates an empty store for a registrar that has none.

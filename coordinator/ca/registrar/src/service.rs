@@ -6,10 +6,11 @@ use tokio::task::block_in_place;
 use warifu_api::ProblemCode;
 use warifu_application::{Dossier, Reason, SignedDecision, Stage, Standing, Submission, Verdict, cms};
 use warifu_client::clock::now;
-use warifu_client::cluster::Trust;
+use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::files;
 use warifu_facts::applications::{Event, Rejection, place};
 use warifu_facts::{Fallback, Sites};
+use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash};
@@ -21,6 +22,7 @@ use crate::examine;
 use crate::issuers::{Issuers, SKEW_MILLIS};
 use crate::licences::Licences;
 use crate::metrics::Metrics;
+use crate::pinned::{Misfits, check_signer};
 use crate::store::Store;
 
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
@@ -53,7 +55,8 @@ impl Registrar {
     pub(crate) fn open(config: Config) -> Result<Self, StartError> {
         let trust = Trust::load(&config.genesis, None, config.roster_pin)?;
         let cluster = trust.genesis.cluster();
-        let sites = Sites::new(&config.connection(), trust, Fallback::Never)?;
+        let sites = Sites::new(&config.connection(), trust, Fallback::Never)?
+            .of_service(ChainMemory::new(&config.data, cluster), |text| tracing::warn!("{text}"));
         let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
         let licences = Licences::load(&config.licences, &config.directory)?;
         let mut store = Store::open(&config.data, &config.sealing_key, cluster)?;
@@ -84,6 +87,10 @@ impl Registrar {
         Ok(self.sites.applied_roster().await.map_err(Failure::unavailable)?.cluster().clone())
     }
 
+    pub(crate) fn misfits(&self, cluster: &ClusterRecord) -> Misfits {
+        Misfits::of(&self.config.keys, &self.issuers, cluster)
+    }
+
     /// Checks and stores an application. Of those that it refuses, it keeps only the ones that the register refused.
     pub(crate) async fn submit(&self, portal: &Name, submission: &Submission) -> Result<Standing, Failure> {
         let _permit = self.submissions.acquire().await.map_err(Failure::unavailable)?;
@@ -97,7 +104,7 @@ impl Registrar {
         let standing = match self.store(|store| store.repeated(&new))? {
             Some(old) => old.standing,
             None => {
-                let checked = self.check_new(new).await?;
+                let checked = self.check_new(new, &verified.signer).await?;
                 self.store(|store| store.insert(checked, submission))?.standing
             }
         };
@@ -108,8 +115,12 @@ impl Registrar {
         }
     }
 
-    async fn check_new(&self, mut dossier: Dossier) -> Result<Dossier, Failure> {
+    async fn check_new(&self, mut dossier: Dossier, signer: &Certificate) -> Result<Dossier, Failure> {
         let cluster = self.cluster().await?;
+        if let Some(reason) = self.misfits(&cluster).fatal.pop() {
+            return Err(Failure::Unavailable(reason));
+        }
+        check_signer(signer, &cluster, now())?;
         let card = self.check_cards(&[&dossier], &cluster, self.config.application_days).await?.remove(0);
         // A holder who names the wrong credential is told that, and not that her own card is in use.
         if card != Err(Reason::CardInUse.into()) {

@@ -167,7 +167,7 @@ async fn write_csr(
     }
 }
 
-/// Erases applications whose retention has ended and warns of stale CRLs, every hour.
+/// Erases applications whose retention has ended and warns of stale CRLs and forbidden settings, every hour.
 pub(crate) async fn upkeep(registrar: &Registrar) {
     loop {
         for warning in block_in_place(|| registrar.issuers.warnings(now())) {
@@ -183,6 +183,9 @@ pub(crate) async fn upkeep(registrar: &Registrar) {
             }
             Ok(_) => {}
             Err(error) => tracing::error!(%error, "cannot erase the applications that are due"),
+        }
+        if let Ok(cluster) = registrar.cluster().await {
+            registrar.misfits(&cluster).all().for_each(|misfit| tracing::warn!("{misfit}"));
         }
         tokio::time::sleep(UPKEEP_PAUSE).await;
     }

@@ -41,7 +41,7 @@ impl RegistrarArgs {
 /// The anchors of an officer who signs for applications.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ApplicationAnchorsArg {
-    /// Verify applicants' signatures against the CAs that this TOML file lists
+    /// Accept only the applicants' CAs and the keys that this TOML file lists [default: what a strict cluster allows]
     #[arg(long, value_name = "FILE", env = "WARIFU_APPLICATION_ANCHORS")]
     application_anchors: Option<PathBuf>,
 }

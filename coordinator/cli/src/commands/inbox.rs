@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::error::chain;
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
-use warifu_desk::applications::hold_back;
+use warifu_desk::applications::hold_back_unverified;
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
 use warifu_desk::orders::{Attachment, OrderError, OrderFile};
 use warifu_desk::{Plan, StopWait};
@@ -101,7 +101,8 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
     let signer = || signer.ok_or_else(|| CommandError::Usage("pass the officer's key file with --key".to_owned()));
     let desk = pin.desk(required_genesis(genesis.as_deref())?, roster.as_deref(), &connection.connection())?;
     let inbox = Inbox::open(&desk).await?;
-    let mut applications = Applications { registrar, connection: connection.connection(), held: 0 };
+    let mut applications =
+        Applications { inbox: inbox.clone(), registrar, connection: connection.connection(), held: 0 };
     match action {
         None => print_items(&inbox.list(if all { Scope::All } else { Scope::Open }).await?, officer.as_ref(), console),
         Some(InboxAction::Show { reference }) => {
@@ -169,6 +170,7 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
 
 /// The applications behind orders, if a registrar is named.
 struct Applications {
+    inbox: Inbox,
     registrar: RegistrarArgs,
     connection: ConnectionArgs,
     /// The number of orders that were left out.
@@ -179,7 +181,7 @@ impl Applications {
     async fn check(&self, items: &mut [Item], shows: bool, console: Console) {
         let ask = async {
             let Some(registrar) = self.registrar.optional(&self.connection)? else { return Ok(Vec::new()) };
-            Ok::<_, CommandError>(hold_back(&registrar, items).await?)
+            Ok::<_, CommandError>(hold_back_unverified(&self.inbox, &registrar, items).await?)
         };
         match ask.await {
             Ok(dossiers) if shows && !dossiers.is_empty() => console.print_lines(format!(

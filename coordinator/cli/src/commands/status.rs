@@ -6,16 +6,21 @@ use std::collections::BTreeMap;
 use warifu_api::ApiClient;
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
 use warifu_client::connection::ConnectionError;
+use warifu_client::error::chain;
 use warifu_core::officer_reserve;
+use warifu_desk::facts::{Assessment, Sites};
 use warifu_desk::generation::QueueNote;
 use warifu_protocol::ConsentRule;
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 
+use crate::args::{ConnectionArgs, TrustArgs};
 use crate::console::{Console, table};
 
 /// The most node messages that are shown, so that the output fits on one screen.
 const REMARKS_MAX: usize = 8;
+/// The releases whose nodes keep the log from recording a demand for consent.
+const VERSIONS_WITHOUT_CONSENT: [&str; 3] = ["0.1.", "0.2.", "0.3."];
 
 /// The JSON output.
 #[derive(serde::Serialize)]
@@ -27,10 +32,33 @@ struct Output<'a> {
     /// Absent until the sites are first asked for an RSA key.
     #[serde(skip_serializing_if = "Option::is_none")]
     generation: Option<&'a GenerationStatus>,
+    /// Absent unless this machine has verified it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    strict: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    roster_refused: Option<&'a str>,
 }
 
 /// Prints the status that a coordinator reports. Returns true if signing is possible.
-pub(crate) async fn run(client: &ApiClient, console: Console) -> Result<bool, ConnectionError> {
+pub(crate) async fn run(
+    trust: &TrustArgs,
+    connection: &ConnectionArgs,
+    console: Console,
+) -> Result<bool, ConnectionError> {
+    let plain = connection.client()?;
+    // The exit code says only whether the cluster signs, so a bad genesis or roster file is a warning.
+    let sites = trust.sites(connection).inspect_err(|error| console.warn(chain(error))).ok();
+    let client = sites.as_ref().map_or(&plain, Sites::client);
+    let first = client.url().to_owned();
+    let is_able = print(client, sites.as_ref(), console).await?;
+    if client.url() != first {
+        console.warn(format!("the coordinator at {first} failed, so another one was asked"));
+    }
+    warn_of_reserve(client, console).await;
+    Ok(is_able)
+}
+
+async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> Result<bool, ConnectionError> {
     let (status, consent_rule) = (client.status().await?, client.consent_rule().await?);
     let consent_rule = consent_rule.as_ref();
     let generation = client.generation().await.ok().flatten();
@@ -44,11 +72,22 @@ pub(crate) async fn run(client: &ApiClient, console: Console) -> Result<bool, Co
         }
     };
     let queue: String = generation.into_iter().flat_map(QueueNote::all_of).map(line).collect();
-    console.data(&Output { status: &status, consent_rule, generation }, || text(&status, consent_rule) + &queue);
+    let roster = match sites {
+        Some(sites) => sites.assess(status.cluster).await,
+        None => Assessment::default(),
+    };
+    let output = Output {
+        status: &status,
+        consent_rule,
+        generation,
+        strict: roster.is_strict,
+        roster_refused: roster.refusal.as_deref(),
+    };
+    console.data(&output, || text(&status, consent_rule, &roster) + &queue);
     Ok(status.reasons.is_empty())
 }
 
-fn text(status: &StatusAnswer, rule: Option<&ConsentRule>) -> String {
+fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) -> String {
     let header = [
         "node",
         "state",
@@ -70,7 +109,11 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>) -> String {
     if status.nodes.iter().any(|node| node.unreachable.is_some()) {
         lines.push("no RSA key can be enrolled, imported or refreshed until every node responds".to_owned());
     }
-    lines.push(consent_rule(rule, status.threshold));
+    lines.extend(roster.refusal.iter().map(|reason| format!("THE ROSTER IS REFUSED: {reason}")));
+    lines.extend(roster.unchecked.iter().map(|reason| format!("the current roster was not checked: {reason}")));
+    lines.push(roster.line(rule).en);
+    let strict_rule = ConsentRule { holds: true, demanded_by: Vec::new() };
+    lines.push(consent_rule(if roster.is_strict == Some(true) { Some(&strict_rule) } else { rule }, status));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
             "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are \
@@ -94,16 +137,31 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>) -> String {
     lines.join("\n")
 }
 
-fn consent_rule(rule: Option<&ConsentRule>, threshold: u8) -> String {
-    let standing = match rule {
-        Some(rule) if rule.holds => return format!("replacing a store needs the consent of {threshold} sites"),
-        Some(rule) => format!(
-            "STORES CAN BE REPLACED WITHOUT CONSENT ({} of {threshold} sites demand it)",
-            rule.demanded_by.len()
-        ),
-        None => "NOT KNOWN whether replacing a store needs consent (never before version 0.4.0)".to_owned(),
+fn consent_rule(rule: Option<&ConsentRule>, status: &StatusAnswer) -> String {
+    let threshold = status.threshold;
+    let Some(rule) = rule else {
+        return "NOT KNOWN whether replacing a store needs consent (never before version 0.4.0); without that rule, two \
+            security officers can collect every key".to_owned();
     };
-    format!("{standing}; without that rule, two security officers can collect every key: see the runbook consent-rule")
+    if rule.holds {
+        return format!("replacing a store needs the consent of {threshold} sites");
+    }
+    let nodes = |is_awaited: &dyn Fn(&NodeReport) -> bool| {
+        Vec::from_iter(status.nodes.iter().filter(|one| is_awaited(one)).map(|one| one.node.to_string())).join(", ")
+    };
+    let is_old = |version: &str| VERSIONS_WITHOUT_CONSENT.iter().any(|old| version.starts_with(old));
+    let late = nodes(&|one| one.status.as_ref().is_none_or(|node| !node.confirmed || is_old(&node.version)));
+    // A logged demand shows that every site has started a version that knows the rule.
+    let awaited = if rule.demanded_by.is_empty() && !late.is_empty() {
+        format!("it may wait for node {late} to start such a version")
+    } else {
+        format!("node {} did not demand it yet", nodes(&|one| !rule.demanded_by.contains(&one.node)))
+    };
+    format!(
+        "STORES CAN BE REPLACED WITHOUT CONSENT ({} of {threshold} sites demand it); the rule begins only once EVERY site \
+         has started version 0.4.0 or later, and {threshold} have `replacements_need_consent`: {awaited}",
+        rule.demanded_by.len()
+    )
 }
 
 fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec<String> {
@@ -192,7 +250,7 @@ fn row(report: &NodeReport) -> [String; 11] {
 
 /// Warns of a role without a spare officer. Prints nothing if the officers cannot be read, as with a platform's
 /// certificate or an older coordinator.
-pub(crate) async fn warn_of_reserve(client: &ApiClient, console: Console) {
+async fn warn_of_reserve(client: &ApiClient, console: Console) {
     if let Ok(answer) = client.officers().await {
         officer_reserve::warnings(&answer.policy, &answer.officers).iter().for_each(|warning| console.warn(warning));
     }
@@ -206,7 +264,7 @@ mod tests {
     use super::*;
 
     fn text(status: &StatusAnswer) -> String {
-        super::text(status, None)
+        super::text(status, None, &Assessment::default())
     }
 
     fn answer(reasons: &[&str], stale: usize) -> StatusAnswer {
@@ -344,9 +402,36 @@ mod tests {
             (None, "NOT KNOWN"),
         ] {
             let consent_rule = holds.map(|holds| ConsentRule { holds, demanded_by: Vec::from_iter(NodeId::new(2)) });
-            let said = super::text(&answer(&[], 0), consent_rule.as_ref());
+            let said = super::text(&answer(&[], 0), consent_rule.as_ref(), &Assessment::default());
             assert!(said.contains(words), "{said}");
             assert_eq!(said.contains("two security officers can collect every key"), holds != Some(true), "{said}");
+        }
+    }
+
+    #[test]
+    fn names_the_sites_that_the_consent_rule_waits_for() {
+        let mut status = answer(&[], 0);
+        status
+            .nodes
+            .iter_mut()
+            .skip(1)
+            .flat_map(|one| &mut one.status)
+            .for_each(|node| node.version = "0.10.0".to_owned());
+        status.nodes[4].status = None;
+        for (demanded, words) in [(0, "wait for node 1, 5 to start"), (2, "node 3, 4, 5 did not demand it")] {
+            let rule = ConsentRule { holds: false, demanded_by: (1..=demanded).filter_map(NodeId::new).collect() };
+            let said = consent_rule(Some(&rule), &status);
+            assert!(said.contains("EVERY site") && said.contains(words), "{said}");
+        }
+    }
+
+    #[test]
+    fn calls_a_cluster_strict_only_if_that_was_verified() {
+        let rule = ConsentRule { holds: true, demanded_by: Vec::new() };
+        for is_strict in [Some(true), Some(false), None] {
+            let said = super::text(&answer(&[], 0), Some(&rule), &Assessment { is_strict, ..Assessment::default() });
+            let found = ["strict cluster", "legacy cluster", "NOT VERIFIED"].map(|words| said.contains(words));
+            assert_eq!(found, [Some(true), Some(false), None].map(|kind| kind == is_strict), "{said}");
         }
     }
 

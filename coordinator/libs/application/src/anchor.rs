@@ -1,4 +1,4 @@
-//! The CAs whose certificates may sign applications. They are no anchors of the cluster.
+//! The CAs whose certificates may sign applications. A strict cluster pins them.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
 use warifu_pki::path::verify_jpki_signature_path;
 use warifu_pki::{Certificate, KeyUsage, PathError, TrustAnchor, named_issuers, verify_path};
-use warifu_protocol::{AnchorEntry, AnchorKind, UnixMillis};
+use warifu_protocol::{AnchorEntry, AnchorKind, ClusterRecord, UnixMillis};
 
 use crate::refusal::{Reason, Refusal};
 use crate::signer::SignerKind;
@@ -26,6 +26,24 @@ impl SignerAnchor {
         let anchor = TrustAnchor::from_entry(&entry)
             .map_err(|error| files::malformed(certificate, "issuer's certificate", &chain(&error)))?;
         Ok(Self { kind, anchor })
+    }
+
+    /// Returns the applicants' CAs that a cluster pins. Its other CAs vouch for no application.
+    #[must_use]
+    pub fn pinned(cluster: &ClusterRecord) -> Vec<Self> {
+        let of_entry = |entry: &AnchorEntry| {
+            let kind = match entry.kind {
+                AnchorKind::ApplicantJpki => SignerKind::Jpki,
+                AnchorKind::ApplicantHpki => SignerKind::Hpki,
+                AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => {
+                    return None;
+                }
+            };
+            let anchor =
+                TrustAnchor::from_entry(&AnchorEntry { kind: AnchorKind::HpkiSigning, ..entry.clone() }).ok()?;
+            Some(Self { kind, anchor })
+        };
+        cluster.anchors.iter().filter_map(of_entry).collect()
     }
 
     #[must_use]

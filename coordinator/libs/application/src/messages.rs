@@ -5,7 +5,9 @@ use utoipa::ToSchema;
 use warifu_client::keys::{LocalKeyError, OfficerKey, decision_message};
 use warifu_pages::{Explain, Text};
 use warifu_protocol::directory::HolderRow;
-use warifu_protocol::{Blob, ClusterId, ClusterRecord, CredentialId, Name, Note, OfficerRole, Sha256, UnixMillis};
+use warifu_protocol::{
+    Blob, ClusterId, ClusterRecord, CredentialId, KeyRule, KeyRules, Name, Note, OfficerRole, Sha256, UnixMillis,
+};
 
 use crate::findings::Hindrance;
 use crate::refusal::Refusal;
@@ -210,6 +212,16 @@ impl KeyTerms {
 
     /// The rule that such terms break.
     pub const AT_SITES_RULE: &str = "`keys.at_sites` excludes `keys.dealer` and the suite rsa-4096";
+
+    /// Returns the cluster's rule that forbids such keys, if there is one.
+    #[must_use]
+    pub fn forbidden_by(&self, rules: KeyRules) -> Option<KeyRule> {
+        let needed = match self.suite.eq_ignore_ascii_case("ed25519") {
+            true => Some(KeyRule::Ed25519),
+            false => (!self.at_sites).then_some(KeyRule::Dealers),
+        };
+        needed.filter(|rule| !rules.allows(*rule))
+    }
 }
 
 impl Default for KeyTerms {

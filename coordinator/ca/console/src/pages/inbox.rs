@@ -10,7 +10,7 @@ use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::Dossier;
 use warifu_core::directory::has_words;
-use warifu_desk::applications::{Registrar, hold_back};
+use warifu_desk::applications::{Registrar, hold_back, hold_back_unverified};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
@@ -203,7 +203,9 @@ async fn offer(
     registrar: Option<Registrar>,
 ) -> Result<Offer, Failure> {
     let behind = match &registrar {
-        Some(registrar) => hold_back(&registrar.client, &mut items).await.map_err(|error| error.text()),
+        Some(registrar) => {
+            hold_back_unverified(&inbox, &registrar.client, &mut items).await.map_err(|error| error.text())
+        }
         None => Ok(Vec::new()),
     };
     let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));

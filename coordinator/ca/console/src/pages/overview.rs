@@ -6,11 +6,12 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
-use warifu_api::{StatusAnswer, SuiteReport};
+use warifu_api::{ApiError, StatusAnswer, SuiteReport};
+use warifu_desk::facts::Assessment;
 use warifu_desk::generation::QueueNote;
 use warifu_pages::{Explain as _, Language, text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
-use warifu_protocol::{ClusterRecord, UnixMillis};
+use warifu_protocol::{ClusterRecord, ConsentRule, UnixMillis};
 
 use super::problems::{CrlAge, Problem, node_state, problems, remedy};
 use super::{audit, runbooks};
@@ -35,8 +36,13 @@ pub(super) struct Overview {
 }
 
 async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
-    let (status, crls, waiting, generation, signatures) = tokio::join!(
-        app.client.status(),
+    let assessed = async {
+        let status = app.client.status().await?;
+        Ok::<_, ApiError>((app.sites.assess(status.cluster).await, status))
+    };
+    let (status, rule, crls, waiting, generation, signatures) = tokio::join!(
+        assessed,
+        app.client.consent_rule(),
         app.client.crls(),
         app.recount_waiting(),
         app.client.generation(),
@@ -44,10 +50,11 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     );
     let (cluster, page) = (app.known_desk().cluster, Page { waiting: app.waiting(), ..page });
     let content = match status {
-        Ok(status) => {
+        Ok((roster, status)) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
             let generation = generation.ok().flatten().as_ref().map(QueueNote::all_of).unwrap_or_default();
-            view(&page, &Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures })
+            let overview = Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures };
+            html! { (roster_view(&page, &roster, rule.ok().flatten().as_ref())) (view(&page, &overview)) }
         }
         Err(error) => {
             let text = text!(
@@ -58,6 +65,30 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
         }
     };
     Ok(page.show(Tab::Overview, page.t("概況", "Overview"), &content))
+}
+
+/// Shows the kind of cluster, and what is wrong with its roster.
+pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&ConsentRule>) -> Markup {
+    let refused = text!(
+        "コーディネーターが示す名簿を信頼できません。セキュリティ責任者に報告してください。",
+        "The coordinator's roster is refused. Report that to the security officers.",
+    );
+    let line = roster.line(rule);
+    let warning =
+        |text| banner(Tone::Warning, &html! { (page.say(text)) " " (runbooks::link(page, "legacy-cluster")) });
+    html! {
+        @if roster.refusal.is_some() {
+            (banner(Tone::Bad, &html! {
+                strong { (page.say(&refused)) } " " (runbooks::link(page, "change-roster"))
+                (english(page.language, roster.refusal.iter()))
+            }))
+        } @else if roster.is_strict == Some(true) {
+            p { (badge(Tone::Good, line.get(page.language))) }
+        } @else {
+            (warning(&line))
+        }
+        @for text in &roster.warnings { (warning(text)) }
+    }
 }
 
 pub(super) fn view(

@@ -8,7 +8,8 @@ use warifu_client::cluster::read_toml;
 use warifu_client::files::{self, FileError};
 use warifu_threshold::Suite;
 
-/// The CAs of applicants' signature certificates, and optionally the keys that new holders get.
+/// The CAs of applicants' signature certificates, and the keys that new holders get. In a strict cluster, they can only
+/// narrow what the roster allows.
 #[derive(Clone, Debug)]
 pub struct Anchors {
     pub(super) issuers: Vec<SignerAnchor>,
@@ -18,6 +19,7 @@ pub struct Anchors {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct AnchorsFile {
+    #[serde(default)]
     issuers: Vec<Issuer>,
     keys: Option<KeyTerms>,
 }
@@ -36,7 +38,7 @@ impl Anchors {
     /// Reads the TOML file and the certificates that it names. Relative paths start from its directory.
     pub fn load(path: &Path) -> Result<Self, FileError> {
         let AnchorsFile { issuers, keys } = read_toml(path, WHAT)?;
-        if issuers.is_empty() {
+        if issuers.is_empty() && keys.is_none() {
             return Err(files::malformed(path, WHAT, "it lists no issuer"));
         }
         if let Some(Err(error)) = keys.as_ref().map(|keys| keys.suite.parse::<Suite>()) {

@@ -9,7 +9,9 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::OrderCommand;
 
 use super::outcome::{LeftOut, about};
-use crate::inbox::Item;
+use super::registrar::{Registrar, Verified};
+use super::survey::applied_cluster;
+use crate::inbox::{Inbox, Item};
 
 /// Returns the reason why an application that the officer has `read` cannot go on as it is now.
 pub(super) fn change(read: &Dossier, fresh: &Dossier) -> Option<LeftOut> {
@@ -79,6 +81,38 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
         places.into_iter().for_each(|place| items[place].block(reason.clone()));
     }
     Ok(running)
+}
+
+/// As [`hold_back`]. In a strict cluster it also verifies the applications on this machine, and blocks the items of those
+/// that fail.
+pub async fn hold_back_unverified(
+    inbox: &Inbox,
+    client: &RegistrarClient,
+    items: &mut [Item],
+) -> Result<Vec<Dossier>, RegistrarError> {
+    let stated = hold_back(client, items).await?;
+    if stated.is_empty() || !inbox.desk().cluster.is_strict() {
+        return Ok(stated);
+    }
+    let registrar = Registrar { client: client.clone(), anchors: None };
+    let verify = async { registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await };
+    let judge = |Verified { dossier, distrust }| {
+        let reason = distrust.map(|refusal| Text::new(refusal.japanese(), refusal.english()));
+        (dossier, reason.map(|reason| Obstacle::SignerUntrusted { reason }.text()))
+    };
+    let judged: Vec<(Dossier, Option<Text>)> = match verify.await {
+        Ok(verified) => verified.into_iter().map(judge).collect(),
+        Err(error) => stated.into_iter().map(|dossier| (dossier, Some(error.text()))).collect(),
+    };
+    let faults: BTreeMap<_, _> =
+        judged.iter().filter_map(|(one, fault)| Some((one.standing.credential, about(one, fault.clone()?)))).collect();
+    for item in items.iter_mut().filter(|item| item.state.is_open()) {
+        let credentials = item.command().filter(|command| is_irreversible(command)).map(credentials_of);
+        if let Some(fault) = credentials.into_iter().flatten().find_map(|id| faults.get(&id)) {
+            item.block(fault.clone());
+        }
+    }
+    Ok(judged.into_iter().map(|(dossier, _)| dossier).collect())
 }
 
 fn is_irreversible(command: &OrderCommand) -> bool {

@@ -5,6 +5,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_facts::applications::Obstacle;
 use warifu_pages::{Explain, Text};
+use warifu_protocol::KeyRule;
 
 use super::terms::TermsFault;
 use crate::facts::FactsError;
@@ -39,6 +40,11 @@ pub enum ApplicationError {
     )]
     OtherTerms { stated: KeyTerms, own: KeyTerms },
     #[error(
+        "the registrar asks for {stated}, which the cluster's key rule `{rule}` forbids: its operator must set an RSA \
+         suite and `at_sites = true` in `[keys]`"
+    )]
+    TermsForbidden { stated: KeyTerms, rule: KeyRule },
+    #[error(
         "the registrar {departure}: its operator must change `keys.dealer`, or this machine's application anchors must \
          name the same dealer"
     )]
@@ -62,6 +68,9 @@ impl Explain for ApplicationError {
                  申請者の資格で別人が登録されている場合は、\
                  再申請の前にセキュリティ責任者がその鍵を廃棄してください。"
             ),
+            Self::TermsForbidden { .. } => "登録局が求める鍵の作り方は、クラスターの規則で禁止されています。\
+                 登録局の運用担当者に、[keys] の修正を依頼してください。"
+                .to_owned(),
             Self::OtherTerms { .. } | Self::Dealer { .. } => {
                 "登録局が求める鍵の種類か生成者を、この端末の設定では認められません。セキュリティ責任者に、\
                  両方の [keys] の確認を依頼してください。"
@@ -82,6 +91,7 @@ impl ApplicationError {
             Self::Key(_)
             | Self::Blocked { .. }
             | Self::OtherTerms { .. }
+            | Self::TermsForbidden { .. }
             | Self::Dealer { .. }
             | Self::CheckNeeded { .. }
             | Self::NoOtherHolder { .. }

@@ -21,7 +21,7 @@ mod survey;
 mod terms;
 
 pub use anchors::Anchors;
-pub use checks::hold_back;
+pub use checks::{hold_back, hold_back_unverified};
 pub use error::ApplicationError;
 pub use outcome::{LeftOut, Outcome};
 pub use registrar::Registrar;

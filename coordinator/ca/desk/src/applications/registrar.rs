@@ -16,7 +16,7 @@ use super::terms::Terms;
 #[derive(Clone, Debug)]
 pub struct Registrar {
     pub client: RegistrarClient,
-    /// Without them, only the registrar vouches for the certificate that signed an application.
+    /// Without them, only the registrar vouches for the certificate that signed a legacy cluster's application.
     pub anchors: Option<Anchors>,
 }
 
@@ -38,33 +38,26 @@ impl Registrar {
         let mut seen = BTreeSet::new();
         dossiers.retain(|dossier| seen.insert(dossier.id()));
         let originals = self.client.originals(&dossiers.iter().map(Dossier::id).collect::<Vec<_>>()).await?;
+        let lists = issuer_lists(self.anchors.as_ref(), cluster);
         let mut verified = Vec::with_capacity(dossiers.len());
         for (mut dossier, original) in dossiers.into_iter().zip(originals) {
             let signer = signer_of(&dossier, &original, cluster)
                 .map_err(|reason| self.client.false_answer(format!("application {} {reason}", dossier.short_id())))?;
             let id = dossier.id();
             dossier.decisions.retain(|signed| signed.decision.application == id && signed.is_authorized(cluster));
-            let distrust = self.identify(&mut dossier, &signer).err();
+            let distrust = identify(&mut dossier, &signer, &lists).err();
             verified.push(Verified { dossier, distrust });
         }
         Ok(verified)
     }
 
-    /// Takes the signer's identity, and the doubts that follow from it, from her certificate.
-    fn identify(&self, dossier: &mut Dossier, signer: &Certificate) -> Result<(), Refusal> {
-        if let Some(Anchors { issuers, .. }) = &self.anchors {
-            // The certificate may expire while an accepted application is carried out.
-            let at = dossier.acceptance().map_or_else(now, |decision| decision.at);
-            dossier.signer.kind = issuers[SignerAnchor::find(issuers, signer, at)?].kind;
-        }
-        dossier.signer.identity = Identity::of(dossier.signer.kind, signer);
-        dossier.add_doubts(dossier.evident_doubts());
-        Ok(())
-    }
-
-    /// Returns the terms of new keys. The registrar's must equal this machine's, if it has any.
-    pub(super) async fn terms(&self) -> Result<Terms, ApplicationError> {
+    /// Returns the terms of new keys. The registrar's must obey the cluster's rules, and equal this machine's, if it has
+    /// any.
+    pub(super) async fn terms(&self, cluster: &ClusterRecord) -> Result<Terms, ApplicationError> {
         let stated = self.client.key_terms().await?;
+        if let Some(rule) = stated.forbidden_by(cluster.key_rules()) {
+            return Err(ApplicationError::TermsForbidden { stated, rule });
+        }
         let own = self.anchors.as_ref().and_then(|anchors| anchors.keys.as_ref());
         if let Some(own) = own.filter(|own| **own != stated) {
             return Err(ApplicationError::OtherTerms { stated, own: own.clone() });
@@ -77,6 +70,25 @@ impl Registrar {
             is_own: own.is_some(),
         })
     }
+}
+
+/// Returns the lists of CAs that must each vouch for a signer. A strict cluster's list counts even if it is empty.
+fn issuer_lists(own: Option<&Anchors>, cluster: &ClusterRecord) -> Vec<Vec<SignerAnchor>> {
+    let pinned = cluster.is_strict().then(|| SignerAnchor::pinned(cluster));
+    let own = own.map(|anchors| anchors.issuers.clone()).filter(|issuers| pinned.is_none() || !issuers.is_empty());
+    own.into_iter().chain(pinned).collect()
+}
+
+/// Takes the signer's identity, and the doubts that follow from it, from her certificate.
+fn identify(dossier: &mut Dossier, signer: &Certificate, lists: &[Vec<SignerAnchor>]) -> Result<(), Refusal> {
+    // The certificate may expire while an accepted application is carried out.
+    let at = dossier.acceptance().map_or_else(now, |decision| decision.at);
+    for issuers in lists {
+        dossier.signer.kind = issuers[SignerAnchor::find(issuers, signer, at)?].kind;
+    }
+    dossier.signer.identity = Identity::of(dossier.signer.kind, signer);
+    dossier.add_doubts(dossier.evident_doubts());
+    Ok(())
 }
 
 /// Returns the certificate that signed exactly this application. An error continues "application ID".

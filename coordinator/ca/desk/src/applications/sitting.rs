@@ -237,7 +237,8 @@ impl Sitting {
         officer: &OfficerEntry,
         progress: &dyn Progress,
     ) -> Result<Self, ApplicationError> {
-        let (Terms { suite, at_sites, .. }, keys_until) = (registrar.terms().await?, began + KEYS_DEADLINE);
+        let Terms { suite, at_sites, .. } = registrar.terms(&inbox.desk().cluster).await?;
+        let keys_until = began + KEYS_DEADLINE;
         let activity = Activity::start(progress, &text!("申請を読み込んでいます", "reading the applications"));
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
         let stored = part.read(&registrar.client, &Stage::RUNNING).await?;
@@ -298,7 +299,8 @@ impl Sitting {
     /// Returns the warning, in Japanese and in English, that the officer must read before she signs without anchors.
     #[must_use]
     pub fn warning(&self) -> Option<(&'static str, &'static str)> {
-        (self.registrar.anchors.is_none() && !self.is_empty()).then_some((
+        let has_anchors = self.registrar.anchors.is_some() || self.inbox.desk().cluster.is_strict();
+        (!has_anchors && !self.is_empty()).then_some((
             "未検証：この端末には申請用のトラストアンカーがありません。署名者が申請者本人であることは、登録局しか確認していません。",
             "UNVERIFIED: this machine has no application anchors, so only the registrar has checked who signed",
         ))

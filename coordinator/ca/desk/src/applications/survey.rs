@@ -4,6 +4,7 @@ use warifu_application::{Dossier, Leftover, Stage, Task, Verdict};
 use warifu_client::clock::now;
 use warifu_facts::applications::{Changes, Need, Obstacle, Rules, cards, leftovers, need, observe, placement};
 use warifu_pages::Text;
+use warifu_protocol::ClusterRecord;
 use warifu_threshold::Suite;
 
 use super::error::ApplicationError;
@@ -24,7 +25,8 @@ impl Survey {
         registrar: &Registrar,
         dossiers: Vec<Dossier>,
     ) -> Result<Self, ApplicationError> {
-        let (cluster, terms) = (&inbox.desk().cluster, registrar.terms().await?);
+        let cluster = &applied_cluster(inbox).await?;
+        let terms = registrar.terms(cluster).await?;
         let verified = registrar.verify(dossiers, cluster).await?;
         let (dossiers, distrust): (Vec<_>, Vec<_>) =
             verified.into_iter().map(|Verified { dossier, distrust }| (dossier, distrust)).unzip();
@@ -62,6 +64,14 @@ impl Survey {
     pub(super) fn unblocked(&self) -> impl Iterator<Item = &Dossier> {
         self.applications.iter().filter(|(_, need)| !matches!(need, Need::Blocked(_))).map(|(dossier, _)| dossier)
     }
+}
+
+/// Returns the cluster whose CAs vouch for applicants. An inbox opens without facts too, so its roster may still have a CA
+/// that was dropped, or hide a conversion.
+pub(super) async fn applied_cluster(inbox: &Inbox) -> Result<ClusterRecord, ApplicationError> {
+    let applied = inbox.sites().applied_roster().await?;
+    let shown = &inbox.desk().cluster;
+    Ok(if applied.cluster().is_strict() { applied.cluster() } else { shown }.clone())
 }
 
 /// Returns the next step of each application, according to the sites.

@@ -2,6 +2,7 @@
 
 mod coordinator;
 mod imports;
+mod memory;
 mod origins;
 mod results;
 mod rosters;

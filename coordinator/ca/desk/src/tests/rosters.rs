@@ -5,14 +5,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use warifu_client::cluster::Trust;
 use warifu_client::error::chain;
 use warifu_core::identity::NodeIdentity;
-use warifu_protocol::{ClusterId, Consent, ObjectVersion, Order, OrderCommand, RosterChain, StoreId, chain_hash};
+use warifu_protocol::{
+    ClusterId, Consent, ConsentsFile, ObjectVersion, Order, OrderCommand, RosterChain, StoreId, chain_hash,
+};
 use warifu_testkit::{MockTls, World, identity, node, node_entry_of, node_key};
 
 use super::coordinator::{Coordinator, Facts, Script, connection, desk, worlds};
 use crate::facts::{FactsError, Fallback, Memory, Sites};
 
 /// Orders that replace the stores of the first `count` nodes. They need only the officers.
-fn replacements(world: &mut World, count: u8) -> Vec<Order> {
+pub(super) fn replacements(world: &mut World, count: u8) -> Vec<Order> {
     let replace = |number: u8| {
         let (node, store) = (node_entry_of(node(number), 0xb0 + number), StoreId::new([number; 16]));
         let mut body = world.order_body(OrderCommand::ReplaceStore { node, store });
@@ -23,7 +25,7 @@ fn replacements(world: &mut World, count: u8) -> Vec<Order> {
 }
 
 /// Starts a coordinator whose nodes have applied such orders, and answer from their new stores.
-fn replaced(world: &World, tls: &MockTls, orders: &[Order]) -> Coordinator {
+pub(super) fn replaced(world: &World, tls: &MockTls, orders: &[Order]) -> Coordinator {
     Coordinator::of(world, tls).with(|script| {
         (script.chain, script.served) = (chain_hash(world.cluster(), orders), orders.to_vec());
         for (signer, number) in script.signers.iter_mut().zip(1..).take(orders.len()) {
@@ -32,11 +34,11 @@ fn replaced(world: &World, tls: &MockTls, orders: &[Order]) -> Coordinator {
     })
 }
 
-async fn revision(sites: &Sites) -> Result<usize, String> {
+pub(super) async fn revision(sites: &Sites) -> Result<usize, String> {
     sites.applied_roster().await.map(|roster| roster.orders().len()).map_err(|error| chain(&error))
 }
 
-async fn must_refuse(sites: &Sites, texts: &[&str]) {
+pub(super) async fn must_refuse(sites: &Sites, texts: &[&str]) {
     let error = revision(sites).await.expect_err(texts[0]);
     assert!(texts.iter().all(|text| error.contains(text)), "{error}");
 }
@@ -125,8 +127,8 @@ fn recorded_chain_must_be_a_beginning_of_the_pinned_one() {
     let (orders, fork) = (replacements(&mut world, 3), replacements(&mut world, 1));
     let roster = RosterChain::verify(&world.genesis, orders[..2].to_vec(), &[]).expect("a chain");
     let trust = Trust { genesis: world.genesis, pin: Some(roster.hash()), roster };
-    let passes =
-        [&orders[..0], &orders[..1], &orders[..2], &orders, &fork].map(|one| trust.check_recorded(one).is_ok());
+    let passes = [&orders[..0], &orders[..1], &orders[..2], &orders, &fork]
+        .map(|one| trust.newest(one.to_vec(), ConsentsFile::default()).is_ok());
     assert_eq!(passes, [true, true, true, false, false]);
 }
 

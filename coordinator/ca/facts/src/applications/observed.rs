@@ -115,7 +115,7 @@ pub async fn revocations(client: &ApiClient, queries: &[RevocationQuery]) -> Res
 fn issued_queries(dossier: &Dossier, cluster: &ClusterRecord) -> Vec<RevocationQuery> {
     let Some(issued) = &dossier.issued else { return Vec::new() };
     let own = Certificate::parse(issued.certificate.as_slice());
-    let authorities = cluster.anchors.iter().map(|anchor| &anchor.certificate).chain(&issued.intermediates);
+    let authorities = cluster.node_anchors().map(|anchor| &anchor.certificate).chain(&issued.intermediates);
     authorities
         .filter_map(|der| Certificate::parse(der.as_slice()).ok())
         .filter(|authority| own.as_ref().is_ok_and(|own| own.issuer() == authority.subject()))

@@ -74,7 +74,7 @@ pub(super) struct Office {
     /// The signature certificate of [`resident`].
     pub(super) signer: Vec<u8>,
     pub(super) licences: Licences,
-    issuers: Issuers,
+    pub(super) issuers: Issuers,
 }
 
 impl Office {

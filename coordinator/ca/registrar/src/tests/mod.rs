@@ -6,4 +6,5 @@ mod authority;
 mod checks;
 mod fixture;
 mod licences;
+mod pinned;
 mod records;

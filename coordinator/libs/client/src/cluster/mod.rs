@@ -148,12 +148,6 @@ impl Trust {
         self.pin.map_or(Ok(()), |pin| self.roster.check_pin(pin)).map(|()| self.roster.cluster())
     }
 
-    /// Checks the chain in evidence, a report or an archive against the pin, if there is one. A beginning of the local
-    /// roster passes.
-    pub fn check_recorded(&self, orders: &[Order]) -> Result<(), RosterError> {
-        self.pin.map_or(Ok(()), |_| self.newest(orders.to_vec(), ConsentsFile::default()).map(drop))
-    }
-
     /// Compares a chain from somebody else with the local one, and returns the newer if it satisfies the pin. `consents`
     /// came with the chain.
     pub fn newest(&self, orders: Vec<Order>, mut consents: ConsentsFile) -> Result<RosterChain, RosterError> {

@@ -1,0 +1,220 @@
+//! A strict cluster's desk demands consents, and never goes back to an older roster.
+
+use std::fs;
+
+use warifu_api::paths;
+use warifu_client::cluster::{ChainMemory, ClusterFileError, Trust};
+use warifu_client::error::chain;
+use warifu_client::files::json_bytes;
+use warifu_protocol::{
+    Consent, Conversion, CredentialId, KeyRules, NodeSigned, Order, OrderCommand, RosterChain, RosterFile, chain_hash,
+};
+use warifu_testkit::{DAY, MockTls, World, identity, name};
+
+use super::coordinator::{Coordinator, Facts, connection};
+use super::rosters::{must_refuse, replaced, replacements, revision};
+use crate::facts::{Fallback, Memory, Sites};
+use crate::{Desk, Request, Silent, StopWait};
+
+/// One machine, on which each command is a new process with only the genesis.
+struct Machine {
+    world: World,
+    tls: MockTls,
+    state: tempfile::TempDir,
+}
+
+impl Machine {
+    fn of(world: World) -> Self {
+        Self { world, tls: MockTls::default(), state: tempfile::tempdir().expect("a directory") }
+    }
+
+    fn strict() -> Self {
+        Self::of(World::founded_with(|body| body.make_strict(KeyRules::default())))
+    }
+
+    fn desk(&self, one: &Coordinator) -> Desk {
+        let fallback = Fallback::Warn { memory: Some(Memory(self.state.path().to_owned())), warn: |_| {} };
+        Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[one]), fallback, DAY)
+    }
+
+    fn sites(&self, one: &Coordinator) -> Sites {
+        self.desk(one).sites().expect("a client").clone()
+    }
+
+    fn memory(&self) -> ChainMemory {
+        ChainMemory::new(self.state.path(), self.world.cluster())
+    }
+
+    fn remembered(&self) -> usize {
+        self.memory().load(&self.world.genesis).expect("a memory").map_or(0, |roster| roster.orders().len())
+    }
+
+    /// Sites 3 to 5 keep their stores, and consent.
+    fn consents(&self, orders: &[Order]) -> Vec<NodeSigned<Consent>> {
+        let of_order = |order: &Order| {
+            [3, 4, 5].map(|site| identity(self.world.cluster(), site).sign(Consent { order: order.body.digest() }))
+        };
+        orders.iter().flat_map(of_order).collect()
+    }
+
+    fn chain(&self, orders: &[Order]) -> RosterChain {
+        RosterChain::verify(&self.world.genesis, orders.to_vec(), &self.consents(orders)).expect("a chain")
+    }
+
+    fn applied(&self, orders: &[Order]) -> Coordinator {
+        replaced(&self.world, &self.tls, orders).with(|script| script.consents = self.consents(orders))
+    }
+
+    fn conversion(&mut self) -> Vec<Order> {
+        vec![self.world.order(OrderCommand::MakeStrict(Conversion {
+            chain: chain_hash(self.world.cluster(), &[]),
+            unconsented: Vec::new(),
+            applicant_cas: Vec::new(),
+            administrators: Vec::new(),
+        }))]
+    }
+
+    async fn current(&self, one: &Coordinator) -> Result<u64, String> {
+        self.desk(one).current().await.map(|desk| desk.cluster.revision()).map_err(|error| chain(&error))
+    }
+
+    async fn stop(&self, one: &Coordinator) -> Result<(), String> {
+        let desk = self.desk(one).for_stop().await;
+        let command = OrderCommand::Suspend { credential: CredentialId::new([1; 16]) };
+        let request = Request::StopOfHolder { command, holder: name("doctor") };
+        let plan = desk.plan(request, &Silent).await.expect("a plan");
+        let sent = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;
+        assert_eq!(one.calls(paths::ORDERS), 1, "the stop is sent");
+        sent.map(drop).map_err(|failure| chain(&failure.error))
+    }
+}
+
+#[tokio::test]
+async fn genesis_alone_refuses_a_forged_chain_but_sends_the_stop() {
+    let mut machine = Machine::strict();
+    let orders = replacements(&mut machine.world, 3);
+    let forged = replaced(&machine.world, &machine.tls, &orders);
+    let error = machine.current(&forged).await.expect_err("no site has consented");
+    assert!(error.contains(&forged.url) && error.contains("consent"), "{error}");
+    assert!(machine.stop(&forged).await.expect_err("forged receipts").contains(&forged.url));
+    assert_eq!(machine.remembered(), 0);
+}
+
+#[tokio::test]
+async fn shorter_or_diverging_chain_is_refused_until_the_machine_forgets() {
+    let mut machine = Machine::strict();
+    let orders = replacements(&mut machine.world, 2);
+    let fork = replacements(&mut machine.world, 1);
+    let retired = machine.applied(&[]);
+    let console = machine.sites(&retired);
+    assert_eq!(machine.current(&machine.applied(&orders)).await, Ok(2));
+    for (one, word) in [(&retired, "shorter"), (&machine.applied(&fork), "diverges")] {
+        let error = machine.current(one).await.expect_err(word);
+        assert!([word, &one.url, "roster-"].iter().all(|part| error.contains(part)), "{error}");
+    }
+    must_refuse(&console, &["shorter"]).await;
+    let error = machine.stop(&retired).await.expect_err("two of the receipts are by retired keys");
+    assert!(error.contains("NOT PROVED") && error.contains(&retired.url), "{error}");
+
+    assert!(machine.memory().forget().expect("a directory"));
+    assert_eq!(machine.current(&retired).await, Ok(0));
+}
+
+#[tokio::test]
+async fn receipts_vouch_only_for_the_chain_that_brought_in_their_keys() {
+    let mut machine = Machine::strict();
+    let orders = replacements(&mut machine.world, 2);
+    let one = machine.applied(&orders[..1]).with(|script| {
+        script.consents = machine.consents(&orders);
+        script.served = orders;
+    });
+    assert_eq!(machine.desk(&one).for_stop().await.cluster.revision(), 2);
+    assert_eq!(machine.remembered(), 0, "it was only shown");
+    assert_eq!((machine.stop(&one).await, machine.remembered()), (Ok(()), 1));
+    assert_eq!(machine.current(&one).await, Ok(1));
+}
+
+#[tokio::test]
+async fn damaged_memory_proves_nothing_and_holds_up_no_stop() {
+    let machine = Machine::strict();
+    let one = machine.applied(&[]);
+    fs::write(machine.memory().path(), "{").expect("a file");
+    for error in [machine.current(&one).await.map(drop), machine.stop(&one).await] {
+        assert!(error.as_ref().is_err_and(|text| text.contains("remembers in")), "{error:?}");
+    }
+}
+
+#[tokio::test]
+async fn legacy_cluster_may_be_put_back() {
+    let mut machine = Machine::of(World::founded());
+    let orders = replacements(&mut machine.world, 2);
+    for count in [2, 0] {
+        assert_eq!(revision(&machine.sites(&machine.applied(&orders[..count]))).await, Ok(count));
+    }
+}
+
+#[tokio::test]
+async fn strict_cluster_is_never_unverified() {
+    let mut converted = Machine::of(World::founded());
+    let conversion = converted.conversion();
+    for (machine, served) in [(Machine::strict(), Vec::new()), (converted, conversion)] {
+        let one = machine.applied(&[]).with(|script| (script.facts, script.served) = (Facts::Unknown, served));
+        let desk = machine.desk(&one).current().await.expect("the known roster");
+        let sites = desk.sites().expect("a client");
+        assert!(sites.by_id(&[CredentialId::new([1; 16])]).await.is_err());
+        assert!(!sites.is_unverified());
+    }
+}
+
+#[tokio::test]
+async fn conversion_counts_once_it_is_applied_and_asks_for_a_pin() {
+    let mut machine = Machine::of(World::founded());
+    let orders = machine.conversion();
+    let cluster = machine.world.cluster();
+    let one = machine.applied(&[]).with(|script| script.served.clone_from(&orders));
+    assert_eq!(machine.sites(&one).assess(cluster).await.is_strict, Some(false));
+    one.script.lock().chain = chain_hash(cluster, &orders);
+    let found = machine.sites(&one).assess(cluster).await;
+    assert!(found.is_strict == Some(true) && found.warnings[0].en.contains("no roster pin"), "{found:?}");
+    assert!(machine.desk(&one).cluster.is_strict(), "offline too");
+}
+
+#[test]
+fn each_unconsented_replacement_after_the_pin_is_a_warning() {
+    let mut world = World::founded();
+    let orders = replacements(&mut world, 2);
+    let roster = RosterChain::verify(&world.genesis, orders.clone(), &[]).expect("a legacy chain");
+    let count = |at: Option<usize>| {
+        let pin = at.map(|at| chain_hash(world.cluster(), &orders[..at]));
+        Trust { pin, ..Trust::founded(world.genesis.clone()) }.warnings(&roster).len()
+    };
+    assert_eq!([None, Some(0), Some(1), Some(2)].map(count), [2, 2, 1, 0]);
+}
+
+#[test]
+fn one_roster_file_carries_the_consents() {
+    let mut machine = Machine::strict();
+    let orders = replacements(&mut machine.world, 1);
+    let path = machine.state.path().join("roster.json");
+    let pin_with = |file: RosterFile| {
+        fs::write(&path, json_bytes(&file)).expect("a file");
+        Trust::of(machine.world.genesis.clone(), Some(&path), None).ok().map(|trust| trust.pin)
+    };
+    assert_eq!(pin_with(RosterFile::of(&machine.chain(&orders))), Some(Some(machine.chain(&[]).hash())));
+    assert_eq!(pin_with(RosterFile { orders, consents: Vec::new() }), None);
+}
+
+#[test]
+fn memory_only_advances_whoever_writes_last() {
+    let mut machine = Machine::strict();
+    let orders = replacements(&mut machine.world, 2);
+    let fork = replacements(&mut machine.world, 1);
+    let (memory, genesis) = (&machine.memory(), &machine.world.genesis);
+    std::thread::scope(|scope| {
+        for roster in [1, 2, 1, 0, 1].map(|count| machine.chain(&orders[..count])) {
+            scope.spawn(move || memory.advance(genesis, &roster).expect("one chain"));
+        }
+    });
+    assert!(matches!(memory.advance(genesis, &machine.chain(&fork)), Err(ClusterFileError::MemoryDiverges { .. })));
+    assert_eq!(machine.remembered(), 2);
+}

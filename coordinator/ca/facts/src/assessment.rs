@@ -1,0 +1,76 @@
+//! Whether a cluster is strict, as far as this machine can verify. The status and the console's overview show it.
+
+use std::time::Duration;
+
+use warifu_client::error::chain;
+use warifu_pages::{Text, text};
+use warifu_protocol::description::legacy_notice;
+use warifu_protocol::{ClusterId, ConsentRule};
+
+use crate::error::FactsError;
+use crate::sites::Sites;
+
+/// The time for the roster and its facts. The status is most wanted during an outage, and then does without them.
+const ASSESSMENT_DEADLINE: Duration = Duration::from_secs(5);
+
+/// What this machine has verified of a cluster's roster.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct Assessment {
+    /// Absent if it could not be verified.
+    pub is_strict: Option<bool>,
+    /// The reason why the coordinator's roster is not believed.
+    pub refusal: Option<String>,
+    /// The reason why the roster was not compared with the pin and the memory.
+    pub unchecked: Option<String>,
+    /// See [`warifu_client::cluster::Trust::warnings`].
+    pub warnings: Vec<Text>,
+}
+
+impl Assessment {
+    /// Returns the one line on the kind of cluster. The coordinator's `rule` can show a legacy cluster, but no strict one.
+    #[must_use]
+    pub fn line(&self, rule: Option<&ConsentRule>) -> Text {
+        match (self.is_strict, rule.map(|rule| rule.holds)) {
+            (Some(true), _) => text!("厳格クラスター", "strict cluster"),
+            (Some(false), holds) | (None, holds @ Some(false)) => legacy_notice(holds == Some(true)),
+            (None, _) => text!(
+                "厳格クラスターかどうかは、検証できていません。",
+                "NOT VERIFIED whether the cluster is strict or legacy: that needs its genesis and a roster that verifies"
+            ),
+        }
+    }
+}
+
+impl Sites {
+    /// Verifies the roster of the cluster that a coordinator reports on.
+    pub async fn assess(&self, reported: ClusterId) -> Assessment {
+        let mut found = Assessment::default();
+        let Some(trust) = self.trust() else { return found };
+        if trust.genesis.cluster() != reported {
+            let url = self.client().url();
+            found.refusal =
+                Some(format!("the coordinator at {url} reports on another cluster than this machine's genesis"));
+            return found;
+        }
+        let verify = async {
+            let served = self.served_roster().await?;
+            found.warnings = trust.warnings(&served);
+            if served.cluster().is_strict() {
+                // A conversion that was only shown may never be applied.
+                return self.applied_roster().await;
+            }
+            Ok::<_, FactsError>(served)
+        };
+        match tokio::time::timeout(ASSESSMENT_DEADLINE, verify).await {
+            Ok(Ok(roster)) => found.is_strict = Some(roster.cluster().is_strict()),
+            Ok(Err(error)) if error.is_refusal() => found.refusal = Some(chain(&error)),
+            Ok(Err(error)) => found.unchecked = Some(chain(&error)),
+            Err(_) => found.unchecked = Some("the sites did not answer in time".to_owned()),
+        }
+        // A cluster that was strict stays so.
+        if found.unchecked.is_some() && self.trust().is_some_and(|known| known.is_strict()) {
+            found.is_strict = Some(true);
+        }
+        found
+    }
+}

@@ -1,0 +1,49 @@
+//! Settings and signers under a strict cluster's roster.
+
+use warifu_application::{KeyTerms, Reason};
+use warifu_pki::Certificate;
+use warifu_protocol::{AnchorEntry, AnchorKind, ClusterRecord, KeyRules, Strictness};
+use warifu_testkit::NOW;
+
+use super::fixture::{JPKI, Office};
+use crate::pinned::{Misfits, check_signer};
+
+fn strict(office: &Office, further: &[AnchorEntry]) -> ClusterRecord {
+    let mut cluster = office.cluster.clone();
+    cluster.strict = Some(Strictness { since: 0, key_rules: KeyRules::default() });
+    cluster.anchors.extend_from_slice(further);
+    cluster
+}
+
+#[test]
+fn signer_needs_a_ca_and_a_policy_that_are_pinned_for_applicants() {
+    let office = Office::new();
+    let signer = Certificate::parse(&office.signer).unwrap();
+    let check = |cluster: &ClusterRecord| check_signer(&signer, cluster, NOW).map_err(|refusal| refusal.reason);
+    assert_eq!(check(&office.cluster), Ok(()));
+    assert_eq!(check(&strict(&office, &[JPKI.anchor()])), Ok(()));
+    let for_holders = AnchorEntry { kind: AnchorKind::HpkiSigning, ..JPKI.anchor() };
+    let other_policy = AnchorEntry { policies: vec!["1.2.3".to_owned()], ..JPKI.anchor() };
+    for further in [vec![], vec![for_holders], vec![other_policy]] {
+        assert_eq!(check(&strict(&office, &further)), Err(Reason::CertificateForeign));
+    }
+}
+
+#[test]
+fn forbidden_keys_and_unpinned_issuers_are_found_in_the_settings() {
+    let office = Office::new();
+    let misfits = |keys: &KeyTerms, cluster: &ClusterRecord| Misfits::of(keys, &office.issuers, cluster);
+    assert_eq!(misfits(&KeyTerms::default(), &office.cluster), Misfits::default());
+
+    let at_sites = KeyTerms { at_sites: true, ..KeyTerms::default() };
+    let both = [JPKI.anchor(), AnchorEntry { kind: AnchorKind::ApplicantHpki, ..office.hpki.anchor() }];
+    for (pinned, counts) in [(0, (2, 0)), (1, (0, 1)), (2, (0, 0))] {
+        let found = misfits(&at_sites, &strict(&office, &both[..pinned]));
+        assert_eq!((found.fatal.len(), found.warnings.len()), counts, "{found:?}");
+    }
+    let ed25519 = KeyTerms { suite: "Ed25519".to_owned(), ..at_sites };
+    for (keys, rule) in [(KeyTerms::default(), "`dealers`"), (ed25519, "`ed25519`")] {
+        let found = misfits(&keys, &strict(&office, &both));
+        assert!(found.fatal.concat().contains(rule), "{found:?}");
+    }
+}
