@@ -154,6 +154,10 @@ pub(crate) enum CommandError {
     NotSubmittable { reference: warifu_protocol::Reference, status: String },
     #[error("{count} active CRLs are stale and no source has newer ones (`warifu crl list --stale`): {named}")]
     CrlsStale { count: usize, named: String },
+    #[error(transparent)]
+    Caveat(#[from] warifu_desk::inbox::Caveat),
+    #[error("the cluster is NOT STRICT yet: {0}")]
+    NotStrictYet(String),
     #[error("nothing was declined: the orders are done already")]
     DoneAlready,
     #[error(
@@ -236,7 +240,8 @@ impl CommandError {
             Self::Batch(error) => error.kind(),
             Self::Facts(error) => error.kind(),
             Self::LinesNotDone { kind, .. } | Self::LeftOut { kind, .. } => *kind,
-            Self::LicencesUnchecked { .. } => ErrorKind::Unknown,
+            Self::Caveat(caveat) => caveat.kind(),
+            Self::LicencesUnchecked { .. } | Self::NotStrictYet(_) => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),
             #[cfg(feature = "embedded")]

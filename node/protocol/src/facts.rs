@@ -64,6 +64,9 @@ pub enum Question {
     Cards(CredentialId),
     /// Which credential has the card with this digest of issuer and serial number?
     CardOwner(Sha256),
+    /// How far is the conversion to a strict cluster? Since version 5.
+    #[cfg(feature = "version-5")]
+    Conversion,
 }
 
 /// A node's answer to a question.
@@ -97,6 +100,26 @@ pub enum Answer {
     Cards(Cards),
     /// Absent if the card is neither bound nor pending.
     CardOwner(Option<CredentialId>),
+    /// The stage of the conversion.
+    #[cfg(feature = "version-5")]
+    Conversion(ConversionStage),
+}
+
+/// How far a cluster is on its way to being strict.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum ConversionStage {
+    /// The log is below version 5.
+    NeedsUpgrade,
+    /// The cluster has no complete backup point.
+    NeedsBackup,
+    /// The order can be written.
+    Possible,
+    /// The cluster is strict, but no complete backup point has the order.
+    Applied,
+    /// The genesis is strict, or a complete backup point and the journals of its sites have the order.
+    Done,
 }
 
 /// The cards of one credential.

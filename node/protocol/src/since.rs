@@ -213,8 +213,10 @@ impl OrderCall {
 impl Read {
     /// The version of frames since which it can be asked.
     #[must_use]
-    pub const fn since(&self) -> u8 {
+    pub fn since(&self) -> u8 {
         match self {
+            #[cfg(feature = "version-5")]
+            Self::Facts(query) if query.questions.contains(&crate::facts::Question::Conversion) => 5,
             Self::Facts(_)
             | Self::RosterConsents { .. }
             | Self::ConsentRule

@@ -74,6 +74,11 @@ impl App {
         Ok(inbox)
     }
 
+    /// As [`Self::inbox`], but a stop goes on under the known roster if the current one is missing or refused.
+    pub(crate) async fn inbox_for(&self, is_stop: bool) -> Result<Inbox, Failure> {
+        if is_stop { Ok(Inbox::of(&self.known_desk().for_stop().await)?) } else { self.inbox().await }
+    }
+
     /// Returns the desk with the current roster.
     pub(crate) async fn desk(&self) -> Result<Desk, Failure> {
         Ok(self.inbox().await?.desk().clone())

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use warifu_client::keys::OfficerKey;
 use warifu_desk::directory::{self, HolderRow, Lookup};
-use warifu_desk::inbox::{Inbox, Item, Submission};
+use warifu_desk::inbox::{Caveat, Inbox, Item, Submission};
 use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review};
 use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
-use warifu_pages::{Language, Text, text};
+use warifu_pages::{Explain as _, Language, Text, text};
 use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
 
@@ -49,6 +49,9 @@ impl Offer {
             return Err(Failure { text, ..error.into() });
         }
         let shown = ShownOrder::of(desk, orders, &lookup);
+        if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
+            self = self.details(suspension_notice);
+        }
         Ok(self.details(move |page| view(page, &shown, true)))
     }
 
@@ -87,6 +90,21 @@ impl ShownOrder {
         }
         shown
     }
+}
+
+fn suspension_notice(page: &Page) -> Markup {
+    let text = page.t(
+        "あなたの承認だけでは失効できない場合は、一時停止にも署名して、すぐに署名を止めます。",
+        "If your approval does not complete a revocation, your key also signs a suspension, which stops signing at once.",
+    );
+    banner(Tone::Info, &html! { (text) })
+}
+
+pub(crate) fn suspended_text() -> Text {
+    text!(
+        "一時停止しましたが、まだ失効していません。別の担当者が承認箱で承認すると、失効します。",
+        "Suspended, not revoked. The revocation waits in the inbox for another officer's approval.",
+    )
 }
 
 /// Looks holders up for a listing. Those that cannot be found are left out, and their pages say so.
@@ -179,11 +197,11 @@ pub(crate) async fn offer_order(app: &App, tab: Tab, command: OrderCommand) -> R
 /// As [`offer_order`]. A stop names this holder.
 pub(crate) async fn offer_order_for(app: &App, tab: Tab, command: OrderCommand, holder: Option<Name>) -> Reply {
     let title = words::kind(command.kind());
+    let inbox = app.inbox_for(command.is_stopping()).await?;
     let request = match holder.filter(|_| command.is_stopping()) {
         Some(holder) => Request::StopOfHolder { command, holder },
         None => Request::order(command),
     };
-    let inbox = app.inbox().await?;
     let plan = inbox.desk().plan(request, &Silent).await?;
     Ok(app.offer(with_plan(Offer::new(tab, title), inbox, plan).await?))
 }
@@ -268,6 +286,12 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
     };
     let link = text!("承認箱で見る", "Show in the inbox");
     let tone = if is_unstopped { Tone::Bad } else { state(&worst.state).0 };
+    let (tone, text) = match Caveat::worst(items.iter().filter_map(|item| item.caveat.as_ref())) {
+        None => (tone, text),
+        Some(Caveat::Suspended) => (Tone::Warning, suspended_text()),
+        Some(caveat @ Caveat::NotSuspended { .. }) => (Tone::Bad, caveat.text()),
+        Some(caveat @ Caveat::ConversionUnfinished) => (Tone::Warning, caveat.text()),
+    };
     Done::new(text).tone(tone).next(format!("/inbox/{}", worst.batch), link)
 }
 

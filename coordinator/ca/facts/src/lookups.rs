@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use warifu_protocol::directory::{CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
-use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
 
@@ -94,6 +94,13 @@ impl Sites {
     pub async fn backed_up(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Option<bool>>>>, FactsError> {
         let is_in = |answer| if let Answer::BackedUp(is_in) = answer { Some(Fact(is_in)) } else { None };
         self.typed(ids, Question::BackedUp, is_in).await
+    }
+
+    /// Returns how far the cluster is converted to a strict one. A cluster that signs no facts needs an upgrade.
+    pub async fn conversion_stage(&self) -> Result<ConversionStage, FactsError> {
+        let stage = |answer| if let Answer::Conversion(stage) = answer { Some(stage) } else { None };
+        let signed = self.typed(&[()], |()| Question::Conversion, stage).await?;
+        Ok(signed.and_then(|mut stages| stages.pop()).unwrap_or(ConversionStage::NeedsUpgrade))
     }
 
     /// Returns the validity of a credential's cards. It is empty after a fallback.

@@ -6,12 +6,12 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_desk::batch::{BatchError, BatchRequest, Line, List, Report, Status};
 use warifu_desk::directory::csv;
-use warifu_desk::inbox::Inbox;
+use warifu_desk::inbox::{Caveat, Inbox};
 use warifu_desk::orders::OrderError;
 use warifu_desk::receipts::ReceiptsFile;
 use warifu_protocol::StopCommand;
 
-use super::order::OrderArgs;
+use super::order::{OrderArgs, announce_suspension};
 use super::rows::rows_table;
 use crate::console::Console;
 use crate::error::CommandError;
@@ -66,7 +66,9 @@ impl BatchArgs {
         console: Console,
     ) -> Result<(), CommandError> {
         self.check_report_file()?;
-        let inbox = Inbox::open(&order.desk()?).await?;
+        let local = order.desk()?;
+        let inbox =
+            if request.is_stopping() { Inbox::of(&local.for_stop().await)? } else { Inbox::open(&local).await? };
         let desk = inbox.desk();
         let mut batch = desk.plan_batch(request, &console).await?;
         if let Some(reading) = batch.reading.as_ref().filter(|_| batch.lines.iter().any(|line| line.line.is_some())) {
@@ -85,6 +87,7 @@ impl BatchArgs {
             return verdict(&planned);
         }
         let receipts = order.stop.receipts.as_deref().map(|path| ReceiptsPlace::prepare(path, &planned)).transpose()?;
+        announce_suspension(desk, batch.plan.orders(), console);
         console.confirm(&format!("Approve these {} change(s)?", planned.count(Status::Planned)), order.yes)?;
         let mut last_officer = None;
         for path in &order.approve_with {
@@ -96,7 +99,7 @@ impl BatchArgs {
         }
         batch.check_approvals(desk)?;
         if let Some(officer) = last_officer {
-            batch.post_incomplete(&inbox, &officer, &console).await;
+            batch.post_incomplete(&inbox, &officer, order.stop.wait(), &console).await;
         }
         let report = batch.run(desk, order.stop.wait(), &console).await?;
         let concluded = self.conclude(&report, console);
@@ -147,7 +150,11 @@ fn verdict(report: &Report) -> Result<(), CommandError> {
     let open = report.count(Status::Unknown) + report.count(Status::NotSent);
     let refused = report.count(Status::Failed) + report.count(Status::Invalid);
     let kind = if open > 0 { ErrorKind::Unknown } else { ErrorKind::Refused };
-    if open + refused == 0 { Ok(()) } else { Err(CommandError::LinesNotDone { count: open + refused, kind }) }
+    match open + refused {
+        0 if report.count(Status::Suspended) > 0 => Err(Caveat::Suspended.into()),
+        0 => Ok(()),
+        count => Err(CommandError::LinesNotDone { count, kind }),
+    }
 }
 
 /// The destination of receipts: a file for a single line, and otherwise a directory.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKey;
-use warifu_desk::Plan;
-use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, is_shown_in_full};
+use warifu_desk::inbox::{Caveat, Inbox, InboxState, Item, Reference, is_shown_in_full};
+use warifu_desk::{Plan, StopWait};
 use warifu_protocol::{OfficerEntry, printable};
 
 use super::order::NewCredential;
@@ -40,10 +40,12 @@ pub(crate) async fn post_to_inbox(
     inbox: &Inbox,
     plan: &Plan,
     keys: &[OfficerKey],
+    wait: StopWait,
     console: Console,
 ) -> Result<(), CommandError> {
     let poster = keys.first().ok_or_else(|| CommandError::Usage("the inbox needs an officer's key".to_owned()))?;
-    conclude(inbox, inbox.post(plan.orders(), poster, &console).await?, keys, console).await
+    let items = inbox.send(inbox.sign_post(plan.orders(), poster)?, wait, &console).await?;
+    conclude(inbox, items, keys, console).await
 }
 
 /// Deals the keys that wait for these officers, and prints the orders.
@@ -72,7 +74,7 @@ pub(crate) async fn conclude(
         matches!(item.state, Blocked { .. } | Outdated { .. } | Declined { .. } | Expired)
     };
     match items.iter().filter(has_failed).count() {
-        0 => Ok(()),
+        0 => Caveat::worst(items.iter().filter_map(|item| item.caveat.as_ref())).map_or(Ok(()), |one| Err(one.into())),
         count => Err(CommandError::NotApplied { count }),
     }
 }
@@ -92,6 +94,7 @@ pub(crate) fn print_items(items: &[Item], officer: Option<&OfficerEntry>, consol
         let are_alike = |left: &Item, right: &Item| {
             let are_done = [left, right].iter().all(|item| matches!(item.state, InboxState::Done { .. }));
             left.batch == right.batch
+                && left.caveat == right.caveat
                 && left.approved_by == right.approved_by
                 && (are_done || left.state == right.state)
         };
@@ -183,6 +186,7 @@ mod tests {
             consents_missing: 0,
             objections: Vec::new(),
             obstacle: None,
+            caveat: None,
             state: InboxState::Waiting,
             order: None,
         };

@@ -18,7 +18,10 @@ pub(crate) use card::{CardArgs, CardKind, prompt_pin};
 pub(crate) use connection::{ConnectionArgs, OfficerConnectionArgs};
 pub(crate) use inbox::{conclude, post_to_inbox, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
-pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes, print_review, reviews};
+pub(crate) use order::{
+    OrderArgs, announce_suspension, applied_text, approval_question, print_outcomes, print_review, reviews,
+    warn_unstopped,
+};
 pub(crate) use passphrase::PassphraseArgs;
 pub(crate) use registrar::{ApplicationAnchorsArg, RegistrarArgs};
 pub(crate) use rows::RowsArgs;

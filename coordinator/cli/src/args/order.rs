@@ -103,6 +103,15 @@ impl OrderArgs {
         Ok(desk)
     }
 
+    /// As [`Self::desk`], with a strict cluster's current roster.
+    pub(crate) async fn current_desk(&self) -> Result<Desk, CommandError> {
+        Ok(self.desk()?.current().await?)
+    }
+
+    async fn desk_for(&self, is_stop: bool) -> Result<Desk, CommandError> {
+        if is_stop { Ok(self.desk()?.for_stop().await) } else { self.current_desk().await }
+    }
+
     /// As [`Self::run`], for one order about the credential that an argument names.
     pub(crate) async fn order_for(
         &self,
@@ -110,8 +119,18 @@ impl OrderArgs {
         command: impl Fn(CredentialId) -> OrderCommand,
         console: Console,
     ) -> Result<(), CommandError> {
-        let desk = self.desk()?;
+        let (desk, request) = self.request_for(named, command).await?;
+        self.run(&desk, request, console).await
+    }
+
+    /// Returns the desk and the request of [`Self::order_for`].
+    pub(crate) async fn request_for(
+        &self,
+        named: &CredentialRef,
+        command: impl Fn(CredentialId) -> OrderCommand,
+    ) -> Result<(Desk, Request), CommandError> {
         let is_stop = command(CredentialId::new([0; CredentialId::LEN])).is_stopping();
+        let desk = self.desk_for(is_stop).await?;
         let request = match named {
             CredentialRef::Holder(holder) if is_stop => {
                 // The desk's client remembers which coordinator responds.
@@ -120,7 +139,7 @@ impl OrderArgs {
             }
             _ => self.request(command(desk.credential(named).await?)),
         };
-        self.run(&desk, request, console).await
+        Ok((desk, request))
     }
 
     /// The request for one order, with the object's version if the arguments give it.
@@ -131,7 +150,8 @@ impl OrderArgs {
 
     /// As [`Self::run`], for one order.
     pub(crate) async fn order(&self, command: OrderCommand, console: Console) -> Result<(), CommandError> {
-        self.run(&self.desk()?, self.request(command), console).await
+        let desk = self.desk_for(command.is_stopping()).await?;
+        self.run(&desk, self.request(command), console).await
     }
 
     /// Plans a request and shows its orders. [`Self::finish`] does the rest.
@@ -147,7 +167,13 @@ impl OrderArgs {
         further: Vec<OrderFile>,
         console: Console,
     ) -> Result<(), CommandError> {
-        let inbox = if self.inbox { Some(Inbox::open(desk).await?) } else { None };
+        let inbox = match &request {
+            _ if !self.inbox => None,
+            Request::Order { command, .. } | Request::StopOfHolder { command, .. } if command.is_stopping() => {
+                Some(Inbox::of(desk)?)
+            }
+            _ => Some(Inbox::open(desk).await?),
+        };
         let desk = inbox.as_ref().map_or(desk, Inbox::desk);
         let mut plan = desk.plan(request, &console).await?;
         if !further.is_empty() {
@@ -184,8 +210,15 @@ impl OrderArgs {
         self.submit(desk, &plan, console).await
     }
 
-    async fn submit_or_post(&self, inbox: &Inbox, mut plan: Plan, console: Console) -> Result<(), CommandError> {
+    /// Has a plan that was shown approved, and submits it or lets it wait in the inbox.
+    pub(crate) async fn submit_or_post(
+        &self,
+        inbox: &Inbox,
+        mut plan: Plan,
+        console: Console,
+    ) -> Result<(), CommandError> {
         let desk = inbox.desk();
+        announce_suspension(desk, plan.orders(), console);
         console.confirm(&approval_question(plan.orders().len()), self.yes)?;
         let mut keys = Vec::new();
         for path in &self.approve_with {
@@ -194,7 +227,11 @@ impl OrderArgs {
             let can_approve =
                 |order: &OrderFile| desk.cluster.role_approves(key.officer().role, order.0.body.command.class());
             if !keys.is_empty() || plan.orders().iter().all(can_approve) {
-                desk.approve(&mut plan, &key)?;
+                match desk.approve(&mut plan, &key) {
+                    // The plan has an order that she posted before.
+                    Err(OrderError::ApprovedAlready { .. }) if keys.is_empty() => {}
+                    approved => approved?,
+                }
             }
             keys.push(key);
         }
@@ -209,7 +246,7 @@ impl OrderArgs {
         if self.stop.receipts.is_some() {
             console.warn("there are no receipts yet: get them later with `warifu officer submit --inbox REFERENCE --receipts FILE`");
         }
-        post_to_inbox(inbox, &plan, &keys, console).await
+        post_to_inbox(inbox, &plan, &keys, self.stop.wait(), console).await
     }
 
     async fn submit(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
@@ -270,6 +307,7 @@ impl OrderArgs {
         }
         if let Some(order) = orders.first() {
             console.print_lines(next_steps(&desk.cluster, order, &paths));
+            warn_unstopped(desk, orders, console);
         }
         let written = orders.iter().zip(paths).map(|(order, path)| Written {
             order: order.0.body.id,
@@ -296,6 +334,22 @@ pub(crate) async fn reviews(
     match lookup.take_failure() {
         Some(error) if !(may_be_offline && error.is_offline()) => Err(error.into()),
         Some(_) | None => Ok(orders.iter().map(|order| desk.review(order, &lookup)).collect()),
+    }
+}
+
+/// Tells an officer of the further order that her key may sign.
+pub(crate) fn announce_suspension(desk: &Desk, orders: &[OrderFile], console: Console) {
+    if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
+        console.print(
+            "a revocation that still lacks approvals goes to the inbox, and your key SUSPENDS its credential at once",
+        );
+    }
+}
+
+/// Warns of revocations that wait for approvals in files.
+pub(crate) fn warn_unstopped(desk: &Desk, orders: &[OrderFile], console: Console) {
+    if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
+        console.warn("a revocation in a file stops nothing yet: if it is urgent, run `warifu credential suspend` now");
     }
 }
 

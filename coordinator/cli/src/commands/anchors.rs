@@ -18,7 +18,7 @@ pub(crate) enum AnchorsCommand {
         --genesis genesis.toml --order-out anchors.json")]
     Update {
         /// CA to pin, as KIND:POLICY[+POLICY]:FILE (repeatable). KIND is hpki-signing, hpki-authentication or
-        /// jpki-user-authentication
+        /// jpki-user-authentication; in a strict cluster also applicant-jpki or applicant-hpki, for applications
         #[arg(long, value_name = "ANCHOR")]
         add: Vec<AnchorArgument>,
         /// CA to unpin, by the SHA-256 that `warifu roster show` prints (repeatable)

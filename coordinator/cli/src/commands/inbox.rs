@@ -11,9 +11,10 @@ use warifu_desk::orders::{Attachment, OrderError, OrderFile};
 use warifu_desk::{Plan, StopWait};
 use warifu_protocol::{Note, OfficerEntry};
 
+use super::officer::{are_stops, load_orders};
 use crate::args::{
-    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RegistrarArgs, RosterPinArg, approval_question, conclude,
-    post_to_inbox, print_items, print_review, required_genesis, reviews,
+    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RegistrarArgs, RosterPinArg, announce_suspension,
+    approval_question, conclude, post_to_inbox, print_items, print_review, required_genesis, reviews,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -86,6 +87,9 @@ enum InboxAction {
         /// Order files, which form one batch
         #[arg(long, value_name = "FILE", required = true, num_args = 1..)]
         order: Vec<PathBuf>,
+        /// After a stop, do not wait until signatures in progress can no longer be completed
+        #[arg(long)]
+        no_wait: bool,
         /// Skip the confirmation prompt
         #[arg(long)]
         yes: bool,
@@ -100,7 +104,11 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
     let signer = key.as_deref().zip(officer.as_ref());
     let signer = || signer.ok_or_else(|| CommandError::Usage("pass the officer's key file with --key".to_owned()));
     let desk = pin.desk(required_genesis(genesis.as_deref())?, roster.as_deref(), &connection.connection())?;
-    let inbox = Inbox::open(&desk).await?;
+    let to_post = match &action {
+        Some(InboxAction::Post { order, .. }) => load_orders(order)?,
+        _ => Vec::new(),
+    };
+    let inbox = if are_stops(&to_post) { Inbox::of(&desk.for_stop().await)? } else { Inbox::open(&desk).await? };
     let mut applications =
         Applications { inbox: inbox.clone(), registrar, connection: connection.connection(), held: 0 };
     match action {
@@ -156,13 +164,13 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             applications.sift(&mut items, false, console).await;
             conclude(&inbox, items, &[key], console).await?;
         }
-        Some(InboxAction::Post { order, yes, passphrase }) => {
+        Some(InboxAction::Post { yes, no_wait, passphrase, .. }) => {
             let (path, _) = signer()?;
-            let orders = order.iter().map(|file| OrderFile::load(file)).collect::<Result<_, _>>()?;
-            let plan = Plan::new(orders, Attachment::None);
-            review(&inbox, plan.orders().to_vec(), console).await?;
+            let plan = Plan::new(to_post, Attachment::None);
+            review_to_sign(&inbox, plan.orders().to_vec(), console).await?;
             console.confirm(&approval_question(plan.orders().len()), yes)?;
-            post_to_inbox(&inbox, &plan, &[passphrase.open_key(path)?], console).await?;
+            let wait = if no_wait { StopWait::No } else { StopWait::UntilDone };
+            post_to_inbox(&inbox, &plan, &[passphrase.open_key(path)?], wait, console).await?;
         }
     }
     applications.result()
@@ -272,7 +280,7 @@ async fn agree(
         print_items(items, None, console);
         return Ok(None);
     };
-    review(inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
+    review_to_sign(inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
     for site in items.iter().flat_map(|item| &item.objections) {
         console.warn(format!("node {} does not consent: {}", site.node, site.reason));
     }
@@ -282,6 +290,12 @@ async fn agree(
     };
     console.confirm(&question, yes)?;
     passphrase.open_key(key).map(Some)
+}
+
+async fn review_to_sign(inbox: &Inbox, orders: Vec<OrderFile>, console: Console) -> Result<(), CommandError> {
+    inbox.desk().check_orders(&orders, &console).await?;
+    announce_suspension(inbox.desk(), &orders, console);
+    review(inbox, orders, console).await
 }
 
 async fn review(inbox: &Inbox, orders: Vec<OrderFile>, console: Console) -> Result<(), CommandError> {

@@ -18,7 +18,7 @@ use super::credential::report_import;
 use super::inbox::{self, InboxArgs};
 use crate::args::{
     ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RosterPinArg, StopArgs, TrustArgs, applied_text,
-    approval_question, key_passphrase, print_review, reviews,
+    approval_question, key_passphrase, print_review, reviews, warn_unstopped,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -156,7 +156,7 @@ pub(crate) struct LookupArgs {
 pub(crate) enum Role {
     /// Approves changes to keys, the roster, the policy and pinned CAs
     SecurityOfficer,
-    /// Operates the servers
+    /// Loads CRLs in a strict cluster, and can do nothing else
     Administrator,
     /// Enrols holders, installs certificates, binds cards and revokes credentials
     Operator,
@@ -192,6 +192,8 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
         OfficerCommand::Approve { order: paths, key, genesis, roster, pin, yes, passphrase, lookup } => {
             let desk = pin.desk(&genesis, roster.as_deref(), &lookup.connection.connection())?;
             let mut plan = Plan::new(load_orders(&paths)?, Attachment::None);
+            let desk = if are_stops(plan.orders()) { desk.for_stop().await } else { desk.current().await? };
+            desk.check_orders(plan.orders(), &console).await?;
             reviews(&desk, plan.orders(), &lookup.about, true)
                 .await?
                 .into_iter()
@@ -202,6 +204,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             for (order, path) in orders.iter().zip(&paths) {
                 order.save(path)?;
             }
+            warn_unstopped(&desk, orders, console);
             let approved = orders.iter().map(|OrderFile(order, _)| Approved {
                 order: order.body.id.to_string(),
                 hash: order.body.digest(),
@@ -230,7 +233,8 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                     let opened = Inbox::open(&trust.desk(&connection)?).await?;
                     (inbox::to_submit(&opened, reference).await?, Some(opened.desk().clone()))
                 }
-                None => (load_orders(&paths)?, (!rsa_key.is_empty()).then(|| trust.desk(&connection)).transpose()?),
+                None if rsa_key.is_empty() => (load_orders(&paths)?, None),
+                None => (load_orders(&paths)?, Some(trust.desk(&connection)?.current().await?)),
             };
             let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
             let mut imported = None;
@@ -241,6 +245,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             } else if let Some(path) = packets {
                 Attachment::Packets(read_packets(&path)?)
             } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {
+                desk.check_orders(&orders, &console).await?;
                 harden_for_keys(|warning| console.warn(warning));
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
@@ -265,7 +270,11 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
     Ok(())
 }
 
-fn load_orders(paths: &[PathBuf]) -> Result<Vec<OrderFile>, CommandError> {
+pub(super) fn are_stops(orders: &[OrderFile]) -> bool {
+    !orders.is_empty() && orders.iter().all(|order| order.0.body.command.is_stopping())
+}
+
+pub(super) fn load_orders(paths: &[PathBuf]) -> Result<Vec<OrderFile>, CommandError> {
     Ok(paths.iter().map(|path| OrderFile::load(path)).collect::<Result<_, _>>()?)
 }
 

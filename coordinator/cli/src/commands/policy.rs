@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use warifu_client::cluster::{load_cluster, load_genesis, read_toml};
-use warifu_protocol::{OrderCommand, Policy};
+use serde::Serialize;
+use warifu_client::cluster::read_toml;
+use warifu_protocol::{KeyRule, KeyRules, OrderCommand, Policy};
 
 use super::roster::{current_desk, order_change};
-use crate::args::OrderArgs;
+use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -17,9 +18,13 @@ pub(crate) enum PolicyCommand {
         /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// Roster file from `warifu roster export` [default: show the policy of the genesis]
+        /// Roster file from `warifu roster export` [default: a strict cluster's from the coordinator, else the genesis]
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
+        #[command(flatten)]
+        pin: RosterPinArg,
+        #[command(flatten)]
+        connection: Box<ConnectionArgs>,
     },
     /// Replace the entire policy
     #[command(after_help = "Example:\n  warifu policy show --genesis genesis.toml > policy.toml\n  \
@@ -30,24 +35,101 @@ pub(crate) enum PolicyCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
+    /// Show or change the ways in which a strict cluster takes keys
+    #[command(
+        after_help = "The sites may always generate RSA keys. A change needs two security officers and the consent \
+        of t sites, and does not affect existing keys.\n\n\
+        Examples:\n  \
+        warifu policy keys\n  \
+        warifu policy keys --forbid imports --approve-with so-1.key --inbox"
+    )]
+    Keys {
+        /// Allow imports, dealers or ed25519 (repeatable)
+        #[arg(long, value_name = "RULE", value_parser = key_rule, value_delimiter = ',')]
+        allow: Vec<KeyRule>,
+        /// Forbid imports, dealers or ed25519 (repeatable)
+        #[arg(long, value_name = "RULE", value_parser = key_rule, value_delimiter = ',')]
+        forbid: Vec<KeyRule>,
+        #[command(flatten)]
+        order: Box<OrderArgs>,
+    },
+}
+
+/// The JSON output of `show`.
+#[derive(Serialize)]
+struct Shown<'a> {
+    #[serde(flatten)]
+    policy: &'a Policy,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_rules: Option<KeyRules>,
 }
 
 /// Runs a command on the policy.
 pub(crate) async fn run(command: PolicyCommand, console: Console) -> Result<(), CommandError> {
     match command {
-        PolicyCommand::Show { genesis, roster } => {
-            let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
-            if roster.is_none() {
+        PolicyCommand::Show { genesis, roster, pin, connection } => {
+            let local = pin.desk(&genesis, roster.as_deref(), &connection)?;
+            let fetched = match local.refreshed().await {
+                Err(error) if local.cluster.is_strict() && error.is_refusal() => return Err(error.into()),
+                fetched => fetched.ok().filter(|desk| desk.cluster.is_strict()),
+            };
+            let cluster = &fetched.as_ref().unwrap_or(&local).cluster;
+            if roster.is_none() && fetched.is_none() && cluster.revision() > 0 {
+                console.warn("this is the policy that this machine remembers; it may have changed since");
+            } else if roster.is_none() && fetched.is_none() {
                 console.warn("this is the policy of the genesis; for later changes, pass --roster with the file of `warifu roster export`");
             }
-            console.data(&cluster.policy, || toml::to_string_pretty(&cluster.policy).unwrap_or_default());
+            let key_rules = cluster.strict.map(|strict| strict.key_rules);
+            // They are comments, because `set` reads this text and does not change them.
+            let comments =
+                key_rules.map(|rules| format!("# {}\n\n", described(rules).join("\n# "))).unwrap_or_default();
+            console.data(&Shown { policy: &cluster.policy, key_rules }, || {
+                comments + &toml::to_string_pretty(&cluster.policy).unwrap_or_default()
+            });
             Ok(())
         }
+        PolicyCommand::Keys { allow, forbid, order } => keys(&allow, &forbid, &order, console).await,
         PolicyCommand::Set { file, order } => {
             let policy = read_toml::<Policy>(&file, "policy")?;
             let desk = current_desk(&order).await?;
+            let policy = desk.cluster.effective_policy(&policy);
             policy.check(&desk.cluster.officers).map_err(|error| CommandError::Usage(error.to_string()))?;
             order_change(console, &order, &desk, OrderCommand::UpdatePolicy { policy }).await
         }
     }
+}
+
+async fn keys(allow: &[KeyRule], forbid: &[KeyRule], order: &OrderArgs, console: Console) -> Result<(), CommandError> {
+    if let Some(rule) = allow.iter().find(|rule| forbid.contains(rule)) {
+        return Err(CommandError::Usage(format!("pass `{rule}` to either --allow or --forbid, not to both")));
+    }
+    let desk = current_desk(order).await?;
+    if !desk.cluster.is_strict() {
+        let reason = "a legacy cluster has no key rules, and takes every kind of key: see `warifu roster make-strict`";
+        return Err(CommandError::Usage(reason.to_owned()));
+    }
+    let before = desk.cluster.key_rules();
+    let allows = |rule| allow.contains(&rule) || (before.allows(rule) && !forbid.contains(&rule));
+    let rules = KeyRules {
+        imports: allows(KeyRule::Imports),
+        dealers: allows(KeyRule::Dealers),
+        ed25519: allows(KeyRule::Ed25519),
+    };
+    if rules != before {
+        return order_change(console, order, &desk, OrderCommand::SetKeyRules { rules }).await;
+    }
+    if !(allow.is_empty() && forbid.is_empty()) {
+        console.print("the rules say so already, so no order was written");
+    }
+    console.data(&rules, || described(rules).join("\n"));
+    Ok(())
+}
+
+fn described(rules: KeyRules) -> [String; KeyRule::ALL.len()] {
+    KeyRule::ALL.map(|rule| rules.describe(rule).en)
+}
+
+fn key_rule(text: &str) -> Result<KeyRule, &'static str> {
+    let found = KeyRule::ALL.into_iter().find(|rule| rule.to_string().eq_ignore_ascii_case(text.trim()));
+    found.ok_or("the rules are imports, dealers and ed25519")
 }

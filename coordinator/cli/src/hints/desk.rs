@@ -3,10 +3,12 @@
 use warifu_api::ProblemCode;
 use warifu_desk::Remedy;
 use warifu_desk::batch::BatchError;
+use warifu_desk::conversion::ConversionFault;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::FetchError;
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::facts::FactsError;
+use warifu_desk::inbox::Caveat;
 use warifu_desk::orders::{AttachmentKind, OrderError};
 use warifu_desk::rsa_keys::RsaKeyError;
 
@@ -41,6 +43,7 @@ impl Hint for FactsError {
         match self {
             Self::Connection(error) => error.hint(),
             Self::Directory(error) => error.hint(),
+            Self::Remembered(_) => Some(super::FORGET_ROSTER),
             Self::NoGenesis | Self::Memory(_) => Some("pass the genesis with `--genesis`, or set WARIFU_GENESIS"),
             _ => None,
         }
@@ -59,6 +62,22 @@ impl Hint for BatchError {
     }
 }
 
+const CONVERSION_PROGRESS: &str = "after the backups, `warifu roster make-strict` says whether it is done";
+
+impl Hint for Caveat {
+    fn hint(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Suspended => {
+                "a second officer completes the revocation with `warifu officer inbox approve --key KEY`"
+            }
+            Self::NotSuspended { .. } => {
+                "if the credential can sign, run `warifu credential suspend` now, or have the revocation approved in the inbox"
+            }
+            Self::ConversionUnfinished => CONVERSION_PROGRESS,
+        })
+    }
+}
+
 impl Hint for OrderError {
     fn hint(&self) -> Option<&'static str> {
         Some(match self {
@@ -73,6 +92,19 @@ impl Hint for OrderError {
             }
             Self::OfficerUnknown { .. } | Self::OneTimeKeysRefused { .. } | Self::RosterUnknown { .. } => {
                 "run `warifu roster export` for the current roster, and pass that file with `--roster`"
+            }
+            Self::Api(error) if error.is(ProblemCode::RevocationIncomplete) => {
+                "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
+            }
+            Self::KeyRuleForbids { .. } => {
+                "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"
+            }
+            Self::NotAtSites(_) => {
+                "`credential enrol --deal` makes such keys on this machine, unless the key rule `dealers` forbids it"
+            }
+            Self::Conversion(ConversionFault::Unfinished) => CONVERSION_PROGRESS,
+            Self::Conversion(ConversionFault::OtherChain | ConversionFault::Misstated) => {
+                "a machine without a coordinator needs the current `--roster`, with its consents file beside it"
             }
             Self::RosterOutdated { .. } => {
                 "run `warifu roster export`, and write the order again with that file as `--roster`"

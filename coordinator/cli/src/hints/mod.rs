@@ -5,6 +5,7 @@ mod desk;
 
 use warifu_agent::{AgentClientError, Code};
 use warifu_application::RegistrarError;
+use warifu_client::cluster::ClusterFileError;
 use warifu_client::error::chain;
 use warifu_console::ConsoleError;
 use warifu_desk::applications::ApplicationError;
@@ -14,6 +15,7 @@ use crate::error::CommandError;
 
 /// How a server's refusal of this client's certificate appears among an error's causes.
 const CLIENT_REFUSED: &str = "received fatal alert: UnknownCA";
+const FORGET_ROSTER: &str = "`warifu roster forget` makes this machine forget its roster, and says what that risks";
 
 pub(crate) trait Hint {
     /// The option or command that fixes the error, if there is one.
@@ -43,6 +45,10 @@ impl Hint for CommandError {
             Self::Credential(error) => error.hint(),
             Self::Directory(error) => error.hint(),
             Self::Batch(error) => error.hint(),
+            Self::Cluster(ClusterFileError::MemoryDamaged { .. } | ClusterFileError::MemoryDiverges { .. }) => {
+                Some(FORGET_ROSTER)
+            }
+            Self::Caveat(caveat) => caveat.hint(),
             Self::Facts(error) => error.hint(),
             Self::InvalidLines { valid: 1.., .. } => {
                 Some("correct these lines, or pass `--skip-invalid` to process the others")

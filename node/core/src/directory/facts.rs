@@ -64,6 +64,7 @@ pub fn answer_all(
                 Some(SerialOwner::Card(owner)) => Some(owner),
                 Some(SerialOwner::Certificate(_) | SerialOwner::Authority(_)) | None => None,
             }),
+            Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

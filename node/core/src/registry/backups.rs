@@ -1,16 +1,43 @@
 //! The record of backup points. A cluster has none until a site opens the first.
 
 use warifu_protocol::backup::{BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::facts::ConversionStage;
+use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{NodeId, NodeSigned, Refusal};
+use warifu_protocol::{ClusterRecord, NodeId, NodeSigned, Refusal};
 
 use super::context::{ApplyAbort, Context};
 use super::nodes::check_signature;
-use super::{Overlay, StateStore, StateStoreError, encode, read, table};
+use super::{Overlay, StateStore, StateStoreError, encode, log_version, read, table};
 
 /// Returns the record.
 pub fn backups<S: StateStore>(state: &S) -> Result<Backups, StateStoreError> {
     Ok(read(state, &[table::BACKUPS])?.unwrap_or_default())
+}
+
+/// The key of the conversion's log index. A recovery drops it with the points, and every later point has the conversion.
+const CONVERTED_AT: [u8; 2] = [table::BACKUPS, 1];
+
+pub(super) fn note_conversion<S: StateStore>(state: &mut Overlay<'_, S>, index: u64) {
+    state.put(CONVERTED_AT.to_vec(), encode(&index));
+}
+
+/// Returns how far the cluster is converted. A site journals its roster before it reports a point as stored, so the sites
+/// of a later point have journalled the conversion too.
+pub fn conversion_stage<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Result<ConversionStage, StateStoreError> {
+    let point = backups(state)?.recoverable(cluster).map(|point| point.index);
+    let converted_at: Option<u64> = read(state, &CONVERTED_AT)?;
+    Ok(if cluster.is_converted() && point <= converted_at {
+        ConversionStage::Applied
+    } else if cluster.is_strict() {
+        ConversionStage::Done
+    } else if log_version(state)? < STRICT_SINCE {
+        ConversionStage::NeedsUpgrade
+    } else if point.is_none() {
+        ConversionStage::NeedsBackup
+    } else {
+        ConversionStage::Possible
+    })
 }
 
 /// Applies a step. One that changes nothing is refused as a replay, which keeps it out of the log.

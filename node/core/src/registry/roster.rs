@@ -33,6 +33,7 @@ pub(super) fn revise<S: StateStore>(
         OrderCommand::MakeStrict(conversion) => {
             strict::check_conversion(state, conversion)??;
             check_anchors(context, &conversion.applicant_cas)?;
+            super::backups::note_conversion(state, context.index);
         }
         OrderCommand::UpdateRoster { .. } => {
             plan::follow(state, &revised, order.body.digest(), None)??;

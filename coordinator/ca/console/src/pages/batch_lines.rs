@@ -55,6 +55,7 @@ impl Tabular for InJapanese<'_> {
 pub(super) fn finished(all: Vec<Line>) -> Done {
     let tone = all.iter().map(|line| status(line.status).0).min().unwrap_or(Tone::Good).min(Tone::Good);
     let text = match tone {
+        _ if all.iter().map(|line| line.status).max() == Some(Status::Suspended) => crate::orders::suspended_text(),
         Tone::Bad | Tone::Warning if is_form(&all) => text!(
             "完了していません。原因を取り除いて、もう一度操作してください。",
             "It did not complete. Remove the cause and try again.",
@@ -142,6 +143,7 @@ const fn status(status: Status) -> (Tone, &'static str, &'static str) {
         Status::Invalid => (Tone::Bad, "誤り", "Invalid"),
         Status::Done => (Tone::Good, "完了", "Done"),
         Status::InInbox => (Tone::Info, "承認待ち", "In the inbox"),
+        Status::Suspended => (Tone::Warning, "一時停止中・未失効", "Suspended, not revoked"),
         Status::Failed => (Tone::Bad, "失敗", "Failed"),
         Status::Unknown => (Tone::Warning, "結果不明", "Unknown"),
         Status::NotSent => (Tone::Warning, "未送信", "Not sent"),

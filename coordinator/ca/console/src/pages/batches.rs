@@ -15,7 +15,7 @@ use warifu_desk::orders::Attachment;
 use warifu_desk::{Plan, Request, StopWait};
 use warifu_pages::{Text, text};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Name, Note, OfficerEntry, OfficerRole};
+use warifu_protocol::{ClusterRecord, CredentialId, Name, Note, OfficerRole};
 use warifu_threshold::rsa::KeySize;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -142,11 +142,11 @@ async fn choose(State(app): State<Arc<App>>, page: Page) -> Reply {
 
 async fn ask(State(app): State<Arc<App>>, page: Page, Path(key): Path<String>) -> Reply {
     let kind = Kind::of(&key)?;
-    let content = form(&page, kind, &app.known_desk().cluster.officers);
+    let content = form(&page, kind, &app.desk().await.unwrap_or_else(|_| app.known_desk()).cluster);
     Ok(page.show(Tab::Batches, kind.title().get(page.language), &content))
 }
 
-pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Markup {
+pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup {
     html! {
         p { (page.t(kind.help[0], kind.help[1])) }
         form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
@@ -161,7 +161,7 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
                     code { (columns) }
                 }
             }
-            @if kind.key == "enrol" { (key_fields(page, officers)) }
+            @if kind.key == "enrol" { (key_fields(page, cluster)) }
             @if ["suspend", "revoke"].contains(&kind.key) {
                 label.field { (page.t("理由（CSV に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
             }
@@ -173,15 +173,21 @@ pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Marku
     }
 }
 
-/// Renders the choices that [`start_enrolment`] reads.
-pub(super) fn key_fields(page: &Page, officers: &[OfficerEntry]) -> Markup {
+/// Renders the choices that [`start_enrolment`] reads, as far as the key rules allow them.
+pub(super) fn key_fields(page: &Page, cluster: &ClusterRecord) -> Markup {
     let suites = [("rsa-2048", "RSA-2048"), ("rsa-3072", "RSA-3072"), ("rsa-4096", "RSA-4096")];
     let suites = suites.into_iter().chain([(
         ED25519,
         page.t("Ed25519（電子処方箋管理サービスでは使えません）", "Ed25519 (the national service rejects it)"),
     )]);
-    let others =
-        officers.iter().filter(|officer| officer.role != OfficerRole::Auditor && officer.id != page.officer.id);
+    let rules = cluster.key_rules();
+    let suites = suites.filter(|(suite, _)| match *suite {
+        ED25519 => rules.ed25519,
+        "rsa-4096" => rules.dealers,
+        _ => true,
+    });
+    let may_deal = |role| role != OfficerRole::Auditor && !cluster.only_loads_crls(role);
+    let others = cluster.officers.iter().filter(|officer| may_deal(officer.role) && officer.id != page.officer.id);
     let dealers =
         [&page.officer].into_iter().chain(others).map(|officer| (officer.id.to_string(), officer.id.as_str()));
     let at_sites = (
@@ -191,7 +197,9 @@ pub(super) fn key_fields(page: &Page, officers: &[OfficerEntry]) -> Markup {
     let makers = [at_sites].into_iter().chain(dealers);
     html! {
         (select(page.t("鍵の種類", "Suite"), "suite", &page.query, suites.map(|(value, name)| (value.to_owned(), name))))
-        (select(page.t("RSA 鍵の生成者（担当者を選ぶと、その端末で生成して配布します）", "Who generates the RSA keys (an officer does so on her machine, and deals them)"), "dealer", &page.query, makers))
+        @if rules.dealers {
+            (select(page.t("RSA 鍵の生成者（担当者を選ぶと、その端末で生成して配布します）", "Who generates the RSA keys (an officer does so on her machine, and deals them)"), "dealer", &page.query, makers))
+        }
     }
 }
 
@@ -240,7 +248,7 @@ pub(super) fn prepare_for(
 ) -> Reply {
     let own = Arc::clone(app);
     app.start(tab, title, move |job| async move {
-        let inbox = own.inbox().await?;
+        let inbox = own.inbox_for(request.is_stopping()).await?;
         let desk = inbox.desk().clone();
         let mut batch = desk.plan_batch(request, &job).await?;
         let is_another = |line: &&batch::Line| only.zip(line.credential).is_some_and(|(only, found)| only != found);
@@ -266,7 +274,7 @@ pub(super) fn prepare_for(
             preview(&job, batch.lines.clone(), batch.reading.clone()).orders(&desk, batch.plan.orders()).await?;
         let offer = offer.run(move |key, job| async move {
             batch.approve(&desk, &key)?;
-            batch.post_incomplete(&inbox, &key, &job).await;
+            batch.post_incomplete(&inbox, &key, StopWait::UntilDone, &job).await;
             drop(key);
             let report = batch.run(&desk, StopWait::UntilDone, &job).await?;
             let done = batch_lines::finished(report.lines);

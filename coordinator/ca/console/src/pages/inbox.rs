@@ -10,6 +10,7 @@ use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::Dossier;
 use warifu_core::directory::has_words;
+use warifu_desk::Silent;
 use warifu_desk::applications::{Registrar, hold_back, hold_back_unverified};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
@@ -209,6 +210,13 @@ async fn offer(
         None => Ok(Vec::new()),
     };
     let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));
+    for item in &mut items {
+        if item.may_approve(officer)
+            && let Err(error) = inbox.desk().check_orders(item.order.as_slice(), &Silent).await
+        {
+            item.block(error.text());
+        }
+    }
     let those = |fits: fn(&Item, &OfficerEntry) -> bool| {
         items.iter().filter(|item| fits(item, officer)).cloned().collect::<Vec<_>>()
     };
@@ -352,6 +360,7 @@ fn explanation(page: &Page, item: &Item) -> Markup {
                 "Its object has changed since it was written, so it cannot be applied. Decline it, and write a new order.",
             ))
         },
+        InboxState::Done { .. } if item.caveat.is_some() => page.say(&item.order_status().text()),
         InboxState::Done { at } => time(*at),
         InboxState::Declined { by, reason } => {
             html! { (by) ": " (plain(&notes::shown(page.language, reason.as_str()))) }
@@ -401,6 +410,9 @@ fn decline_form(page: &Page, batch: Sha256) -> Markup {
 }
 
 fn state_badge(page: &Page, item: &Item) -> Markup {
+    if item.caveat.is_some() {
+        return badge(Tone::Warning, page.t("未完了", "Unfinished"));
+    }
     let (tone, text) = orders::state(&item.state);
     badge(tone, text.get(page.language))
 }

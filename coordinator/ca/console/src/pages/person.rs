@@ -44,7 +44,7 @@ async fn ask(State(app): State<Arc<App>>, page: Page) -> Reply {
             (names(&page, None))
             label.field { (page.t("登録番号", "Number")) input name="serial_number" required autocomplete="off"; }
             label.field { (page.t("ID（例：physician-123456）", "Identifier, such as physician-123456")) input name="holder" required autocomplete="off"; }
-            (key_fields(&page, &app.known_desk().cluster.officers))
+            (key_fields(&page, &app.desk().await.unwrap_or_else(|_| app.known_desk()).cluster))
             button { (page.t("内容を確認", "Review")) }
         }
     };

@@ -221,6 +221,7 @@ fn item(number: usize) -> Item {
         consents_missing: 0,
         objections: Vec::new(),
         obstacle: None,
+        caveat: None,
         state: InboxState::Waiting,
         order: None,
     }

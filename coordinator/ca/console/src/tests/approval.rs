@@ -2,7 +2,9 @@
 
 use http::StatusCode;
 use warifu_protocol::directory::{DirectoryQuery, Lookup};
-use warifu_protocol::{CredentialId, InboxCommand, InboxEntry, InboxState, ObjectVersion, OrderCommand};
+use warifu_protocol::{
+    CredentialId, InboxCommand, InboxEntry, InboxState, KeyRules, ObjectVersion, OrderCommand, Strictness,
+};
 use warifu_testkit::name;
 
 use super::fixture::{Answer, Fixture, PASSPHRASE};
@@ -119,5 +121,28 @@ async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
         fixture.script.lock().entries = vec![entry];
         assert_eq!(fixture.get(&path).await.body.contains("Decline this order"), may);
         assert_eq!(fixture.post(&format!("{path}/decline"), &[("reason", "no")]).await.status.is_redirection(), may);
+    }
+}
+
+async fn under(key_rules: KeyRules) -> Fixture {
+    Fixture::entered_with(|desk| {
+        desk.cluster.strict = Some(Strictness { since: 0, key_rules });
+        desk.cluster.policy = desk.cluster.policy.clone().with_strict_defaults();
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forms_and_inbox_offer_only_keys_that_the_rules_allow() {
+    for (rules, is_allowed) in [(KeyRules::default(), false), (KeyRules::ALLOW_ALL, true)] {
+        let fixture = under(rules).await;
+        for path in ["/enrol", "/batches/enrol"] {
+            let form = fixture.get(path).await.body;
+            assert_eq!(["ed25519", "name=\"dealer\""].map(|choice| form.contains(choice)), [is_allowed; 2], "{form}");
+        }
+        let entry = fixture.entry(1, OrderCommand::Enrol { enrolments: Vec::new() }, None);
+        let path = format!("/inbox/{}", entry.batch);
+        fixture.script.lock().entries = vec![entry];
+        assert_eq!(fixture.get(&path).await.body.contains("key rule `ed25519`"), !is_allowed);
     }
 }

@@ -73,6 +73,10 @@ pub(super) struct Answer {
 impl Fixture {
     /// Starts everything, and opens the one-time address.
     pub(super) async fn entered() -> Self {
+        Self::entered_with(|_| {}).await
+    }
+
+    pub(super) async fn entered_with(change: impl FnOnce(&mut Desk)) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let (officer_key, passphrase) = (directory.path().join("officer.key"), Passphrase::new(PASSPHRASE.to_owned()));
         let key =
@@ -83,6 +87,7 @@ impl Fixture {
         let mut desk =
             Desk::new(Trust::founded(genesis), connection, Fallback::Warn { memory: None, warn: |_| {} }, 3_600_000);
         desk.cluster.officers.push(key.expect("a key").officer().clone());
+        change(&mut desk);
         let access = Access::new(HERE.parse().expect("an address"));
         let app =
             Arc::new(App::open(ConsoleConfig { port: 0, desk, officer_key, registrar: None }, access).expect("opens"));

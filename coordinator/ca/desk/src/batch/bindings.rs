@@ -77,7 +77,7 @@ async fn taken_cards(
     sites: &Sites,
     orders: &[Result<(OrderFile, Binding), Reason>],
 ) -> Result<BTreeSet<CertificateHash>, FactsError> {
-    let anchors = TrustAnchor::usable(&cluster.anchors);
+    let anchors = TrustAnchor::usable(cluster.node_anchors());
     let (cards, digests): (Vec<_>, Vec<_>) =
         orders.iter().flatten().filter_map(|(order, _)| card_of(order, &anchors)).unzip();
     let owners = match sites.card_owners(&digests).await {

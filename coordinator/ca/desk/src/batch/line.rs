@@ -46,6 +46,8 @@ pub enum Status {
     AlreadyDone,
     /// The change waits in the inbox for further approvals.
     InInbox,
+    /// A revocation waits in the inbox, and its credential is suspended meanwhile.
+    Suspended,
     /// The batch ended before this line.
     NotSent,
     /// The change may or may not have been made. Running the batch again is safe.
@@ -134,6 +136,7 @@ impl fmt::Display for Status {
             Self::Done => "done",
             Self::AlreadyDone => "already done",
             Self::InInbox => "in the inbox",
+            Self::Suspended => "suspended, not revoked",
             Self::NotSent => "NOT SENT",
             Self::Unknown => "UNKNOWN",
             Self::Failed => "FAILED",

@@ -41,6 +41,13 @@ pub enum BatchRequest {
     EndFacility(Name),
 }
 
+impl BatchRequest {
+    #[must_use]
+    pub const fn is_stopping(&self) -> bool {
+        matches!(self, Self::Suspend { .. } | Self::Revoke { .. })
+    }
+}
+
 impl Desk {
     /// Checks every line against the cluster, and drafts the orders for those that need a change. The cluster does not
     /// change. Invalid lines get no order, so the caller decides whether the others go ahead.

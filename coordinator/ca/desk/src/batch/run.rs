@@ -80,7 +80,7 @@ impl Batch {
             if results.contains_key(&id) {
                 continue;
             }
-            match desk.cluster.check_approvals(&order.0, order.0.body.command.class()) {
+            match desk.check_approvals(order) {
                 Ok(()) => ready.push(order.clone()),
                 Err(refusal) => {
                     results.insert(

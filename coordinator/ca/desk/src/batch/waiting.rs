@@ -1,6 +1,7 @@
 //! The orders of a batch that wait in the inbox for further approvals.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
@@ -12,24 +13,35 @@ use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
 use super::replacement::{Successors, is_new_key};
 use super::run::Batch;
-use crate::inbox::{Inbox, InboxState, Item, Reference, Scope};
-use crate::orders::{OrderError, OrderFile};
-use crate::{Desk, Progress};
+use crate::inbox::{Caveat, Inbox, InboxState, Item, Reference, Scope};
+use crate::orders::{Attachment, OrderError, OrderFile};
+use crate::{Desk, Plan, Progress, StopWait};
+
+/// The time for which stops wait to learn of equal orders. After it they are posted anew.
+const STOPS_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Batch {
     /// Posts the orders that lack approvals or follow a destruction to the inbox, in the name of an officer who has
     /// approved the batch. [`Self::run`] then sends the others, and reports on all.
-    pub async fn post_incomplete(&mut self, inbox: &Inbox, officer: &OfficerKey, progress: &dyn Progress) {
+    pub async fn post_incomplete(
+        &mut self,
+        inbox: &Inbox,
+        officer: &OfficerKey,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) {
         if self.check_approvals(inbox.desk()).is_err() {
             return;
         }
+        self.suspend_ended(inbox, officer).await;
         let successors = Successors::of(&self.lines, self.plan.orders()).ids();
         let must_wait = |order: &&OrderFile| !inbox.is_complete(order) || successors.contains(&order.0.body.id);
         let orders: Vec<OrderFile> = self.plan.orders().iter().filter(must_wait).cloned().collect();
         if orders.is_empty() {
             return;
         }
-        match inbox.post(&orders, officer, progress).await {
+        let posted = async { inbox.send(inbox.sign_post(&orders, officer)?, wait, progress).await };
+        match posted.await {
             // The id of an item that has ended is the coordinator's word.
             Ok(items) => {
                 self.results.extend(orders.iter().map(|order| order.0.body.id).zip(items).map(|(id, item)| {
@@ -38,6 +50,12 @@ impl Batch {
                         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
                         _ if awaits_destruction(&item) => Status::InInbox,
                         _ => Status::Failed,
+                    };
+                    let status = match &item.caveat {
+                        None => status,
+                        Some(Caveat::Suspended) => status.max(Status::Suspended),
+                        Some(caveat) if caveat.kind() == ErrorKind::Unknown => Status::Unknown,
+                        Some(_) => Status::Failed,
                     };
                     let (Text { ja, en }, reference) = (item.order_status().text(), Reference::of(item.batch));
                     let detail = text!("{ja}（参照番号 {reference}）", "{en} (reference {reference})");
@@ -49,6 +67,38 @@ impl Batch {
                 self.results.extend(orders.iter().map(|order| (order.0.body.id, (status, error.text()))));
             }
         }
+    }
+
+    /// One officer cannot repeat a revocation. If the sites sign that its credential has ended, a suspension takes its
+    /// place, so that the line still rests on receipts.
+    async fn suspend_ended(&mut self, inbox: &Inbox, officer: &OfficerKey) {
+        let desk = inbox.desk();
+        let mut orders = self.plan.orders().to_vec();
+        let repeated = self.repeats.iter().map(|repeat| repeat.line);
+        let lines = BTreeMap::from_iter(repeated.filter_map(|line| Some((self.lines[line].credential?, line))));
+        let asked = orders.iter().filter_map(|order| desk.to_suspend(order)).filter(|id| lines.contains_key(id));
+        let asked = Vec::from_iter(asked);
+        if asked.is_empty() {
+            return;
+        }
+        let ended = inbox.ended(&asked).await;
+        for order in &mut orders {
+            if let Some(line) = desk.to_suspend(order).filter(|id| ended.contains(id)).and_then(|id| lines.get(&id))
+                && let Ok(Some(suspension)) = desk.suspension(order, officer)
+            {
+                self.lines[*line].orders[0] = suspension.0.body.id;
+                *order = suspension;
+            }
+        }
+        self.plan = Plan::new(orders, Attachment::None);
+    }
+}
+
+impl Desk {
+    /// Returns a plan of these orders, in which equal ones from the inbox take their place.
+    pub async fn join_waiting(&self, mut orders: Vec<OrderFile>) -> Result<Plan, OrderError> {
+        adopt(self, &mut [], &mut orders).await?;
+        Ok(Plan::new(orders, Attachment::None))
     }
 }
 
@@ -62,7 +112,16 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
     if !orders.iter().any(needs_several) {
         return Ok(());
     }
-    let items = Inbox::open(desk).await?.list(Scope::Open).await?;
+    let items = if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
+        let inbox = Inbox::of(desk)?;
+        tokio::time::timeout(STOPS_PATIENCE, inbox.list(Scope::Open))
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or_default()
+    } else {
+        Inbox::open(desk).await?.list(Scope::Open).await?
+    };
     let until = now().plus(REMAINING_MILLIS_MIN);
     let waiting = items
         .into_iter()

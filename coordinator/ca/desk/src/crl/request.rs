@@ -28,7 +28,7 @@ pub fn one_crl(der: &[u8], issuer: Option<&Certificate>) -> Result<Request, Unre
 pub fn crl_set(cluster: &ClusterRecord, ders: &[Vec<u8>], issuers: &[Certificate]) -> Result<Request, UnreadableCrl> {
     let crls = ders.iter().map(|der| Crl::parse(der)).collect::<Result<Vec<_>, _>>()?;
     let is_pinned =
-        |issuer: &Certificate| cluster.anchors.iter().any(|anchor| anchor.certificate.as_slice() == issuer.der());
+        |issuer: &Certificate| cluster.node_anchors().any(|anchor| anchor.certificate.as_slice() == issuer.der());
     let signed_one = |issuer: &&Certificate| crls.iter().any(|crl| crl.verify(issuer).is_ok());
     let needed = issuers.iter().filter(|issuer| !is_pinned(issuer)).filter(signed_one);
     let command =

@@ -14,8 +14,10 @@ use warifu_protocol::{
     Sha256, batch_of,
 };
 
+use super::caveat::Caveat;
 use super::item::Item;
 use super::reads::{Inbox, unsupported};
+use super::suspensions::Suspensions;
 use crate::facts::Claim;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait};
 use crate::progress::{Activity, Progress, Silent};
@@ -29,11 +31,12 @@ const POLLED_MIN: usize = 4;
 const COMMAND_BYTES: usize = LOG_ENTRY_BYTES_MAX / 2;
 
 /// Signed changes to the inbox. Sending them needs no key.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Submission {
     commands: Vec<InboxCommand>,
     /// Complete stops, which go straight to the nodes because that needs no leader and yields receipts.
     stops: Vec<OrderFile>,
+    suspensions: Suspensions,
     expected: Vec<Expected>,
 }
 
@@ -131,7 +134,7 @@ impl Inbox {
             .iter()
             .map(|item| Expected { digest: item.digest, arrival: Arrival::Ended, order: item.order.clone() })
             .collect();
-        self.send(Submission { commands, stops: Vec::new(), expected }, StopWait::No, &Silent).await
+        self.send(Submission { commands, expected, ..Submission::default() }, StopWait::No, &Silent).await
     }
 
     /// Signs orders as one batch, and adds the officer's approval to those that the officer's role can approve. The
@@ -141,15 +144,17 @@ impl Inbox {
         let entry = officer.officer();
         let digests: Vec<Sha256> = orders.iter().map(|order| order.0.body.digest()).collect();
         let batch = batch_of(&digests);
-        let mut submission = Submission { commands: Vec::new(), stops: Vec::new(), expected: Vec::new() };
+        let mut submission = Submission::default();
         let mut bytes = 0;
         for (order, digest) in orders.iter().zip(digests) {
+            self.desk.check_command(&order.0.body.command)?;
             let approves = self.desk.cluster.role_approves(entry.role, order.0.body.command.class());
             let has_approved = order.0.approvals.iter().any(|approval| approval.officer == entry.id);
             let order = if approves && !has_approved { self.approved(order, officer)? } else { order.clone() };
             if self.is_complete_stop(&order) {
                 submission.stops.push(order.clone());
             }
+            submission.suspensions.add(&self.desk, &order, officer);
             let arrival = if approves { Arrival::ApprovedBy(entry.id.clone()) } else { Arrival::Listed };
             submission.expected.push(Expected { digest, arrival, order: Some(order.clone()) });
             let size = order.0.body.message().len();
@@ -178,12 +183,14 @@ impl Inbox {
         self.check_member(officer)?;
         let entry = officer.officer();
         let (mut endorsements, mut stops, mut expected) = (Vec::new(), Vec::new(), Vec::new());
+        let mut suspensions = Suspensions::default();
         for item in items {
             let Some(order) = item.order.as_ref().filter(|_| item.may_approve(entry)) else {
                 let (reference, officer) = (Reference::of(item.digest), entry.id.clone());
                 return Err(OrderError::NotWaiting { reference, officer, status: item.order_status().into() });
             };
             let order = self.approved(order, officer)?;
+            suspensions.add(&self.desk, &order, officer);
             let digest = order.0.body.digest();
             expected.push(Expected {
                 digest,
@@ -198,14 +205,37 @@ impl Inbox {
             }
         }
         let commands = endorsements.chunks(INBOX_COMMAND_ORDERS_MAX).map(|part| InboxCommand::Endorse(part.to_vec()));
-        Ok(Submission { commands: commands.collect(), stops, expected })
+        Ok(Submission { commands: commands.collect(), stops, suspensions, expected })
     }
 
     /// Sends signed changes, and waits until the sites confirm them and have applied the orders that are complete. Returns
     /// an item for each order. The call is safe to repeat.
+    ///
+    /// In a strict cluster, a revocation that still lacks approvals suspends its credential, and its item has a [`Caveat`].
     pub async fn send(
         &self,
-        Submission { commands, stops, expected }: Submission,
+        mut submission: Submission,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        // The inbox needs a leader, for which a suspension must not wait.
+        let suspending = std::mem::take(&mut submission.suspensions).send(&self.sites, wait, progress);
+        let changing = self.send_changes(submission, wait, progress);
+        let (mut caveats, changed) = futures::future::join(Box::pin(suspending), Box::pin(changing)).await;
+        let mut items = changed.map_err(|error| match Caveat::worst(caveats.values()) {
+            Some(caveat) => OrderError::RevocationNotPosted { caveat, source: error.into() },
+            None => error,
+        })?;
+        for item in items.iter_mut().filter(|item| !matches!(item.state, InboxState::Done { .. })) {
+            item.caveat = caveats.remove(&item.digest);
+        }
+        self.mark_unfinished(&mut items).await;
+        Ok(items)
+    }
+
+    async fn send_changes(
+        &self,
+        Submission { commands, stops, expected, .. }: Submission,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
@@ -219,7 +249,11 @@ impl Inbox {
         }
         drop(activity);
         self.stop(&stops, wait, progress).await?;
-        let items = self.settle(&expected, progress).await?;
+        let mut items = self.settle(&expected, progress).await?;
+        // A coordinator could leave a conversion's order out, to have it called done.
+        for (one, item) in expected.iter().zip(&mut items).filter(|(_, item)| item.order.is_none()) {
+            item.order = one.order.clone().filter(|order| order.0.body.command.conversion().is_some());
+        }
         let proved: BTreeSet<Sha256> = stops.iter().map(|stop| stop.0.body.digest()).collect();
         let (mut claims, mut late_stops) = (Vec::new(), Vec::new());
         for (one, item) in expected.iter().zip(&items).filter(|(one, _)| !proved.contains(&one.digest)) {
@@ -305,8 +339,11 @@ impl Inbox {
     /// Refuses an officer whose signatures the nodes would refuse.
     pub fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
         let officer = key.officer();
-        if self.desk.cluster.officer(&officer.id) != Some(officer) {
+        if self.desk.cluster.officer(&officer.id) != Some(officer) && !self.desk.defers_to_nodes() {
             return Err(OrderError::NotAnOfficer { officer: officer.id.clone() });
+        }
+        if self.desk.cluster.only_loads_crls(officer.role) {
+            return Err(RequestFault::Administrator { officer: officer.id.clone() }.into());
         }
         if officer.role == OfficerRole::Auditor {
             return Err(RequestFault::Auditor { officer: officer.id.clone() }.into());

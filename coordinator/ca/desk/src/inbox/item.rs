@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use warifu_core::registry::may_decline;
 use warifu_facts::applications::credentials_of;
-use warifu_pages::{Text, text};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{
     ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry,
     OrderCommand, OrderId, Posting, Reference, Sha256, UnixMillis, batch_of,
 };
 
+use super::caveat::Caveat;
 use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus};
 
 /// An order in the inbox.
@@ -41,6 +42,9 @@ pub struct Item {
     /// See [`OrderStatus::obstacle`].
     #[serde(skip)]
     pub obstacle: Option<String>,
+    /// That of a revocation is known only to the call that posts or approves it.
+    #[serde(skip)]
+    pub caveat: Option<Caveat>,
     /// The order; absent for a binding that has ended.
     #[serde(skip)]
     pub order: Option<OrderFile>,
@@ -67,6 +71,7 @@ impl Item {
             consents_missing: 0,
             objections: entry.objections,
             obstacle: None,
+            caveat: None,
             state,
             order: None,
         };
@@ -88,6 +93,9 @@ impl Item {
             if !matches!(item.state, InboxState::Dealing { .. }) {
                 (item.missing, item.consents_missing) =
                     (cluster.approvals_missing(&order), cluster.consents_missing(&order));
+            }
+            if let Some(rule) = cluster.key_rules().forbidding(&order.body.command) {
+                item.block(OrderError::KeyRuleForbids { rule }.text());
             }
             if item.posted_by.is_none() && order.approvals.is_empty() {
                 item.block(text!("名簿の担当者の署名がありません。", "no officer of the roster has signed it"));
@@ -151,10 +159,12 @@ impl Item {
             missing: self.missing.clone(),
             consents_missing: self.consents_missing,
             obstacle: self.obstacle.clone(),
+            caveat: self.caveat.clone(),
         }
     }
 
-    pub(crate) fn block(&mut self, reason: Text) {
+    /// Keeps officers on this machine from approving or dealing the order.
+    pub fn block(&mut self, reason: Text) {
         (self.state, self.obstacle) = (InboxState::Blocked { reason: reason.en }, Some(reason.ja));
     }
 }

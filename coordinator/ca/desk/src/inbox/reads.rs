@@ -7,7 +7,9 @@ use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxQuery, InboxSelection, InboxState, Reference, Sha256};
 
+use super::caveat::Caveat;
 use super::item::{Item, block_void_bindings, false_entry};
+use crate::conversion::is_unfinished;
 use crate::facts::{Fact, Sites};
 use crate::orders::{Desk, InboxFault, OrderError, OrderFile, RequestFault};
 
@@ -36,6 +38,11 @@ impl Inbox {
         Ok(Self { sites: desk.sites()?.clone(), desk: desk.refreshed().await? })
     }
 
+    /// Returns the inbox under the desk's present roster. Nothing is sent.
+    pub fn of(desk: &Desk) -> Result<Self, OrderError> {
+        Ok(Self { sites: desk.sites()?.clone(), desk: desk.clone() })
+    }
+
     #[must_use]
     pub const fn sites(&self) -> &Sites {
         &self.sites
@@ -50,7 +57,7 @@ impl Inbox {
     /// Returns true if an order has all its approvals and consents, so that it can be submitted directly.
     #[must_use]
     pub fn is_complete(&self, order: &OrderFile) -> bool {
-        self.desk.cluster.is_complete(&order.0)
+        self.desk.is_complete(order)
     }
 
     /// Lists orders, oldest first.
@@ -59,6 +66,7 @@ impl Inbox {
             self.read(if scope == Scope::Open { InboxSelection::Open } else { InboxSelection::All }, 0).await?;
         items.retain(|item| scope == Scope::All || item.state.is_open());
         block_void_bindings(&mut items);
+        self.mark_unfinished(&mut items).await;
         Ok(items)
     }
 
@@ -78,6 +86,7 @@ impl Inbox {
         items.retain(|item| !digests.contains(&item.digest));
         items.extend(recent);
         block_void_bindings(&mut items);
+        self.mark_unfinished(&mut items).await;
         Ok((items, false))
     }
 
@@ -115,8 +124,19 @@ impl Inbox {
         Ok(orders.iter().any(|order| order.0.body.command.replaces_store()) && self.consent_rule_holds().await?)
     }
 
+    /// The inbox calls a conversion done as soon as it is applied.
+    pub(super) async fn mark_unfinished(&self, items: &mut [Item]) {
+        for item in items {
+            if let (InboxState::Done { .. }, Some(order)) = (&item.state, &item.order)
+                && is_unfinished(&self.sites, order).await
+            {
+                item.caveat = Some(Caveat::ConversionUnfinished);
+            }
+        }
+    }
+
     async fn consent_rule_holds(&self) -> Result<bool, OrderError> {
-        Ok(self.sites.client().consent_rule().await?.is_some_and(|rule| rule.holds))
+        Ok(self.desk.cluster.is_strict() || self.sites.client().consent_rule().await?.is_some_and(|rule| rule.holds))
     }
 
     async fn with_logged_consents(&self, mut items: Vec<Item>) -> Result<Vec<Item>, OrderError> {

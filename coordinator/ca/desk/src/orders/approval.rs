@@ -4,7 +4,7 @@ use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_core::{describe, officer_reserve};
 use warifu_pages::Text;
-use warifu_protocol::{Approval, ClusterRecord, OfficerRole, Sha256};
+use warifu_protocol::{Approval, ClusterRecord, OfficerRole, Refusal, Sha256};
 
 use super::departures::departures;
 use super::desk::Desk;
@@ -12,6 +12,7 @@ use super::error::OrderError;
 use super::file::OrderFile;
 use super::holder_lookup::HolderLookup;
 use super::plan::Plan;
+use crate::{Progress, conversion};
 
 /// The text that an officer reads before approving an order, line by line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -49,6 +50,41 @@ impl Desk {
         }
     }
 
+    /// Returns true if the officers may have changed unseen, which must not hold up a stop.
+    pub(crate) const fn defers_to_nodes(&self) -> bool {
+        self.lacks_roster() && self.cluster.is_strict()
+    }
+
+    /// Checks an order's approvals. Without the current roster, those of a stop are only counted.
+    pub(crate) fn check_approvals(&self, OrderFile(order, _): &OrderFile) -> Result<(), Refusal> {
+        let class = order.body.command.class();
+        let has_enough = order.approvals.len() >= usize::from(self.cluster.policy.approvals_for(class).count);
+        if self.defers_to_nodes() && order.body.command.is_stopping() && has_enough {
+            return Ok(());
+        }
+        self.cluster.check_approvals(order, class)
+    }
+
+    pub(crate) fn is_complete(&self, order: &OrderFile) -> bool {
+        if order.0.body.command.is_stopping() {
+            self.check_approvals(order).is_ok()
+        } else {
+            self.cluster.is_complete(&order.0)
+        }
+    }
+
+    /// Refuses orders from elsewhere that no officer should be asked to approve: those that a key rule forbids, and a
+    /// conversion that does not fit the roster.
+    pub async fn check_orders(&self, orders: &[OrderFile], progress: &dyn Progress) -> Result<(), OrderError> {
+        for OrderFile(order, _) in orders {
+            self.check_command(&order.body.command)?;
+            if let Some(stated) = order.body.command.conversion() {
+                Box::pin(conversion::compare(self, stated, progress)).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Adds an officer's approval to every order of the plan, or to none.
     ///
     /// # Errors
@@ -56,7 +92,12 @@ impl Desk {
     pub fn approve(&self, plan: &mut Plan, key: &OfficerKey) -> Result<(), OrderError> {
         let mut orders = plan.orders.clone();
         for order in &mut orders {
-            check_officer(&self.cluster, key, order)?;
+            match check_officer(&self.cluster, key, order) {
+                Err(OrderError::OfficerUnknown { .. })
+                    if self.defers_to_nodes() && order.0.body.command.is_stopping() => {}
+                checked => checked?,
+            }
+            self.check_command(&order.0.body.command)?;
             order.approve(key, now())?;
         }
         plan.orders = orders;
@@ -68,13 +109,15 @@ impl Desk {
 /// approval.
 fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -> Result<(), OrderError> {
     order.check_cluster(cluster)?;
-    let officer = key.officer();
-    if cluster.officer(&officer.id) != Some(officer) {
-        return Err(OrderError::OfficerUnknown { officer: officer.id.clone() });
-    }
-    let rules = cluster.policy.rules_for(order.0.body.command.class());
-    match rules.first() {
-        Some(first) if rules.iter().all(|rule| rule.role != officer.role) => {
+    let own = key.officer();
+    // A conversion makes an operator an administrator, and her key file keeps the old role.
+    let fits = |role| role == own.role || (cluster.is_strict() && role == OfficerRole::Administrator);
+    let Some(officer) = cluster.officer(&own.id).filter(|entry| entry.key == own.key && fits(entry.role)) else {
+        return Err(OrderError::OfficerUnknown { officer: own.id.clone() });
+    };
+    let class = order.0.body.command.class();
+    match cluster.policy.rules_for(class).first() {
+        Some(first) if !cluster.role_approves(officer.role, class) => {
             Err(OrderError::OfficerRole { officer: officer.id.clone(), role: officer.role, needed: first.role })
         }
         Some(_) | None => Ok(()),
@@ -84,12 +127,14 @@ fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -
 /// Describes how many approvals an order has and needs.
 #[must_use]
 pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
+    let class = order.0.body.command.class();
     let of_role = |role: OfficerRole| {
-        let approved =
-            |approval: &&Approval| cluster.officer(&approval.officer).is_some_and(|officer| officer.role == role);
+        let approved = |approval: &&Approval| {
+            cluster.officer(&approval.officer).is_some_and(|officer| cluster.counted_role(officer.role, class) == role)
+        };
         order.0.approvals.iter().filter(approved).count()
     };
-    let rules = cluster.policy.rules_for(order.0.body.command.class());
+    let rules = cluster.policy.rules_for(class);
     let parts =
         rules.iter().map(|rule| format!("{} of {} approvals (role: {})", of_role(rule.role), rule.count, rule.role));
     parts.collect::<Vec<_>>().join(" and ")

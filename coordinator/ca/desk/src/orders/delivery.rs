@@ -58,7 +58,7 @@ impl Sent {
     }
 
     /// Returns the response, with the verified receipts if the order is a stop.
-    pub(super) fn into_answer(self, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
+    pub(crate) fn into_answer(self, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
         match self.stop {
             Some(stop) => stop.into_answer(self.answer, progress),
             None => Ok(self.answer),

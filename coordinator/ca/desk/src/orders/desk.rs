@@ -194,6 +194,7 @@ impl Desk {
     /// # Errors
     /// If an object's version is needed, and the sites do not sign it.
     pub async fn plan(&self, request: Request, progress: &dyn Progress) -> Result<Plan, OrderError> {
+        self.check_request(&request)?;
         let (cluster, life) = (self.cluster.cluster, self.life_millis());
         let draft = |command, version| OrderFile::draft(cluster, command, version, now(), life);
         Ok(match request {

@@ -6,11 +6,14 @@ use warifu_api::{ApiError, OrderAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
-use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, Reference, UnixMillis};
+use warifu_protocol::{
+    CeremonyId, ClusterId, KeyRule, Name, ObjectVersion, OfficerRole, Reference, Refusal, UnixMillis,
+};
 use warifu_threshold::rsa::generate::Unsupported;
 
 use super::faults::{CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault};
 use super::status::OrderStatus;
+use crate::conversion::ConversionFault;
 use crate::facts::FactsError;
 use crate::generation::QueueNote;
 use crate::rsa_keys::RsaKeyError;
@@ -167,6 +170,13 @@ pub enum OrderError {
         /// The refused CRLs, each with the reason.
         refused: Vec<CrlFault>,
     },
+    #[error("{}", Refusal::KeyRuleForbids { rule: *rule })]
+    KeyRuleForbids { rule: KeyRule },
+    #[error(transparent)]
+    Conversion(#[from] ConversionFault),
+    /// A revocation lacks approvals, and may not be in the inbox.
+    #[error("{caveat}; ask for the revocation again, because it may not have reached the inbox")]
+    RevocationNotPosted { caveat: crate::inbox::Caveat, source: Box<Self> },
     #[error(transparent)]
     Facts(FactsError),
     #[error(transparent)]
@@ -191,11 +201,13 @@ impl OrderError {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::Connection(error) => error.kind(),
             Self::Facts(error) => error.kind(),
+            Self::Conversion(fault) => fault.kind(),
             Self::ImportIncomplete { .. }
             | Self::StopUnproved { .. }
             | Self::StopUncounted { .. }
             | Self::StopIncomplete { .. }
             | Self::KeysDelayed { .. }
+            | Self::RevocationNotPosted { .. }
             | Self::SiteAway { .. }
             | Self::InboxUnconfirmed => ErrorKind::Unknown,
             Self::Unfit(_)

@@ -33,6 +33,8 @@ pub enum RequestFault {
     Application(warifu_application::Refusal),
     #[error("officer {officer} is an auditor, who may only read")]
     Auditor { officer: Name },
+    #[error("officer {officer} is an administrator, who may only load CRLs")]
+    Administrator { officer: Name },
     #[error("{dealer} cannot deal keys: name an officer of the roster who is no auditor")]
     NoDealer { dealer: Name },
     #[error(

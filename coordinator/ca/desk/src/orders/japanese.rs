@@ -13,6 +13,14 @@ impl Explain for OrderError {
             Self::Unfit(error) => error.japanese(),
             Self::Key(error) => error.japanese(),
             Self::Connection(error) => error.japanese(),
+            Self::Conversion(fault) => fault.japanese(),
+            Self::KeyRuleForbids { rule } => format!(
+                "鍵の規則「{rule}」により、この指示は禁止されています。全拠点が共同で生成する RSA 鍵を選ぶか、\
+                 セキュリティ責任者に規則の変更を依頼してください。"
+            ),
+            Self::RevocationNotPosted { caveat, source } => format!(
+                "{}承認箱に届いていないおそれがあるため、失効をもう一度起案してください。{}", caveat.japanese(), source.japanese()
+            ),
             Self::WrongCluster { .. } => {
                 "別のクラスター向けの指示です。ファイルとジェネシスを確認してください。".to_owned()
             }
@@ -76,7 +84,7 @@ impl Explain for OrderError {
                 "鍵を生成できませんでした。全拠点の稼働を確認して、もう一度登録してください。".to_owned()
             }
             Self::NotAtSites(_) => "拠点で生成できるのは RSA-2048 と RSA-3072 の鍵で、\
-                 しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。それ以外は、生成者に担当者を選んでください。"
+                 しきい値 t に対して 2t − 1 以上の拠点（シェアは 64 個以下）が必要です。それ以外は、鍵の規則が許す場合に、生成者に担当者を選んでください。"
                 .to_owned(),
             Self::KeysAbandoned { holder, count } => format!(
                 "{holder} など {count} 名の鍵は、生成されずに取り消されました。必要ならもう一度登録してください。"
@@ -108,6 +116,7 @@ impl Explain for RequestFault {
             }
             Self::NoEntry(_) => "指定した対象は、現在の名簿にありません。ページを開き直してください。".to_owned(),
             Self::Auditor { officer } => format!("{officer} は監査者のため、閲覧しかできません。"),
+            Self::Administrator { officer } => format!("{officer} は管理者のため、CRL の更新しかできません。"),
             Self::NoDealer { dealer } => format!("{dealer} は鍵を配布できません。監査者以外の担当者を選んでください。"),
             Self::ApprovalsOutdated { reference } => format!(
                 "指示 {reference} の承認は、現在の名簿とポリシーでは足りません。却下して、起案し直してください。"

@@ -15,6 +15,7 @@ mod holder_sources;
 mod import;
 mod japanese;
 mod journals;
+mod key_rules;
 mod plan;
 mod send;
 mod status;

@@ -13,6 +13,7 @@ use super::file::OrderFile;
 use super::import::submit_import;
 use super::send::{send_order, submit_crl};
 use super::stop::StopWait;
+use crate::conversion::{ConversionFault, is_unfinished};
 use crate::facts::{Claim, FactsError, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::{KeyStore, KeysInMemory};
@@ -109,7 +110,13 @@ impl Plan {
             (self.orders[place].0.body.id, error.into())
         });
         super::report_journals(sites, &Vec::from_iter(&self.orders[..applied.len()]), progress).await;
-        match failure.or(unconfirmed) {
+        let mut failure = failure.or(unconfirmed);
+        for order in &self.orders[..applied.len()] {
+            if failure.is_none() && is_unfinished(sites, order).await {
+                failure = Some((order.0.body.id, ConversionFault::Unfinished.into()));
+            }
+        }
+        match failure {
             None => Ok(applied),
             Some((order, error)) => Err(SubmitError { applied, order, error }),
         }

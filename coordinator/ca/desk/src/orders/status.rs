@@ -2,8 +2,10 @@
 
 use std::fmt;
 
-use warifu_pages::{Language, Text, glossary, notes};
+use warifu_pages::{Explain as _, Language, Text, glossary, notes};
 use warifu_protocol::{ApprovalRule, InboxState};
+
+use crate::inbox::Caveat;
 
 /// The state of an order, with what it still needs. Its text says who must act.
 #[derive(Clone, Debug)]
@@ -13,6 +15,7 @@ pub struct OrderStatus {
     pub consents_missing: u8,
     /// The reason in Japanese, if this machine has blocked the order. The nodes give theirs only in English.
     pub obstacle: Option<String>,
+    pub caveat: Option<Caveat>,
 }
 
 impl OrderStatus {
@@ -32,13 +35,15 @@ impl OrderStatus {
             InboxState::Outdated { .. } => {
                 "起案の後に対象が変更されました。却下して、起案し直してください。".to_owned()
             }
+            InboxState::Done { .. } if self.caveat.is_some() => String::new(),
             InboxState::Done { .. } => "完了しています。".to_owned(),
             InboxState::Declined { by, reason } => {
                 format!("{by} が指示を却下しました（{}）。", notes::shown(Language::Japanese, reason.as_str()))
             }
             InboxState::Expired => "期限切れです。起案し直してください。".to_owned(),
         };
-        Text::new(japanese, self.to_string())
+        let caveat = self.caveat.as_ref().map(Caveat::japanese).unwrap_or_default();
+        Text::new(caveat + &japanese, self.to_string())
     }
 }
 
@@ -66,10 +71,14 @@ impl fmt::Display for OrderStatus {
             InboxState::Outdated { written, current } => format!(
                 "outdated: its object has changed from version {written} to {current}; decline it and write a new order"
             ),
+            InboxState::Done { at } if self.caveat.is_some() => format!("applied at {at}"),
             InboxState::Done { at } => format!("done at {at}"),
             InboxState::Declined { by, reason } => format!("declined by {by}: {reason}"),
             InboxState::Expired => "expired: write a new order".to_owned(),
         };
+        if let Some(caveat) = &self.caveat {
+            write!(f, "{caveat}; ")?;
+        }
         f.write_str(&text)
     }
 }

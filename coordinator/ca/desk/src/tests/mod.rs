@@ -6,3 +6,4 @@ mod memory;
 mod origins;
 mod results;
 mod rosters;
+mod strict_orders;

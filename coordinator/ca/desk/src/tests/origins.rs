@@ -133,7 +133,7 @@ async fn holder_of_a_destroyed_key_gets_a_new_one_only_on_request() {
         let mut batch =
             approved(&world, &desk, BatchRequest::ReplaceKeys { holders, size: None, also_destroyed }).await;
         // The order follows no destruction, so it must not rest in the inbox.
-        batch.post_incomplete(&inbox, &key, &Silent).await;
+        batch.post_incomplete(&inbox, &key, StopWait::No, &Silent).await;
         let lines = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines;
         assert_eq!(lines[0].status, status, "{lines:?}");
     }

@@ -111,7 +111,7 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
     let key = operator_key();
     let mut desk = desk(&world, &tls, &[&liar]);
     desk.cluster.officers.push(key.officer().clone());
-    batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, &Silent).await;
+    batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, StopWait::No, &Silent).await;
     let line = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines.remove(0);
     assert!(line.status == Status::Failed && line.detail.en.starts_with("expired"), "{line:?}");
 }

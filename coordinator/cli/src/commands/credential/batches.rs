@@ -10,7 +10,8 @@ use warifu_desk::batch::{
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
-use warifu_protocol::{Blob, Note, OrderCommand};
+use warifu_desk::inbox::Inbox;
+use warifu_protocol::{Blob, CommandClass, Note, OrderCommand};
 use warifu_threshold::Suite;
 
 use crate::args::{BatchArgs, ListArgs, OrderArgs};
@@ -114,13 +115,25 @@ pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Res
 }
 
 pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
-    match args.single() {
-        Some(one) => args.order.order_for(one, |credential| OrderCommand::Revoke { credential }, console).await,
-        None => {
-            let request = BatchRequest::Revoke { holders: args.holders()?, reason: args.reason.clone() };
-            args.batch.run(request, &args.order, console).await
+    let order = &args.order;
+    if let Some(one) = args.single() {
+        let (desk, request) = order.request_for(one, |credential| OrderCommand::Revoke { credential }).await?;
+        let needed = usize::from(desk.cluster.policy.approvals_for(CommandClass::Revoke).count);
+        if !desk.cluster.is_strict() || !order.submits() || order.approve_with.len() >= needed {
+            return order.run(&desk, request, console).await;
+        }
+        let inbox = Inbox::of(&desk)?;
+        let orders = desk.plan(request, &console).await?.orders().to_vec();
+        let credentials = Vec::from_iter(orders.iter().filter_map(|order| desk.to_suspend(order)));
+        // A batch proves and reports a revocation that was made before.
+        if inbox.ended(&credentials).await.is_empty() {
+            let plan = desk.join_waiting(orders).await?;
+            order.show(&desk, &plan, console).await?;
+            return Box::pin(order.submit_or_post(&inbox, plan, console)).await;
         }
     }
+    let request = BatchRequest::Revoke { holders: args.holders()?, reason: args.reason.clone() };
+    args.batch.run(request, order, console).await
 }
 
 impl StopCredentialsArgs {

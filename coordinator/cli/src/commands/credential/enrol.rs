@@ -17,7 +17,7 @@ use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile, await_generated
 use warifu_desk::{Desk, Plan, Request};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
-use warifu_protocol::{Enrolment, Name, SubjectFields};
+use warifu_protocol::{Enrolment, KeyRule, Name, SubjectFields};
 use warifu_sheet::{COUNTRY, LineFault, ListedHolder};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
@@ -54,18 +54,21 @@ pub(crate) struct EnrolArgs {
     /// With --csv: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "csv")]
     as_written: bool,
-    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519; RSA requires --at-sites, --approve-with or --dealer
-    /// [default: ed25519]
+    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519 [default: rsa-2048; in a legacy cluster, ed25519]
     #[arg(long)]
     suite: Option<Suite>,
-    /// Have all sites generate each key together, so that it is never whole (rsa-2048 or rsa-3072)
-    #[arg(long, requires = "suite", conflicts_with = "dealer")]
+    /// Have all sites generate each key together, so that it is never whole (rsa-2048 or rsa-3072). A strict cluster does
+    /// so by default
+    #[arg(long, conflicts_with = "dealer")]
     at_sites: bool,
-    /// With --at-sites: wait for the keys, and verify their proofs of origin
-    #[arg(long, requires_all = ["at_sites", "approve_with"], conflicts_with = "inbox")]
+    /// Generate each RSA key whole on an officer's machine, and deal it; requires --approve-with or --dealer
+    #[arg(long, conflicts_with = "at_sites")]
+    deal: bool,
+    /// Wait for the keys that the sites generate, and verify their proofs of origin
+    #[arg(long, requires = "approve_with", conflicts_with = "inbox")]
     wait: bool,
     /// RSA only: the officer who generates and deals the keys after the last approval, so that the approving officers
-    /// need not be at this machine [default with --inbox: the officer of the first key]
+    /// need not be at this machine [default with --deal and --inbox: the officer of the first key]
     #[arg(long, value_name = "OFFICER")]
     dealer: Option<Name>,
     /// List the holders that would be enrolled, without creating an order
@@ -90,13 +93,37 @@ struct PreviewLine<'a> {
     subject: &'a SubjectFields,
 }
 
-pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
-    if args.at_sites && !matches!(args.suite, Some(Suite::Rsa(_))) {
-        return Err(CommandError::Usage("--at-sites is for RSA keys: pass `--suite rsa-2048`".to_owned()));
+impl EnrolArgs {
+    /// Returns the suite, and whether the sites generate RSA keys. Fails if a key rule forbids that choice.
+    fn keys(&self, desk: Option<&Desk>) -> Result<(Suite, bool), CommandError> {
+        let strict = desk.filter(|desk| desk.cluster.is_strict());
+        let suite = self.suite.unwrap_or(strict.map_or(Suite::Ed25519, |_| Suite::Rsa(KeySize::Rsa2048)));
+        let is_rsa = suite != Suite::Ed25519;
+        if !is_rsa && (self.at_sites || self.deal) {
+            let option = if self.deal { "--deal" } else { "--at-sites" };
+            return Err(CommandError::Usage(format!("{option} is for RSA keys: pass `--suite rsa-2048`")));
+        }
+        let at_sites = self.at_sites || (strict.is_some() && is_rsa && !self.deal && self.dealer.is_none());
+        if self.wait && !at_sites {
+            return Err(CommandError::Usage(
+                "--wait is for RSA keys that the sites generate: pass --at-sites".to_owned(),
+            ));
+        }
+        if let Some(desk) = strict.filter(|_| !at_sites) {
+            desk.check_key_rule(if is_rsa { KeyRule::Dealers } else { KeyRule::Ed25519 })?;
+        }
+        Ok((suite, at_sites))
     }
+}
+
+pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
     // A dry run works without a genesis.
-    let mut desk = args.order.desk();
-    if let (Ok(desk), Some(Suite::Rsa(size)), true) = (&mut desk, args.suite, args.at_sites) {
+    let mut desk = match args.order.desk() {
+        Ok(local) => Ok(local.current().await?),
+        unread => unread,
+    };
+    let (suite, at_sites) = args.keys(desk.as_ref().ok())?;
+    if let (Ok(desk), Suite::Rsa(size), true) = (&mut desk, suite, at_sites) {
         // The order names the roster's version. Without a coordinator, the local roster must do.
         match desk.refreshed().await {
             Err(error) if error.is_offline() && !args.order.submits() => {}
@@ -122,17 +149,16 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         return Err(CredentialError::NoHolders.into());
     }
     let has_directory = warn_of_namesakes(args, &holders, console).await;
-    let suite = args.suite.unwrap_or_else(|| {
+    if args.suite.is_none() && suite == Suite::Ed25519 {
         console
             .warn("the national e-prescription service does not accept Ed25519, the default: pass `--suite rsa-2048`");
-        Suite::Ed25519
-    });
+    }
     let per_order = match suite {
         Suite::Ed25519 => CEREMONY_CREDENTIALS_MAX,
-        Suite::Rsa(_) if args.at_sites => ORDER_KEYS_MAX,
+        Suite::Rsa(_) if at_sites => ORDER_KEYS_MAX,
         Suite::Rsa(_) => DEALING_KEYS_MAX,
     };
-    let deals = suite != Suite::Ed25519 && !args.at_sites && args.dealer.is_none() && !args.order.inbox;
+    let deals = suite != Suite::Ed25519 && !at_sites && args.dealer.is_none() && !args.order.inbox;
     if let Ok(desk) = &desk
         && deals
         && !holders.is_empty()
@@ -155,7 +181,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         (None, Some(key)) if args.order.inbox => Some(OfficerKeyFile::read(key)?.officer.id),
         (dealer, _) => dealer.clone(),
     };
-    if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() && !args.at_sites {
+    if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() && !at_sites {
         return Err(CommandError::KeysNotKept);
     }
     let (desk, enrolments) = (desk?, enrolments(holders));
@@ -165,9 +191,9 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         }
     }
     let count = enrolments.len();
-    let names = names(args, &desk, &enrolments, has_directory, console).await?;
+    let names = names(args, &desk, &enrolments, suite, has_directory, console).await?;
     let outcome = match (suite, dealer) {
-        (Suite::Rsa(size), _) if args.at_sites => {
+        (Suite::Rsa(size), _) if at_sites => {
             let request = Request::RsaAtSites { enrolments: enrolments.clone(), size };
             match args.order.run_with(&desk, request, names, console).await {
                 Ok(()) => return follow_queue(args, &desk, &enrolments, console).await,
@@ -279,11 +305,12 @@ async fn names(
     args: &EnrolArgs,
     desk: &Desk,
     enrolments: &[Enrolment],
+    suite: Suite,
     has_directory: bool,
     console: Console,
 ) -> Result<Vec<OrderFile>, CommandError> {
     let (Some(path), mut orders) = (&args.csv, Vec::new()) else { return Ok(Vec::new()) };
-    let is_rsa = matches!(args.suite, Some(Suite::Rsa(_)));
+    let is_rsa = suite != Suite::Ed25519;
     match List::read(path, args.as_written).and_then(|list| name_orders(&list, enrolments, is_rsa)) {
         Err(error) => console.warn(format!("{NAMES_LEFT}: {}", chain(&error))),
         // Further order files would change the name of the enrolment's file.

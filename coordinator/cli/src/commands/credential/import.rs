@@ -8,7 +8,7 @@ use warifu_client::hardening::harden_for_keys;
 use warifu_desk::Request;
 use warifu_desk::credential::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};
 use warifu_desk::orders::check_recipients;
-use warifu_protocol::{CredentialId, Enrolment, Name, SubjectFields};
+use warifu_protocol::{CredentialId, Enrolment, KeyRule, Name, SubjectFields};
 use warifu_sheet::COUNTRY;
 use zeroize::Zeroizing;
 
@@ -62,7 +62,8 @@ pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), Co
         return import_rsa(&args.rsa_keys, args.batch, (args.holder.as_ref(), subject.as_ref()), &args.order, console)
             .await;
     };
-    let (desk, credential) = (args.order.desk()?, CredentialId::new(rand::random()));
+    let (desk, credential) = (args.order.current_desk().await?, CredentialId::new(rand::random()));
+    desk.check_key_rule(KeyRule::Imports)?;
     let enrolment = Enrolment { credential, holder: holder.clone(), subject: subject.clone() };
     let cluster = desk.trust.pinned()?;
     if args.order.submits() {

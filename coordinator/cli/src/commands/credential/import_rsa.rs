@@ -5,7 +5,7 @@ use warifu_desk::Request;
 use warifu_desk::credential::{ClusterCheck, CredentialError, Examination, ImportedFile, examine};
 use warifu_desk::orders::RsaKeys;
 use warifu_desk::rsa_keys::{KeyFault, KeyToImport, RsaKeyError};
-use warifu_protocol::{Enrolment, KeyToDeal, Name, SubjectFields};
+use warifu_protocol::{Enrolment, KeyRule, KeyToDeal, Name, SubjectFields};
 
 use super::import_report::report_import;
 use crate::args::{OrderArgs, RsaKeyArgs};
@@ -47,7 +47,8 @@ pub(super) async fn import_rsa(
     order: &OrderArgs,
     console: Console,
 ) -> Result<(), CommandError> {
-    let desk = order.desk()?;
+    let desk = order.current_desk().await?;
+    desk.check_key_rule(KeyRule::Imports)?;
     let deals = !order.may_wait() && !mode.dry_run;
     // An order that is written without a coordinator may be for CAs that were pinned after the genesis.
     let optional = ClusterCheck::Optional { roster_is_current: order.roster.is_some() };

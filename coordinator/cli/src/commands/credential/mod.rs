@@ -35,21 +35,21 @@ pub(super) use self::import_report::report_import;
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum CredentialCommand {
     /// Enrol holders and generate their signing keys
-    #[command(after_help = "Use RSA for the national e-prescription service. With --at-sites, all sites generate \
-        each key together, so the complete private key never exists; a key takes seconds to minutes, and waits while a \
-        site is away. Without it, this machine generates each RSA key, splits it into shares and zeroizes it. The \
-        nodes always generate an Ed25519 key together.\n\n\
+    #[command(after_help = "In a strict cluster, all sites generate each RSA key together, so the complete private \
+        key never exists; a key takes seconds to minutes, and waits while a site is away. Dealt keys and Ed25519 keys \
+        need a key rule that allows them (`warifu policy keys`). In a legacy cluster, pass `--suite rsa-2048 \
+        --at-sites` for the same.\n\n\
         If a holder list has invalid lines, the command reports all of them and enrols nobody. An order holds at \
         most 16 generated RSA keys, 64 dealt ones or 256 Ed25519 keys; a longer list becomes several orders, which \
         are approved together.\n\n\
         Examples:\n  \
-        warifu credential enrol --suite rsa-2048 --at-sites --wait --holder dr-1 \\\n    \
+        warifu credential enrol --wait --holder dr-1 \\\n    \
         --common-name 'Hanako Iryo' --serial-number 123456 --genesis genesis.toml \\\n    \
         --approve-with so-1.key so-2.key\n  \
-        warifu credential enrol --suite rsa-2048 --at-sites --csv holders.csv --genesis genesis.toml \\\n    \
+        warifu credential enrol --csv holders.csv --genesis genesis.toml \\\n    \
         --inbox --approve-with so-1.key\n  \
         warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml --dry-run\n  \
-        warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml \\\n    \
+        warifu credential enrol --suite rsa-3072 --deal --csv holders.csv --genesis genesis.toml \\\n    \
         --approve-with so-1.key so-2.key\n  \
         warifu credential enrol --suite ed25519 --csv holders.csv --genesis genesis.toml \\\n    \
         --approve-with op-1.key")]
@@ -238,6 +238,8 @@ pub(crate) enum CredentialCommand {
     /// Revoke credentials permanently and close their sessions
     #[command(after_help = "A list has the columns `holder` and optionally `reason`. All revocations are sent first, \
         and then waited for together.\n\n\
+        A strict cluster needs two operators. With one key, the command suspends at once, posts the revocation to the \
+        inbox, and exits with code 1: \"suspended, not revoked\".\n\n\
         Examples:\n  \
         warifu credential revoke dr-1 --genesis genesis.toml --order-out revoke.json\n  \
         warifu credential revoke --list retired.csv --genesis genesis.toml --dry-run\n  \
@@ -361,7 +363,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             rows.print(&pending_bindings(&connection.client()?).await?, console)
         }
         CredentialCommand::Bind { credential, kind, intermediates, with_notice, card, order } => {
-            let desk = order.desk()?;
+            let desk = order.current_desk().await?;
             let credential = desk.credential(&credential).await?;
             let intermediates = read_authorities(&intermediates)?;
             let mut opened = card.open()?;
@@ -422,7 +424,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         }
         CredentialCommand::Revoke(args) => revoke(&args, console).await,
         CredentialCommand::Refresh { credentials: named, order } => {
-            let (desk, mut credentials) = (order.desk()?, Vec::new());
+            let (desk, mut credentials) = (order.current_desk().await?, Vec::new());
             for one in &named {
                 credentials.push(desk.credential(one).await?);
             }

@@ -135,7 +135,7 @@ fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, 
 
 /// Creates the order that changes a holder's subject.
 pub(super) async fn rename(args: &RenameArgs, console: Console) -> Result<(), CommandError> {
-    let desk = args.order.desk()?;
+    let desk = args.order.current_desk().await?;
     let credential = desk.credential(&args.credential).await?;
     let is_complete = (args.organization.is_some() || args.without_organization)
         && args.common_name.is_some()

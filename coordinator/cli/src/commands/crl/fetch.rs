@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use warifu_api::Proxy;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
+use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
 use warifu_desk::crl::{FetchedCrl, Round, Web, crl_set, fetch_round, one_crl, read_sources, stale_crls};
 use warifu_desk::orders::crl_name;
@@ -51,7 +52,8 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
     files::make_directory(&args.dir)?;
     let issuers =
         args.issuers.iter().map(|path| files::read_certificates(path)).collect::<Result<Vec<_>, _>>()?.concat();
-    let upload = Upload { order, desk: order.desk()?, issuers, directory: &args.dir, console };
+    let upload = Upload { order, desk: order.current_desk().await?, issuers, directory: &args.dir, console };
+    warn_of_powerful_keys(&upload.desk, order, console);
     let sites = upload.desk.sites()?;
     let Round { mut new, active, failed } = fetch_round(sites, &sources, &web).await?;
 
@@ -105,6 +107,22 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
         first_error.get_or_insert(error);
     }
     first_error.map_or(Ok(()), Err)
+}
+
+/// A key that signs unasked, on a machine that fetches from the Internet, should be able to do nothing else.
+fn warn_of_powerful_keys(desk: &Desk, order: &OrderArgs, console: Console) {
+    if !(order.yes && desk.cluster.is_strict()) {
+        return;
+    }
+    for file in order.approve_with.iter().filter_map(|path| OfficerKeyFile::read(path).ok()) {
+        if desk.cluster.officer(&file.officer.id).is_some_and(|entry| !desk.cluster.only_loads_crls(entry.role)) {
+            console.warn(format!(
+                "the unattended key of {} can do more than load CRLs, and whoever takes it counts as a second person: \
+                 use an administrator's key (runbooks/crl-stale.md)",
+                file.officer.id
+            ));
+        }
+    }
 }
 
 /// Writes fetched CRLs to files, for `officer submit`, and orders them into the cluster.

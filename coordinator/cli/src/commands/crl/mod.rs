@@ -36,12 +36,12 @@ pub(crate) enum CrlCommand {
     },
     /// Download CRLs from their CAs and upload the new ones to the cluster
     #[command(after_help = "CRLs that are already active are skipped. More than four new CRLs share one order. Run \
-        this command from a timer, with an operator key that is used for nothing else.\n\n\
+        this command from a timer, with an administrator's key, which in a strict cluster can only load CRLs.\n\n\
         Examples:\n  \
         warifu crl fetch http://crl.example.jp/cards.crl --dir crls --genesis genesis.toml \\\n    \
-        --approve-with crl-op.key --yes\n  \
+        --approve-with crl.key --yes\n  \
         warifu crl fetch --sources municipalities.txt --dir crls --genesis genesis.toml \\\n    \
-        --approve-with crl-op.key --yes")]
+        --approve-with crl.key --yes")]
     Fetch {
         #[command(flatten)]
         sources: SourceArgs,
@@ -49,12 +49,12 @@ pub(crate) enum CrlCommand {
         order: Box<OrderArgs>,
     },
     /// Run `fetch` periodically until interrupted, retrying after failures
-    #[command(after_help = "Requires --approve-with and --yes, and stops on Ctrl-C or SIGTERM. The process holds an \
-        operator key, which can approve any order that needs only one operator. Give it a dedicated key and \
-        machine.\n\n\
+    #[command(after_help = "Requires --approve-with and --yes, and stops on Ctrl-C or SIGTERM. Give it an \
+        administrator's key, which in a strict cluster can only load CRLs. A legacy cluster needs an operator's key, \
+        which can do much more.\n\n\
         Example:\n  \
         warifu crl watch http://crl.example.jp/cards.crl --dir crls --every 21600 \\\n    \
-        --genesis genesis.toml --approve-with crl-op.key --passphrase-file crl-op.pass --yes")]
+        --genesis genesis.toml --approve-with crl.key --passphrase-file crl.pass --yes")]
     Watch(Box<WatchArgs>),
     /// List the active CRLs
     #[command(after_help = "A CA with many CRLs gets one summary row, and its stale CRLs are named below the table.")]
@@ -67,7 +67,7 @@ pub(crate) async fn run(command: CrlCommand, console: Console) -> Result<(), Com
         CrlCommand::Update { files, issuer, order } => {
             let lists = files.iter().map(|path| files::read_crls(path)).collect::<Result<Vec<_>, _>>()?.concat();
             let issuers = issuer.iter().map(|path| files::read_authority(path)).collect::<Result<Vec<_>, _>>()?;
-            let desk = order.desk()?;
+            let desk = order.current_desk().await?;
             let request = match (&lists[..], &issuers[..]) {
                 ([one], [] | [_]) => one_crl(one, issuers.first())?,
                 _ => crl_set(&desk.cluster, &lists, &issuers)?,

@@ -1,6 +1,7 @@
 //! `warifu roster`: the cluster's members, and the orders that change them.
 
 mod forget;
+mod make_strict;
 mod show;
 
 use std::path::{Path, PathBuf};
@@ -101,6 +102,17 @@ pub(crate) enum RosterCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
+    /// Make a legacy cluster strict, or say how far that is
+    #[command(
+        after_help = "This cannot be undone. It needs version 0.5.0 at every site, a complete backup point, two \
+        security officers and the consent of t sites. Without --approve-with or --order-out, the command only reports, \
+        and exits with code 0 once the conversion is journalled and in a complete backup point.\n\n\
+        Examples:\n  \
+        warifu roster make-strict --administrator crl-op --approve-with so-1.key --inbox \\\n    \
+        --applicant-ca applicant-hpki:1.2.392.100495.1.5.1.1.3.1:hpki-ca.pem\n  \
+        warifu roster make-strict"
+    )]
+    MakeStrict(Box<make_strict::MakeStrictArgs>),
     /// Give a node another address. Its store and keys stay
     #[command(
         after_help = "Example:\n  warifu roster move-node 3 site-3b.example:7400 --genesis genesis.toml --order-out order.json"
@@ -223,6 +235,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             )
             .await
         }
+        RosterCommand::MakeStrict(args) => Box::pin(make_strict::run(*args, console)).await,
         RosterCommand::MoveNode { node, address, order } => {
             let id = NodeId::new(node).expect("the parser has checked the range");
             update(console, &order, Change::MoveNode { id, address }).await

@@ -1,0 +1,45 @@
+//! What an officer must know of an order beyond its state in the inbox.
+
+use warifu_client::error::ErrorKind;
+use warifu_pages::{Explain, Text};
+
+use crate::conversion::ConversionFault;
+
+/// The reason why an order has not yet done what its officer asked for.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Caveat {
+    /// A revocation lacks approvals, and receipts prove that its credential is suspended.
+    #[error("suspended, not revoked")]
+    Suspended,
+    /// A revocation lacks approvals, and no suspension is proved.
+    #[error("NOT SUSPENDED and not revoked ({})", reason.en)]
+    NotSuspended { reason: Text, kind: ErrorKind },
+    #[error("{}", ConversionFault::Unfinished)]
+    ConversionUnfinished,
+}
+
+impl Caveat {
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Suspended => ErrorKind::Refused,
+            Self::NotSuspended { kind, .. } => *kind,
+            Self::ConversionUnfinished => ErrorKind::Unknown,
+        }
+    }
+
+    /// Returns the one that needs the most attention.
+    pub fn worst<'a>(all: impl Iterator<Item = &'a Self>) -> Option<Self> {
+        all.max_by_key(|caveat| matches!(caveat, Self::NotSuspended { .. })).cloned()
+    }
+}
+
+impl Explain for Caveat {
+    fn japanese(&self) -> String {
+        match self {
+            Self::Suspended => "一時停止しましたが、まだ失効していません。".to_owned(),
+            Self::NotSuspended { reason, .. } => format!("一時停止も失効も、できていません。{}", reason.ja),
+            Self::ConversionUnfinished => ConversionFault::Unfinished.japanese(),
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! The conversion, and the orders whose rules are narrower in a strict cluster.
+
+use warifu_api::paths;
+use warifu_client::clock::now;
+use warifu_client::keys::OfficerKey;
+use warifu_core::registry::{Registry as _, backups, conversion_stage};
+use warifu_pages::Explain as _;
+use warifu_protocol::backup::BackupStep;
+use warifu_protocol::facts::ConversionStage;
+use warifu_protocol::{
+    Command, KeyRule, NamedHolder, ObjectVersion, OfficerEntry, OfficerRole, OrderCommand, RosterChain, StoreId,
+};
+use warifu_testkit::{DAY, MockTls, World, identity, name, node, node_entry_of};
+use warifu_threshold::rsa::KeySize;
+
+use super::coordinator::{Coordinator, desk};
+use super::results::operator_key;
+use crate::conversion::{ConversionFault, command};
+use crate::inbox::{Caveat, Inbox};
+use crate::orders::{Attachment, OrderError, OrderFile};
+use crate::{Desk, Plan, Request, Silent, StopWait};
+
+fn open_point(world: &mut World) -> u64 {
+    let latest = |world: &World| backups(&world.store).expect("a state").latest().map_or(0, |point| point.index);
+    let after = latest(world);
+    world.must(Command::Backup(identity(world.cluster(), 1).sign(BackupStep::Open { after })));
+    latest(world)
+}
+
+fn store_point(world: &mut World, point: u64) {
+    for site in 1..=4 {
+        world.must(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Stored { point })));
+    }
+}
+
+fn back_up(world: &mut World) {
+    let point = open_point(world);
+    store_point(world, point);
+}
+
+fn stage(world: &World) -> ConversionStage {
+    conversion_stage(&world.store, &world.store.cluster().expect("a state")).expect("a state")
+}
+
+fn conversion(world: &World) -> Result<OrderCommand, OrderError> {
+    let orders = world.store.roster_orders(0, usize::MAX).expect("a state");
+    command(&RosterChain::verify(&world.genesis, orders, &[]).expect("a chain"), stage(world), Vec::new(), Vec::new())
+}
+
+fn convertible() -> World {
+    let mut world = World::founded();
+    world.upgrade();
+    back_up(&mut world);
+    world
+}
+
+/// Returns the desk of a converted cluster, whose roster gives this role to an operator's key. Its coordinator takes
+/// nothing into the inbox.
+async fn converted(tls: &MockTls, role: OfficerRole) -> (Desk, OfficerKey, Coordinator) {
+    let mut world = convertible();
+    world.must_order(conversion(&world).expect("possible"));
+    let coordinator = Coordinator::of(&world, tls);
+    let mut desk = desk(&world, tls, &[&coordinator]).refreshed().await.expect("a roster");
+    let key = operator_key();
+    desk.cluster.officers.push(OfficerEntry { role, ..key.officer().clone() });
+    (desk, key, coordinator)
+}
+
+fn draft(desk: &Desk, command: OrderCommand) -> OrderFile {
+    OrderFile::draft(desk.cluster.cluster, command, ObjectVersion(0), now(), DAY)
+}
+
+fn approve(desk: &Desk, key: &OfficerKey, command: OrderCommand) -> Result<(), OrderError> {
+    desk.approve(&mut Plan::new(vec![draft(desk, command)], Attachment::None), key)
+}
+
+fn fault<T>(result: Result<T, OrderError>) -> Option<ConversionFault> {
+    match result {
+        Ok(_) => None,
+        Err(OrderError::Conversion(fault)) => Some(fault),
+        Err(other) => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn conversion_needs_version_five_and_a_complete_point() {
+    let mut world = World::founded();
+    assert_eq!(fault(conversion(&world)), Some(ConversionFault::NeedsUpgrade));
+    world.upgrade();
+    let point = open_point(&mut world);
+    assert_eq!(fault(conversion(&world)), Some(ConversionFault::NeedsBackup));
+    store_point(&mut world, point);
+    world.must_order(conversion(&world).expect("possible"));
+    assert_eq!(fault(conversion(&world)), Some(ConversionFault::StrictAlready));
+}
+
+#[test]
+fn point_that_was_opened_before_the_conversion_does_not_finish_it() {
+    let mut world = convertible();
+    let earlier = open_point(&mut world);
+    world.must_order(conversion(&world).expect("possible"));
+    store_point(&mut world, earlier);
+    assert_eq!(stage(&world), ConversionStage::Applied);
+    back_up(&mut world);
+    assert_eq!(stage(&world), ConversionStage::Done);
+}
+
+#[tokio::test]
+async fn submitted_conversion_is_done_only_after_a_backup() {
+    let tls = MockTls::default();
+    let mut world = convertible();
+    world.now = now();
+    let order = world.order(conversion(&world).expect("possible"));
+    world.must(Command::Order(order.clone()));
+    let plan = Plan::new(vec![order.into()], Attachment::None);
+    for expected in [Some(ConversionFault::Unfinished), None] {
+        let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+        let submitted = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;
+        assert_eq!(fault(submitted.map_err(|failure| failure.error)), expected);
+        back_up(&mut world);
+    }
+}
+
+#[tokio::test]
+async fn approving_machine_compares_the_conversion_with_its_chain() {
+    let tls = MockTls::default();
+    let mut world = convertible();
+    let outdated = conversion(&world).expect("possible");
+    world.must_order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 0xb5), store: StoreId::new([5; 16]) });
+    let truthful = conversion(&world).expect("possible");
+    let mut hiding = truthful.conversion().expect("a conversion").clone();
+    assert_eq!(hiding.unconsented.pop().map(|one| one.node), Some(node(5)));
+    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls).with(|script| script.signers.truncate(4))]);
+    for (command, expected) in [
+        (truthful, None),
+        (outdated, Some(ConversionFault::OtherChain)),
+        (OrderCommand::MakeStrict(hiding), Some(ConversionFault::Misstated)),
+    ] {
+        assert_eq!(fault(desk.check_orders(&[draft(&desk, command)], &Silent).await), expected);
+    }
+}
+
+#[tokio::test]
+async fn forbidden_keys_are_not_planned() {
+    let (desk, ..) = converted(&MockTls::default(), OfficerRole::Operator).await;
+    let size = KeySize::Rsa2048;
+    for (request, rule) in [
+        (Request::GenerateEd25519(Vec::new()), "ed25519"),
+        (Request::GenerateRsa { enrolments: Vec::new(), size }, "dealers"),
+        (Request::NewRsaKeys { enrolments: Vec::new(), size, dealer: name("desk-1") }, "dealers"),
+    ] {
+        let text = desk.plan(request, &Silent).await.expect_err(rule).text();
+        assert!(text.ja.contains(rule) && text.en.contains(rule), "{text:?}");
+    }
+}
+
+#[tokio::test]
+async fn forbidden_order_is_not_approved() {
+    let (desk, key, _) = converted(&MockTls::default(), OfficerRole::Operator).await;
+    let approved = approve(&desk, &key, OrderCommand::Enrol { enrolments: Vec::new() });
+    assert!(matches!(approved, Err(OrderError::KeyRuleForbids { rule: KeyRule::Ed25519 })), "{approved:?}");
+}
+
+#[tokio::test]
+async fn former_operators_key_file_approves_only_crls() {
+    let (desk, key, _) = converted(&MockTls::default(), OfficerRole::Administrator).await;
+    approve(&desk, &key, OrderCommand::update_crl(b"", 1, None)).expect("an administrator loads CRLs");
+    let approved = approve(&desk, &key, OrderCommand::Suspend { credential: [1; 16].into() });
+    assert!(matches!(approved, Err(OrderError::OfficerRole { role: OfficerRole::Administrator, .. })), "{approved:?}");
+}
+
+#[tokio::test]
+async fn lone_revocation_suspends_on_receipts_even_if_the_inbox_fails() {
+    let tls = MockTls::default();
+    let (desk, key, coordinator) = converted(&tls, OfficerRole::Operator).await;
+    let orders = [draft(&desk, OrderCommand::Revoke { credential: [1; 16].into() })];
+    let inbox = Inbox::of(&desk).expect("a client");
+    for (receipts, is_proved) in [(4, true), (3, false)] {
+        coordinator.script.lock().signers.truncate(receipts);
+        let sent = inbox.send(inbox.sign_post(&orders, &key).expect("signs"), StopWait::No, &Silent).await;
+        let Err(OrderError::RevocationNotPosted { caveat, .. }) = sent else { panic!("{sent:?}") };
+        assert_eq!(caveat == Caveat::Suspended, is_proved, "{caveat}");
+    }
+    assert_eq!(coordinator.calls(paths::ORDERS), 2);
+}
+
+#[tokio::test]
+async fn suspension_names_the_holder_of_its_revocation() {
+    let (desk, key, _) = converted(&MockTls::default(), OfficerRole::Operator).await;
+    let holder = NamedHolder { holder: name("dr-1"), subject: None };
+    let revocation = draft(&desk, OrderCommand::Revoke { credential: [1; 16].into() }).naming(holder.clone());
+    assert!(desk.suspension(&revocation, &key).expect("signs").expect("a suspension").0.body.names(&holder));
+}
+
+#[tokio::test]
+async fn officer_whom_a_refused_roster_hides_can_still_stop() {
+    let tls = MockTls::default();
+    let (mut desk, key, coordinator) = converted(&tls, OfficerRole::Operator).await;
+    desk.cluster.officers.pop();
+    coordinator.script.lock().served[0].approvals.clear();
+    let desk = desk.for_stop().await;
+    let credential = [1; 16].into();
+    assert!(desk.suspension(&draft(&desk, OrderCommand::Revoke { credential }), &key).expect("signs").is_some());
+    assert!(matches!(
+        approve(&desk, &key, OrderCommand::Resume { credential }),
+        Err(OrderError::OfficerUnknown { .. })
+    ));
+}
