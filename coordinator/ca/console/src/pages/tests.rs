@@ -15,6 +15,7 @@ use warifu_application::{
 use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
+use warifu_desk::facts::Assessment;
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
 use warifu_pages::{Language, Text, notes, text};
@@ -433,6 +434,21 @@ fn invalid_lines_come_first_and_every_line_is_on_some_page() {
         assert!(shown(query).contains("951–1000 of 1000") && shown(query).contains("dr-999"), "{query}");
     }
     assert!(shown("page=0").contains("1–50 of") && shown("page=x").contains("1–50 of"));
+}
+
+#[test]
+fn overview_names_a_legacy_cluster_and_a_refused_roster() {
+    let of_kind = |is_strict| Assessment { is_strict, ..Assessment::default() };
+    for (roster, words) in [
+        (of_kind(Some(true)), "厳格クラスター<"),
+        (of_kind(Some(false)), "従来型クラスター"),
+        (of_kind(None), "検証できていません"),
+        (Assessment { refusal: Some("forged".to_owned()), ..of_kind(None) }, "名簿を信頼できません"),
+    ] {
+        let shown = overview::roster_view(&page(Language::Japanese, ""), &roster, None).into_string();
+        assert!(shown.contains(words), "{shown}");
+        japanese_text(&shown);
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod applications;
 mod desk;
 mod office;
+mod pinned;
 mod registrar;
 pub(super) mod relay;
 mod tamper;

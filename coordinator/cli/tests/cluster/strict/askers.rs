@@ -1,1 +1,52 @@
 //! What desks and registrars believe of a strict cluster's roster.
+
+use std::fs;
+
+use anyhow::ensure;
+use warifu_client::cluster::ChainMemory;
+use warifu_client::files::json_bytes;
+use warifu_protocol::RosterFile;
+use warifu_testkit::{ensure_eq, eventually};
+
+use crate::cluster::commands::{Desk, words};
+use crate::cluster::running;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_officer_needs_no_roster_file_and_no_memory_holds_up_her_stop() -> anyhow::Result<()> {
+    let run = running().await?;
+    let desk = Desk { run: &run };
+    let ends = |code, line: &str| desk.ends(code, &words(line));
+    let passphrase = format!("--passphrase-file {}", run.cluster.officers.passphrase_file.display());
+    let by_her = format!("--yes {passphrase} --approve-with new.key");
+    let memory = ChainMemory::new(&desk.path("state/warifu"), run.cluster.genesis().cluster());
+    run.certified("doctor", "Medical Doctor").await?;
+
+    let entry = ends(0, &format!("officer new-key --id newcomer --role operator --out new.key {passphrase}"))?;
+    fs::write(desk.path("new.toml"), entry.out)?;
+    desk.change("put", &words("roster put-officer new.toml"))?;
+    ends(0, "roster forget --yes")?.err_has("retired keys")?;
+    ends(0, "roster forget")?.out_has("no roster")?;
+    ensure!(!ends(0, "roster show")?.out.contains("newcomer"));
+    ends(0, &format!("facility enrol 1310000077 {by_her}"))?;
+    ends(0, "roster show")?.out_has("newcomer")?;
+
+    eventually(async || {
+        ends(0, "status")?.out_has("strict cluster")?;
+        let pinned = ends(0, &format!("status --roster-pin {}", "7".repeat(64)))?;
+        ensure!(!pinned.out.contains("strict cluster"), "{}", pinned.out);
+        pinned.out_has("THE ROSTER IS REFUSED")
+    })
+    .await?;
+
+    let mut damaged = RosterFile::parse(&fs::read_to_string(memory.path())?)?;
+    damaged.orders[0].consents.clear();
+    fs::write(memory.path(), json_bytes(&damaged))?;
+    ends(1, &format!("facility enrol 1310000078 {by_her}"))?.err_has("roster forget")?;
+    ends(3, &format!("credential suspend doctor --no-wait {by_her}"))?.err_has("the stop was sent")?;
+    ends(0, "roster forget --yes")?;
+    eventually(async || {
+        ensure_eq!(desk.json(&words("credential show doctor"))?["credential"]["state"], "suspended");
+        Ok(())
+    })
+    .await
+}
