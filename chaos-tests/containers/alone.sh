@@ -37,10 +37,7 @@ install_site() {
     set_maintenance false
 }
 
-desk() {
-    WARIFU_API=https://10.78.0.21:8443 WARIFU_CA=real/https-ca.pem WARIFU_CERT=real/ca-desk/ca-desk.pem \
-        WARIFU_KEY=real/ca-desk/ca-desk.key WARIFU_GENESIS=real/genesis.toml warifu "$@"
-}
+desk() { warifu --connection real/ca-desk/connection.toml "$@"; }
 
 replace_store() {
     local officer site
@@ -63,8 +60,7 @@ replace_store() {
     done
     desk officer submit --order replace.json | tail -n 3
     desk roster export --out roster.json
-    set_maintenance false --wait --set nodes.site-3.secret=site-3-new --set-file roster=roster.json \
-        --set-file rosterConsents=roster.consents.json
+    set_maintenance false --wait --set nodes.site-3.secret=site-3-new --set-file roster=roster.json
     eventually expect '"shares.missing": 0' admin 3 work
     eventually expect '^warifu_node_shares_stored 1$' kubectl get --raw /api/v1/namespaces/site-3/pods/warifu-node-3:7500/proxy/metrics
 }

@@ -74,8 +74,9 @@ mod tests {
     #[test]
     fn the_manual_stays_within_five_commands_for_an_administrator_and_three_for_an_officer() {
         let counts = Effort::of(&read().expect("the documents match their steps")).expect("few enough").counts();
-        let people = ["organiser", "site-5", "coordinator-1", "so-3", "ca-desk"];
+        let people = ["organiser", "site-5", "coordinator-1", "so-3", "clinic"];
         assert_eq!(people.map(|who| counts[who]), [5, 5, 5, 3, 3], "the table in deploy/README.md has these numbers");
+        assert_eq!(counts.values().sum::<usize>(), 59, "the total must not grow; an auditor adds three");
     }
 
     #[test]
