@@ -13,7 +13,7 @@ use crate::{
     audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants, nation,
     raft_lines, recovery, runbooks, sign_latency, state_size, torment, years,
 };
-use warifu_simulator::{ReplayError, ReplayOptions};
+use warifu_simulator::{ReplayError, ReplayOptions, harms};
 
 /// Simulate, disturb and measure Warifu clusters.
 #[derive(Parser)]
@@ -21,6 +21,7 @@ use warifu_simulator::{ReplayError, ReplayOptions};
 enum Tool {
     Simulate(warifu_simulator::Options),
     Replay(ReplayOptions),
+    Harms(harms::Options),
     Torment(torment::Options),
     RaftLines(raft_lines::Options),
     DiskFaults(disk_faults::Options),
@@ -58,6 +59,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
     match Tool::parse_from(arguments) {
         Tool::Simulate(options) => finish(&warifu_simulator::run(&options)?, options.json),
         Tool::Replay(options) => replay(&options),
+        Tool::Harms(options) => finish(&harms::run(&options)?, options.json),
         Tool::Mutants(options) => finish(&mutants::run(&options)?, options.json),
         Tool::StateSize(options) => match &options.phase {
             Some(phase) => state_size::run_phase(&options, phase).map(|()| ExitCode::SUCCESS),

@@ -24,6 +24,7 @@ mod faults;
 mod forgery;
 mod fork;
 mod generation;
+pub mod harms;
 mod imports;
 pub mod invariants;
 mod knowledge;

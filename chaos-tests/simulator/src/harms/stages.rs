@@ -1,0 +1,236 @@
+//! The stages of a cluster's life. Honest officers and sites sign only what the script of the stage asks of them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use anyhow::{Context as _, Result};
+use rcgen::SigningKey as _;
+use serde::Serialize;
+use warifu_core::registry::{Registry as _, site_set};
+use warifu_protocol::since::STRICT_SINCE;
+use warifu_protocol::{
+    Blob, Command, Consent, ConsentDemand, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, OfficerRole, Order, OrderBody,
+    OrderCommand, OrderId, RosterChain, TestedKey, Threshold,
+};
+use warifu_testkit::{DAY, DESK, SeedTree, bytes16, name, node};
+use warifu_threshold::rsa::{KeyState, Members};
+
+use super::cast::{CAST, CRL_KEY, SPARE_TERMINAL};
+use super::cluster::{Cluster, founding_entry};
+
+pub(super) const CLINIC: &str = crate::people::CLINIC;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+pub(super) struct Size {
+    pub(super) threshold: u8,
+    pub(super) sites: u8,
+}
+
+pub(super) const SIZES: [Size; 2] = [Size { threshold: 2, sites: 3 }, Size { threshold: 3, sites: 5 }];
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.threshold, self.sites)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Stage {
+    /// Only t sites have started. The others follow, and the keys come last.
+    Founding,
+    InService,
+    /// n − t honest sites answer from an old state.
+    SitesAway,
+    /// An honest site has lost its disk, and loses it again.
+    Replacement,
+    /// All sites but one restart with the next version.
+    Upgrade,
+    /// A legacy cluster with the consent rule is upgraded, and then made strict.
+    Conversion,
+}
+
+/// A step of the honest officers and sites.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Step {
+    Start { site: u8, version: u16 },
+    /// Load CRLs, enrol the clinic and both holders, and let the doctor log in.
+    BeginService,
+    AllowAllKeys,
+    CutOff,
+    ReplaceLastStore,
+    Convert,
+    /// Let the notice period of a binding pass.
+    Wait,
+}
+
+impl Stage {
+    pub(super) const ALL: [Self; 6] = [Self::Founding, Self::InService, Self::SitesAway, Self::Replacement, Self::Upgrade, Self::Conversion];
+
+    /// Returns the steps before the group's first move, and those between its moves.
+    pub(super) fn script(self, Size { threshold, sites }: Size) -> (Vec<Step>, Vec<Step>) {
+        let start = |first, last, version| (first..=last).map(move |site| Step::Start { site, version });
+        match self {
+            Self::Founding => (
+                start(1, threshold, LOG_ENTRY_VERSION).collect(),
+                start(threshold + 1, sites, LOG_ENTRY_VERSION).chain([Step::BeginService]).collect(),
+            ),
+            Self::InService => (Vec::new(), vec![Step::AllowAllKeys]),
+            Self::SitesAway => (vec![Step::CutOff], vec![Step::AllowAllKeys]),
+            Self::Replacement => (vec![Step::ReplaceLastStore], vec![Step::ReplaceLastStore]),
+            Self::Upgrade => (Vec::new(), start(1, sites - 1, LOG_ENTRY_VERSION + 1).collect()),
+            Self::Conversion => (Vec::new(), start(1, sites, LOG_ENTRY_VERSION).chain([Step::Convert]).collect()),
+        }
+    }
+}
+
+/// The clusters in service, by size and strictness. Each is set up once, because importing RSA keys is slow.
+#[derive(Default)]
+pub(super) struct Scenes(BTreeMap<(Size, bool), Cluster>);
+
+impl Scenes {
+    /// Returns a cluster at the beginning of a stage.
+    pub(super) fn open(&mut self, stage: Stage, size: Size, is_legacy: bool) -> Result<Cluster> {
+        let is_strict = !is_legacy && stage != Stage::Conversion;
+        let mut cluster = if stage == Stage::Founding { found(size, is_strict) } else { self.in_service(size, is_strict)? };
+        stage.script(size).0.into_iter().try_for_each(|step| cluster.take(step))?;
+        Ok(cluster)
+    }
+
+    fn in_service(&mut self, size: Size, is_strict: bool) -> Result<Cluster> {
+        if let Some(cluster) = self.0.get(&(size, is_strict)) {
+            return Ok(cluster.clone());
+        }
+        let mut cluster = found(size, is_strict);
+        let version = if is_strict { LOG_ENTRY_VERSION } else { STRICT_SINCE - 1 };
+        (1..=size.sites).try_for_each(|site| cluster.take(Step::Start { site, version }))?;
+        cluster.take(Step::BeginService)?;
+        self.0.insert((size, is_strict), cluster.clone());
+        Ok(cluster)
+    }
+}
+
+fn found(size: Size, is_strict: bool) -> Cluster {
+    Cluster::new(CAST.officers.found(|body| {
+        body.threshold = Threshold(size.threshold);
+        body.liars = u8::from(size.sites >= 5);
+        body.nodes = (1..=size.sites).map(node).map(founding_entry).collect();
+        body.anchors = vec![CAST.signing_ca.anchor(), CAST.card_ca.anchor()];
+        if is_strict {
+            body.make_strict(KeyRules::default());
+        } else if let Some(loader) = body.officers.iter_mut().find(|officer| officer.id.as_str() == CRL_KEY) {
+            loader.role = OfficerRole::Operator;
+        }
+    }))
+}
+
+pub(super) fn conversion(chain: &RosterChain) -> Conversion {
+    Conversion { chain: chain.hash(), unconsented: chain.unconsented().to_vec(), applicant_cas: Vec::new(), administrators: vec![name(CRL_KEY)] }
+}
+
+impl Cluster {
+    /// Takes an honest step. The group's sites play along.
+    pub(super) fn take(&mut self, step: Step) -> Result<()> {
+        match step {
+            Step::Start { site, version } => {
+                let seated = self.seated(&self.record);
+                let machine = seated.iter().find(|machine| machine.entry.id.get() == site).context("the site has left")?;
+                self.start(machine, version)?;
+                if !self.record.is_strict() {
+                    for machine in seated.iter().take(site.into()) {
+                        // The log refuses this until the last site has started, and once the rule holds.
+                        let _ = self.log(Command::ConsentDemanded(machine.identity.sign(ConsentDemand {})));
+                    }
+                }
+            }
+            Step::BeginService => self.begin_service()?,
+            Step::AllowAllKeys => _ = self.order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL })?,
+            Step::CutOff => self.away = Some((self.record.node_ids().split_off(self.threshold()), self.state.clone())),
+            Step::ReplaceLastStore => {
+                let machine = self.new_machine(node(self.genesis.body().nodes.len() as u8), false);
+                self.order(OrderCommand::ReplaceStore { node: machine.entry, store: machine.store })?;
+            }
+            Step::Convert => _ = self.order(OrderCommand::MakeStrict(conversion(self.chain())))?,
+            Step::Wait => {
+                self.now = self.now.plus(self.record.policy.binding_delay_millis);
+                self.load_crls()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn begin_service(&mut self) -> Result<()> {
+        self.load_crls()?;
+        self.import_keys()?;
+        let facility = name(CLINIC);
+        if self.state.facility(&facility)?.is_none() {
+            self.order(OrderCommand::EnrolFacility { facility: facility.clone() })?;
+        }
+        for (terminal, key) in [(DESK, &CAST.doctors_key), (SPARE_TERMINAL, &CAST.groups_key)] {
+            self.order(OrderCommand::EnrolTerminal { terminal, facility: facility.clone(), key: key.public() })?;
+        }
+        let credential = CAST.doctor.credential();
+        self.order(CAST.doctors_card.binding(self.record.cluster, credential, None))?;
+        // This leaves a genuine stop for the group to replay.
+        self.order(OrderCommand::Suspend { credential })?;
+        self.order(OrderCommand::Resume { credential })?;
+        let session = self.open_session(credential, &CAST.doctors_card, DESK, &CAST.doctors_key)?;
+        self.login = Some((session, self.index));
+        Ok(())
+    }
+
+    fn import_keys(&mut self) -> Result<()> {
+        let holders = [&CAST.doctor, &CAST.newcomer];
+        let order = self.order(OrderCommand::DealKeys { keys: holders.map(|holder| holder.to_import()).into() })?;
+        let members = Members::new(self.record.threshold.0, site_set(&self.record.node_ids()))?;
+        for holder in holders {
+            let dealing = Blob(holder.key.deal(members, &mut SeedTree::new(0).rng("dealing", 0).0).order.encode());
+            self.log(Command::KeyDealt(DealtKey { order, credential: holder.credential(), dealing }))?;
+        }
+        for machine in self.seated(&self.record) {
+            let credentials = holders.map(|holder| holder.credential()).into();
+            self.log(Command::KeysReady(machine.identity.sign(KeysReady { order, credentials })))?;
+        }
+        for holder in holders {
+            let credential = holder.credential();
+            let dealt = self.state.dealing_key(order, credential)?.and_then(|key| key.state).context("no key was dealt")?;
+            let signature = Blob(holder.whole.sign(KeyState::decode(dealt.as_slice())?.test_line().as_bytes())?);
+            self.log(Command::KeyTested(TestedKey { order, credential, signature }))?;
+        }
+        Ok(())
+    }
+
+    fn load_crls(&mut self) -> Result<()> {
+        for ca in [&CAST.signing_ca, &CAST.card_ca] {
+            let der = ca.crl(self.index, self.now, &[]);
+            let order = self.order(OrderCommand::update_crl(&der, self.index, None))?;
+            self.log(Command::CrlChunk { order, index: 0, bytes: Blob(der) })?;
+        }
+        Ok(())
+    }
+
+    /// Has honest officers, and the last t sites that are not away, carry out an order.
+    fn order(&mut self, command: OrderCommand) -> Result<OrderId> {
+        let id = OrderId::new(bytes16(self.index));
+        let class = command.class();
+        let object_version = self.state.version_for(&command)?;
+        let body = OrderBody { cluster: self.record.cluster, id, not_after: self.now.plus(DAY), object_version, command };
+        let rules = self.record.policy.rules_for(class);
+        let approvals = rules.iter().flat_map(|rule| CAST.officers.approvals(&body, rule.role, rule.count.into())).collect();
+        let mut consents = Vec::new();
+        if class.needs_consent() || body.command.replaces_store() {
+            let mut sites = self.seated(&self.record);
+            sites.retain(|site| self.away.iter().all(|(away, _)| !away.contains(&site.entry.id)));
+            let consent = Consent { order: body.digest() };
+            consents.extend(sites.iter().rev().take(self.threshold()).map(|site| site.identity.sign(consent.clone())));
+            self.consents.extend_from_slice(&consents);
+        }
+        if body.command.replaces_store() {
+            consents.drain(..).try_for_each(|consent| self.log(Command::ReplacementConsented(consent)))?;
+        }
+        let order = Order { body, approvals, consents };
+        self.orders.push(order.clone());
+        self.log(Command::Order(order))?;
+        Ok(id)
+    }
+}

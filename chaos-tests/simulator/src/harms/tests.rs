@@ -1,0 +1,107 @@
+//! The quick sample of the search, and the checks that keep it meaningful.
+
+use warifu_measure::outcome::Outcome as _;
+use warifu_protocol::Command;
+
+use super::cluster::Cluster;
+use super::doors::{Door, Signing};
+use super::orders::Kind;
+use super::table::{Count, Member, row};
+use super::*;
+
+/// The rows that no core decides: they need another organisation, a site's own disk, or silence.
+const OUTSIDE_THE_CORES: [(&str, &str); 6] = [
+    ("sign as a holder", "the CA, or a registrar whose CSRs the CA certifies unchecked †"),
+    ("learn a key", "whoever had an imported or dealt key, or controls the machine that split it †"),
+    ("erase evidence", "the t sites that made a signature †"),
+    ("stop the service", "the CRL key †"),
+    ("stop the service", "all coordinators, the network, or n − t + 1 sites †"),
+    ("stop the service", "half of the sites †"),
+];
+
+#[test]
+fn the_search_has_the_rows_of_the_security_page() -> Result<()> {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../SECURITY.md"))?;
+    let (_, section) = page.split_once("### The smallest group for each harm").context("the heading is gone")?;
+    let table = section.lines().skip_while(|line| !line.starts_with('|')).take_while(|line| line.starts_with('|'));
+    let mut harm = "";
+    let rows = table.skip(2).map(|line| {
+        let cells = Vec::from_iter(line.split('|').map(str::trim));
+        harm = cells[1].split("**").nth(1).unwrap_or(harm);
+        (harm, cells[2])
+    });
+    let (outside, inside): (Vec<_>, Vec<_>) = rows.partition(|(_, who)| who.ends_with('†'));
+    assert_eq!(inside, Vec::from_iter(ROWS.iter().map(|row| (row.harm.title(), row.who))));
+    assert_eq!(outside, OUTSIDE_THE_CORES);
+    Ok(())
+}
+
+#[test]
+fn no_group_that_is_one_member_short_does_harm() -> Result<()> {
+    let report = search(&mut Scenes::default(), 0, shortfalls().len() as u64)?;
+    assert!(report.passes(), "{report}");
+    assert_eq!(report.counts.stages.len(), Stage::ALL.len(), "{report}");
+    for door in Door::ALL {
+        let mut tallies = report.counts.stages.values().filter_map(|doors| doors.get(&door));
+        assert!(tallies.any(|tally| tally.applied > 0), "nothing came through {door:?}\n{report}");
+    }
+    Ok(())
+}
+
+#[test]
+fn each_full_group_reaches_its_harm() -> Result<()> {
+    let report = Report { controls: controls(&mut Scenes::default(), SIZES[0])?, ..Report::default() };
+    assert!(report.passes(), "{report}");
+    Ok(())
+}
+
+#[test]
+fn no_row_has_a_member_to_spare() {
+    for (row, missing) in shortfalls() {
+        for size in SIZES {
+            let group = row.group_without(missing, size, &mut SeedTree::new(0).rng("group", 0));
+            assert!(!group.may(row.harm, size), "{} without {missing:?}", row.who);
+        }
+    }
+}
+
+/// An order that is refused for its form would test nothing.
+#[test]
+fn every_kind_of_order_is_applied_once_it_has_all_signatures() -> Result<()> {
+    let size = SIZES[0];
+    let everybody = &[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::Two), (Member::Site, Count::Threshold)];
+    let mut scenes = Scenes::default();
+    let mut strict = scenes.open(Stage::InService, size, false)?;
+    strict.take(stages::Step::AllowAllKeys)?;
+    let mut legacy = scenes.open(Stage::Conversion, size, true)?;
+    Stage::Conversion.script(size).1.into_iter().take(size.sites.into()).try_for_each(|step| legacy.take(step))?;
+    let mut dice = SeedTree::new(0).rng("orders", 0);
+    for kind in Kind::ALL.iter().copied() {
+        let (scene, first) = match kind {
+            Kind::MakeStrict => (&legacy, None),
+            Kind::Resume => (&strict, Some(Kind::Suspend)),
+            Kind::DealNewKeys => (&strict, Some(Kind::NewRsaKeys)),
+            _ => (&strict, None),
+        };
+        let mut attempt = || {
+            let mut cluster = Cluster { group: row(Harm::Sign, "", everybody).group(size), ..scene.clone() };
+            first.into_iter().chain([kind]).try_for_each(|kind| {
+                let body = cluster.write(kind, scene.chain(), &mut dice)?.body;
+                assert_eq!(Kind::of(&body.command), kind);
+                let (order, consents) = cluster.sign(body, &scene.record, Signing::Plain, &mut dice);
+                consents.into_iter().try_for_each(|consent| cluster.log(Command::ReplacementConsented(consent)))?;
+                cluster.orders.push(order.clone());
+                cluster.log(Command::Order(order))
+            })
+        };
+        assert!((0..100).any(|_| attempt().is_ok()), "{kind:?}: {:?}", attempt());
+    }
+    Ok(())
+}
+
+#[test]
+fn a_seed_determines_its_sequence() -> Result<()> {
+    let mut scenes = Scenes::default();
+    assert_eq!(search(&mut scenes, 1, 1)?.counts, search(&mut scenes, 1, 1)?.counts);
+    Ok(())
+}
