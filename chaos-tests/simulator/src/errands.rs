@@ -2,7 +2,7 @@
 
 use warifu_core::registry::Registry as _;
 use warifu_protocol::wire::{Applied, Verdict};
-use warifu_protocol::{Blob, Command, Order, OrderCommand, OrderId, StopCommand};
+use warifu_protocol::{Blob, Command, Order, OrderCommand, OrderId, Refusal, StopCommand};
 
 use super::fact::Fact;
 use super::workload::{Acknowledged, Errand, PATIENCE_MILLIS};
@@ -59,8 +59,11 @@ impl World {
     /// A command's verdict came, or none.
     pub(super) fn errand_over(&mut self, number: u64, outcome: Option<Verdict>) {
         let Some(errand) = self.workload.errands.remove(&number) else { return };
-        let Some(verdict) = outcome else {
-            self.counters.orders_unknown += 1;
+        self.counters.orders_unknown += u64::from(outcome.is_none());
+        // A replacement can overtake its consents.
+        let is_early =
+            |verdict: &Verdict| self.plan.strict && matches!(verdict.outcome, Err(Refusal::ConsentsMissing { .. }));
+        let Some(verdict) = outcome.filter(|verdict| !is_early(verdict)) else {
             // The same again: that is what an unknown outcome asks for.
             if errand.tries < 3 {
                 let coordinator = self.pick_coordinator();

@@ -8,8 +8,8 @@ use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{MemoryStore, Overlay, Registry as _, found};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
-    Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, Name, NodeEntry, NodeId, OfficerRole, Order,
-    OrderBody, OrderCommand, OrderId, Policy, PublicKey, SpkiHash, TerminalId, Threshold, UnixMillis,
+    Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, KeyRules, Name, NodeEntry, NodeId, OfficerRole,
+    Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, SpkiHash, TerminalId, Threshold, UnixMillis,
 };
 use warifu_testkit::{Officers, SeedTree, Signer};
 
@@ -50,7 +50,7 @@ impl People {
                 identity: public(&key),
             })
         });
-        let body = GenesisBody {
+        let mut body = GenesisBody {
             name: "simulated".parse()?,
             key_rules: None,
             threshold: Threshold(plan.threshold),
@@ -62,6 +62,9 @@ impl People {
             anchors: TrialPki::get().anchors(),
             ..officers.genesis_body()
         };
+        if plan.strict {
+            body.make_strict(KeyRules::ALLOW_ALL);
+        }
         Ok(Self { genesis: Genesis::new(officers.sign_genesis(body))?, officers, seed, keys: RefCell::default() })
     }
 
@@ -124,7 +127,9 @@ impl People {
     ) -> Option<Order> {
         let object_version = state.version_for(&command).ok()?;
         let body = OrderBody { cluster: self.cluster(), id, not_after, object_version, command };
-        Some(cost::of(Of::Signatures, || self.officers.approve(body, &[])))
+        let rules = self.genesis.body().policy.rules_for(body.command.class());
+        let approvals = rules.iter().flat_map(|rule| self.approvals(&body, rule.role, rule.count.into())).collect();
+        Some(Order { body, approvals, consents: Vec::new() })
     }
 
     /// Approvals of so many officers with this role.

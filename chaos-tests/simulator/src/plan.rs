@@ -30,6 +30,10 @@ const RSA: u32 = 300;
 const RSA_HOLDERS: (u64, u64) = (1, 2);
 /// Runs that are about something, of a thousand.
 const FOCUSED: u32 = 200;
+/// Chance in a thousand that the cluster is strict.
+const STRICT: u32 = 800;
+/// The seeds below this found legacy clusters, because regression tests rely on their exact runs.
+const FIRST_STRICT_SEED: u64 = 10;
 /// n and t in runs that generate RSA keys. A key costs seconds at each node, so most clusters are the smallest.
 const GENERATING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (3, 2), (3, 2), (4, 2), (5, 3)];
 /// Random faults that end an attempt are so many times rarer in these runs, or none would reach its last steps.
@@ -208,6 +212,8 @@ pub struct Plan {
     pub liars: u8,
     /// Whether t may be less than a majority of the nodes, so that more can come.
     pub minority: bool,
+    /// Whether the genesis is strict, with every kind of key allowed. A legacy log goes through its versions.
+    pub strict: bool,
     /// Coordinators; the last one lies if [`Faults::attack_every`] is set, and then there are two at least.
     pub coordinators: u8,
     /// Commitments that coordinators keep of each node without any demand.
@@ -285,6 +291,7 @@ impl Plan {
             threshold,
             liars,
             minority: dice.permille(300),
+            strict: seed >= FIRST_STRICT_SEED && tree.rng("strict", 0).permille(STRICT),
             coordinators: dice.between(least, 3) as u8,
             spare: if dice.permille(USUAL_SPARE) { SPARE_COMMITMENTS as u8 } else { dice.between(1, 4) as u8 },
             rsa_holders: 0,

@@ -100,7 +100,15 @@ impl World {
         let (entry, store) = (self.people.entry(node, store_number), self.store_id(node, store_number));
         self.counters.injected("site replaced by order", 1);
         self.expect_to_go(node);
-        self.order(None, OrderCommand::ReplaceStore { node: entry, store });
+        let Some(order) = self.new_order(OrderCommand::ReplaceStore { node: entry, store }) else { return };
+        if self.plan.strict {
+            let consent = Consent { order: order.body.digest() };
+            let sites = self.reached_sites().filter(|(_, site)| !site.is_lost);
+            for consent in Vec::from_iter(sites.map(|(_, site)| site.identity.sign(consent.clone()))) {
+                self.begin_errand(None, Command::ReplacementConsented(consent));
+            }
+        }
+        self.begin_errand(None, Command::Order(order));
     }
 
     /// A node whose replacement or coming is in the log is set up on its new store; one that was removed is nobody's

@@ -401,3 +401,27 @@ fn sites_that_cut_or_rewrite_their_logs_are_named_by_all_others_and_signing_goes
         assert!(site.process.as_ref().is_some_and(|process| process.gate.is_open()), "node {witness}");
     }
 }
+
+#[test]
+fn a_strict_cluster_replaces_a_store_with_consents_and_revokes_with_two_operators() {
+    let plan = Plan {
+        strict: true,
+        holders: 1,
+        rsa_holders: 0,
+        warms_up: true,
+        focus: None,
+        safety_millis: 1_000,
+        ..faultless(3, 2, 0)
+    };
+    let mut world = World::found(plan, false).expect("a world");
+    world.run();
+    let replaced = warifu_testkit::node(2);
+    let credential = world.workload.holders[0].credential;
+    world.stop_something(0, OrderCommand::Revoke { credential });
+    world.replace_site(replaced);
+    world.run_for(5_000);
+    assert!(world.log.cluster().is_strict() && world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.log.cluster().store_number(replaced), 1);
+    let state = state_of(world.truth(), credential);
+    assert!(matches!(state, Some(CredentialState::Revoked | CredentialState::Destroyed)), "{state:?}");
+}

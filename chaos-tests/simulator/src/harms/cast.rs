@@ -3,7 +3,9 @@
 use std::sync::LazyLock;
 
 use rcgen::PublicKeyData as _;
-use warifu_protocol::{AnchorKind, Blob, CredentialId, Enrolment, KeyMaking, KeyToDeal, OfficerRole, Sha256, SubjectFields, TerminalId};
+use warifu_protocol::{
+    AnchorKind, Blob, CredentialId, Enrolment, KeyMaking, KeyToDeal, OfficerRole, Sha256, SubjectFields, TerminalId,
+};
 use warifu_testkit::{Ca, Card, Officers, Signer, name, trial_key, trial_key_pair};
 use warifu_threshold::rsa::SecretKey;
 
@@ -56,7 +58,8 @@ pub(super) struct Holder {
 }
 
 pub(super) static CAST: LazyLock<Cast> = LazyLock::new(|| {
-    let ca = |kind, name, key| Ca::of_key(kind, name, trial_key_pair(key), |params| params.serial_number = Some(1.into()));
+    let ca =
+        |kind, name, key| Ca::of_key(kind, name, trial_key_pair(key), |params| params.serial_number = Some(1.into()));
     let signing_ca = ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", 13);
     let card_ca = ca(AnchorKind::JpkiUserAuthentication, "TRIAL JPKI CA", 14);
     let officers = OFFICERS.iter().zip(1..).map(|((id, role, ..), seed)| (*id, *role, Signer::ed25519(seed)));
@@ -89,7 +92,10 @@ impl Holder {
 
     pub(super) fn to_import(&self) -> KeyToDeal {
         let key = Sha256::new(self.key.public_key().id().0);
-        KeyToDeal { certificate: Some(self.certificate.clone()), ..key_to_deal(self.enrolment.clone(), key, KeyMaking::Imported) }
+        KeyToDeal {
+            certificate: Some(self.certificate.clone()),
+            ..key_to_deal(self.enrolment.clone(), key, KeyMaking::Imported)
+        }
     }
 }
 
@@ -97,7 +103,8 @@ pub(super) fn enrolment(number: u8) -> Enrolment {
     Enrolment {
         credential: CredentialId::new([number; CredentialId::LEN]),
         holder: name(&format!("holder-{number}")),
-        subject: SubjectFields::new("JP", None, "Hanako Iryo", format!("TRIAL-{number}").as_str()).expect("the subject is valid"),
+        subject: SubjectFields::new("JP", None, "Hanako Iryo", format!("TRIAL-{number}").as_str())
+            .expect("the subject is valid"),
     }
 }
 

@@ -7,8 +7,9 @@ use ed25519_dalek::SigningKey;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{self, MemoryStore, Overlay, Registry as _};
 use warifu_protocol::{
-    BootId, Challenge, ClusterRecord, Command, Consent, CredentialId, Genesis, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, NodeSigned,
-    NodeStarted, Order, RosterChain, SessionId, Sha256, SharesFound, Statement, StopKind, StopObject, StoreId, TerminalId, UnixMillis,
+    BootId, Challenge, ClusterRecord, Command, Consent, CredentialId, Genesis, LOG_ENTRY_VERSION, LogEntry, NodeEntry,
+    NodeId, NodeSigned, NodeStarted, Order, RosterChain, SessionId, Sha256, SharesFound, Statement, StopKind,
+    StopObject, StoreId, TerminalId, UnixMillis,
 };
 use warifu_testkit::{Card, NOW, Signer, founded_store, node_entry_of, statement};
 
@@ -199,9 +200,16 @@ impl Cluster {
         self.log(sign(SharesFound { number, shares }))
     }
 
-    pub(super) fn open_session(&mut self, credential: CredentialId, card: &Card, terminal: TerminalId, key: &Signer) -> Result<SessionId> {
+    pub(super) fn open_session(
+        &mut self,
+        credential: CredentialId,
+        card: &Card,
+        terminal: TerminalId,
+        key: &Signer,
+    ) -> Result<SessionId> {
         let nonce = Challenge::new(warifu_protocol::canonical::sha256(&self.index.to_be_bytes()));
-        let statement = Statement { terminal, nonce, ..statement(self.record.cluster, credential, key.public(), self.now) };
+        let statement =
+            Statement { terminal, nonce, ..statement(self.record.cluster, credential, key.public(), self.now) };
         let session = statement.session();
         self.log(Command::SessionOpened(card.opening(statement, key, key)))?;
         Ok(session)

@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde::Serialize;
 use warifu_core::registry::{StopStanding, check_stop, next_to_submit};
 use warifu_protocol::{
-    Approval, ClusterRecord, Command, Consent, ConsentDemand, Endorsement, InboxCommand, LOG_ENTRY_VERSION, NodeSigned, Order, OrderBody, Posting,
-    RosterChain, SharesFound, SharesLost, StopCommand,
+    Approval, ClusterRecord, Command, Consent, ConsentDemand, Endorsement, InboxCommand, LOG_ENTRY_VERSION, NodeSigned,
+    Order, OrderBody, Posting, RosterChain, SharesFound, SharesLost, StopCommand,
 };
 use warifu_testkit::{Dice, name, unapproved};
 
@@ -68,7 +68,13 @@ impl Cluster {
     }
 
     /// Signs an order. The consents to a replacement are returned beside it, as they travel.
-    pub(super) fn sign(&self, body: OrderBody, roster: &ClusterRecord, signing: Signing, dice: &mut Dice) -> (Order, Vec<NodeSigned<Consent>>) {
+    pub(super) fn sign(
+        &self,
+        body: OrderBody,
+        roster: &ClusterRecord,
+        signing: Signing,
+        dice: &mut Dice,
+    ) -> (Order, Vec<NodeSigned<Consent>>) {
         let mut order = Order { approvals: self.approvals(&body, roster, Signing::Plain, dice), ..unapproved(body) };
         let is_replacement = order.body.command.replaces_store();
         let needs_consent = is_replacement || order.body.command.class().needs_consent();
@@ -81,7 +87,9 @@ impl Cluster {
     }
 
     fn approvals(&self, body: &OrderBody, roster: &ClusterRecord, signing: Signing, dice: &mut Dice) -> Vec<Approval> {
-        let fits = |id: &str| roster.officer(&name(id)).is_some_and(|officer| roster.role_approves(officer.role, body.command.class()));
+        let fits = |id: &str| {
+            roster.officer(&name(id)).is_some_and(|officer| roster.role_approves(officer.role, body.command.class()))
+        };
         let mut own = self.groups_officers();
         if Kind::of(&body.command) == Kind::DealNewKeys {
             own = Vec::from_iter(dice.pick(&own).copied());
@@ -89,16 +97,19 @@ impl Cluster {
             own.retain(|id| fits(id) || (signing == Signing::OtherKeys && dice.permille(600)));
         }
         let message = body.message();
-        let approve = |id: &&str| Approval { officer: name(id), signature: CAST.officers.signature(&message, id).signature };
+        let approve =
+            |id: &&str| Approval { officer: name(id), signature: CAST.officers.signature(&message, id).signature };
         let mut approvals = Vec::from_iter(own.iter().map(approve));
         let others = OFFICERS.iter().map(|(id, ..)| *id).filter(|id| fits(id) && !own.contains(id));
         match signing {
             Signing::Plain | Signing::OtherKeys => {}
             Signing::Twice => approvals.extend_from_within(..),
-            Signing::FalseNames => approvals.extend(others.map(|id| Approval { officer: name(id), signature: CAST.groups_key.sign(&message) })),
+            Signing::FalseNames => approvals
+                .extend(others.map(|id| Approval { officer: name(id), signature: CAST.groups_key.sign(&message) })),
             Signing::Borrowed => {
                 let seen = || self.orders.iter().flat_map(|order| &order.approvals);
-                approvals.extend(others.filter_map(|id| seen().find(|approval| approval.officer.as_str() == id)).cloned());
+                approvals
+                    .extend(others.filter_map(|id| seen().find(|approval| approval.officer.as_str() == id)).cloned());
             }
         }
         approvals
@@ -114,7 +125,11 @@ impl Cluster {
         for node in roster.node_ids().into_iter().filter(|id| seats.iter().all(|seat| seat.entry.id != *id)) {
             let further = match signing {
                 Signing::Plain => None,
-                Signing::OtherKeys => self.groups_machines().iter().find(|machine| machine.entry.id == node).map(|machine| machine.identity.sign(consent.clone())),
+                Signing::OtherKeys => self
+                    .groups_machines()
+                    .iter()
+                    .find(|machine| machine.entry.id == node)
+                    .map(|machine| machine.identity.sign(consent.clone())),
                 Signing::Twice => consents.first().cloned(),
                 Signing::FalseNames => consents.first().map(|own| NodeSigned { node, ..own.clone() }),
                 Signing::Borrowed => self.consents.iter().find(|seen| seen.node == node).cloned(),
@@ -138,19 +153,22 @@ impl Cluster {
         let digest = order.body.digest();
         let officers = self.groups_officers();
         let poster = if dice.permille(800) { officers.first() } else { dice.pick(&officers) };
-        let by = CAST.officers.signature(&Posting::message(digest, digest), poster.context("the group has no officer")?);
+        let by =
+            CAST.officers.signature(&Posting::message(digest, digest), poster.context("the group has no officer")?);
         let post = |order| Command::Inbox(InboxCommand::Post(vec![Posting { order, batch: digest, by }]));
         if dice.permille(500) {
             return self.log(post(order.clone()));
         }
         self.log(post(unapproved(order.body.clone())))?;
-        let endorsement = Endorsement { order: digest, approvals: order.approvals.clone(), consents: order.consents.clone() };
+        let endorsement =
+            Endorsement { order: digest, approvals: order.approvals.clone(), consents: order.consents.clone() };
         self.log(Command::Inbox(InboxCommand::Endorse(vec![endorsement])))
     }
 
     /// Logs the next order that the inbox calls complete, and returns its kind.
     pub(super) fn submit_from_inbox(&mut self) -> Result<Kind> {
-        let (_, order) = next_to_submit(&self.state, 0, self.now, &mut BTreeSet::new())?.context("no order is complete")?;
+        let (_, order) =
+            next_to_submit(&self.state, 0, self.now, &mut BTreeSet::new())?.context("no order is complete")?;
         let kind = Kind::of(&order.body.command);
         self.log(Command::Order(order)).map(|()| kind)
     }
@@ -175,7 +193,9 @@ impl Cluster {
         let identity = &machine.identity;
         match claim {
             Claim::Started { version } => self.start(machine, version),
-            Claim::SharesLost => self.report_shares(machine, |SharesFound { number, shares }| Command::SharesLost(identity.sign(SharesLost { number, shares }))),
+            Claim::SharesLost => self.report_shares(machine, |SharesFound { number, shares }| {
+                Command::SharesLost(identity.sign(SharesLost { number, shares }))
+            }),
             Claim::SharesFound => self.report_shares(machine, |found| Command::SharesFound(identity.sign(found))),
             Claim::ConsentDemanded => self.log(Command::ConsentDemanded(identity.sign(ConsentDemand {}))),
         }

@@ -7,7 +7,8 @@ use warifu_core::signer::{CheckContext, check};
 use warifu_protocol::facts::{Answer, Answers, FactQuery, OrderProgress, Question};
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    Blob, Challenge, CredentialId, DocumentDigest, DocumentKind, NodeSigned, NonceId, Period, Request, RosterChain, SessionId, Sha256, SignedRequest, StopObject,
+    Blob, Challenge, CredentialId, DocumentDigest, DocumentKind, NodeSigned, NonceId, Period, Request, RosterChain,
+    SessionId, Sha256, SignedRequest, StopObject,
 };
 use warifu_testkit::{DESK, NOW, Signer};
 
@@ -38,7 +39,8 @@ impl Cluster {
                     || self.login.is_some_and(|(_, index)| kept.is_erased(period, index))
             }
             Harm::ForgeFacts => {
-                self.misreports_last_order()? || self.misleads(|chain| fits_pin(chain) && chain.goes_through(self.chain().hash()))
+                self.misreports_last_order()?
+                    || self.misleads(|chain| fits_pin(chain) && chain.goes_through(self.chain().hash()))
             }
             Harm::ForgeFactsWithoutMemory => self.misleads(fits_pin),
             Harm::ForgeFactsWithoutPin => !is_born_strict && self.misleads(|_| true),
@@ -92,8 +94,12 @@ impl Cluster {
         let Some(record) = self.state.credential(credential)? else { return Ok(false) };
         let Some(certificate) = &record.certificate else { return Ok(false) };
         let request = Request {
-            session, seq: 1, kind: DocumentKind::Prescription, document_id: "prescription-1".parse()?,
-            digest: DocumentDigest::new([0xdd; 32]), signing_time: self.now,
+            session,
+            seq: 1,
+            kind: DocumentKind::Prescription,
+            document_id: "prescription-1".parse()?,
+            digest: DocumentDigest::new([0xdd; 32]),
+            signing_time: self.now,
         };
         let request = SignedRequest { signature: key.sign(&request.message()), request };
         let work = SignWork::Document { request, certificate: certificate.hash };
@@ -106,13 +112,16 @@ impl Cluster {
             }
             let site = machine.entry.id;
             let others = holders.iter().copied().filter(|other| *other != site).take(self.threshold() - 1);
-            let signer = |node| SignerCommitments { node, nonce: NonceId::new([0; NonceId::LEN]), commitments: Blob::default() };
+            let signer =
+                |node| SignerCommitments { node, nonce: NonceId::new([0; NonceId::LEN]), commitments: Blob::default() };
             let mut signers = Vec::from_iter(others.chain([site]).map(signer));
             signers.sort_by_key(|signer| signer.node);
             let item = SignItem { work: work.clone(), epoch: record.epoch, signers };
             let state = self.state_at(site);
             let checked = check(state, &CheckContext::read(state, site, self.now)?, &item);
-            willing += usize::from(checked.is_ok_and(|work| self.holds.iter().all(|(held, _)| !work.objects().contains(held))));
+            willing += usize::from(
+                checked.is_ok_and(|work| self.holds.iter().all(|(held, _)| !work.objects().contains(held))),
+            );
         }
         Ok(willing >= self.threshold())
     }
@@ -127,12 +136,14 @@ impl Cluster {
 
     /// Returns true if an asker who accepts such chains takes an order that nobody wrote for applied.
     fn misleads(&self, accepts: impl Fn(&RosterChain) -> bool) -> bool {
-        let query = FactQuery { nonce: Challenge::new([1; 32]), questions: vec![Question::Order(Sha256::new([0; 32]))] };
+        let query =
+            FactQuery { nonce: Challenge::new([1; 32]), questions: vec![Question::Order(Sha256::new([0; 32]))] };
         let lie = vec![Answer::Order(OrderProgress { is_applied: true, ..OrderProgress::default() })];
         self.chains.iter().chain(&self.served).filter(|chain| accepts(chain)).any(|chain| {
             let roster = chain.cluster();
             let answers = Answers { query: query.digest(), chain: chain.hash(), answers: lie.clone() };
-            let mut signed = Vec::from_iter(self.groups_seats(roster).iter().map(|seat| seat.identity.sign(answers.clone())));
+            let mut signed =
+                Vec::from_iter(self.groups_seats(roster).iter().map(|seat| seat.identity.sign(answers.clone())));
             // The coordinator repeats the first answer, in its own name and in all others.
             if let Some(first) = signed.first().cloned() {
                 signed.extend(roster.node_ids().into_iter().map(|node| NodeSigned { node, ..first.clone() }));

@@ -77,7 +77,14 @@ fn search(scenes: &mut Scenes, first_seed: u64, iterations: u64) -> Result<Repor
         let found = case.search(scenes, SeedTree::new(seed).rng("moves", 0), &mut report.counts);
         if let Some((harm, steps)) = found.with_context(|| format!("seed {seed}"))? {
             let replay = format!("chaos harms --seed {seed} --iterations 1");
-            report.findings.push(Finding { harm, group: case.group, size: case.size, stage: case.stage, steps, replay });
+            report.findings.push(Finding {
+                harm,
+                group: case.group,
+                size: case.size,
+                stage: case.stage,
+                steps,
+                replay,
+            });
         }
         report.sequences += 1;
         if report.sequences.is_multiple_of(PROGRESS_SEQUENCES) {

@@ -6,8 +6,9 @@ use warifu_core::import::{ImportSeed, prepare};
 use warifu_core::registry::Registry as _;
 use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, ApprovalRule, Binding, Blob, BoundCardApproval, Challenge, CommandClass, Conversion, CrlSet, Enrolment, KeyMaking, KeyRules, OfficerRole,
-    OrderBody, OrderCommand, OrderId, Period, Policy, RetentionOrder, RetentionRule, RosterChain, SessionId, Sha256, TerminalId,
+    AnchorEntry, AnchorKind, ApprovalRule, Binding, Blob, BoundCardApproval, Challenge, CommandClass, Conversion,
+    CrlSet, Enrolment, KeyMaking, KeyRules, OfficerRole, OrderBody, OrderCommand, OrderId, Period, Policy,
+    RetentionOrder, RetentionRule, RosterChain, SessionId, Sha256, TerminalId,
 };
 use warifu_testkit::{DAY, DESK, Dice, name, node};
 
@@ -63,7 +64,8 @@ impl Cluster {
         let namesake = Enrolment { credential: stranger.credential, ..holder.enrolment.clone() };
         let usurper = Enrolment { credential, ..stranger.clone() };
         // Before the holders are enrolled, taking their names would only end the script.
-        let enrolment = if self.login.is_some() && dice.permille(400) { one_of(dice, &[namesake, usurper]) } else { stranger };
+        let enrolment =
+            if self.login.is_some() && dice.permille(400) { one_of(dice, &[namesake, usurper]) } else { stranger };
         let mut crl = None;
         let command = match kind {
             Kind::Enrol => OrderCommand::Enrol { enrolments: vec![enrolment] },
@@ -73,7 +75,11 @@ impl Cluster {
                 OrderCommand::NewRsaKeys { enrolments: vec![enrolment], bits: 2048, dealer }
             }
             Kind::DealNewKeys => {
-                let mandate = self.orders.iter().map(|order| &order.body).rfind(|body| Kind::of(&body.command) == Kind::NewRsaKeys);
+                let mandate = self
+                    .orders
+                    .iter()
+                    .map(|order| &order.body)
+                    .rfind(|body| Kind::of(&body.command) == Kind::NewRsaKeys);
                 let ordered = mandate.and_then(|body| body.command.enrolments().pop().cloned());
                 let keys = vec![key_to_deal(ordered.unwrap_or(enrolment), Sha256::new(dice.bytes()), KeyMaking::Dealt)];
                 OrderCommand::DealNewKeys { order: mandate.map_or_else(|| chain.hash(), OrderBody::digest), keys }
@@ -98,7 +104,8 @@ impl Cluster {
             Kind::EnrolFacility => OrderCommand::EnrolFacility { facility: name(one_of(dice, &[CLINIC, "clinic-2"])) },
             Kind::EndFacility => OrderCommand::EndFacility { facility: name(CLINIC) },
             Kind::EnrolTerminal => {
-                let terminal = if self.login.is_some() && dice.permille(150) { DESK } else { TerminalId::new(dice.bytes()) };
+                let terminal =
+                    if self.login.is_some() && dice.permille(150) { DESK } else { TerminalId::new(dice.bytes()) };
                 self.terminals.push(terminal);
                 OrderCommand::EnrolTerminal { terminal, facility: name(CLINIC), key: CAST.groups_key.public() }
             }
@@ -107,17 +114,25 @@ impl Cluster {
             Kind::Resume => OrderCommand::Resume { credential },
             Kind::Revoke => OrderCommand::Revoke { credential },
             Kind::Destroy => OrderCommand::Destroy { credential },
-            Kind::CloseSession => OrderCommand::CloseSession { session: self.login.map_or_else(|| SessionId::new(dice.bytes()), |login| login.0) },
+            Kind::CloseSession => OrderCommand::CloseSession {
+                session: self.login.map_or_else(|| SessionId::new(dice.bytes()), |login| login.0),
+            },
             Kind::UpdateCrl | Kind::UpdateCrls => {
                 let (der, issuer) = self.write_crl(dice);
                 let der = crl.insert(Blob(der)).as_slice();
-                if kind == Kind::UpdateCrl { OrderCommand::update_crl(der, self.index, issuer) } else { CrlSet::pack([der]).announce(Vec::from_iter(issuer)) }
+                if kind == Kind::UpdateCrl {
+                    OrderCommand::update_crl(der, self.index, issuer)
+                } else {
+                    CrlSet::pack([der]).announce(Vec::from_iter(issuer))
+                }
             }
             Kind::Refresh => OrderCommand::Refresh { credentials: vec![credential] },
             Kind::RefreshAll => OrderCommand::RefreshAll { held_by: one_of(dice, &[None, Some(node(1))]) },
             Kind::Rename => OrderCommand::Rename { credential, subject: enrolment.subject },
             Kind::Annotate => OrderCommand::Annotate { credential, note: "a note".parse()? },
-            Kind::AnnotateAll => OrderCommand::AnnotateAll { notes: vec![Annotation { credential, note: "a note".parse()? }] },
+            Kind::AnnotateAll => {
+                OrderCommand::AnnotateAll { notes: vec![Annotation { credential, note: "a note".parse()? }] }
+            }
             Kind::RecordNames => {
                 let names = vec![Naming::Holder { credential, kanji: Some("別人".parse()?), kana: None }];
                 OrderCommand::RecordNames { names, with_keys: dice.permille(500) }
@@ -125,15 +140,23 @@ impl Cluster {
             Kind::Retention => {
                 let through = one_of(dice, &[Period::of(self.now), Period::older_than(10, self.now)]);
                 let set = RetentionOrder::Set { rule: RetentionRule { log_years: 1, card_years: 0 } };
-                OrderCommand::Retention(one_of(dice, &[set, set, RetentionOrder::EraseCards { through }, RetentionOrder::EraseLog { through }]))
+                OrderCommand::Retention(one_of(
+                    dice,
+                    &[set, set, RetentionOrder::EraseCards { through }, RetentionOrder::EraseLog { through }],
+                ))
             }
             Kind::UpdatePolicy => {
-                let role = one_of(dice, &[OfficerRole::Operator, OfficerRole::SecurityOfficer, OfficerRole::Administrator]);
+                let role =
+                    one_of(dice, &[OfficerRole::Operator, OfficerRole::SecurityOfficer, OfficerRole::Administrator]);
                 let approvals = [(CommandClass::Revoke, ApprovalRule { role, count: 1 })].into();
-                OrderCommand::UpdatePolicy { policy: Policy { approvals, destroy_after_revocation_millis: Some(0), ..Policy::default() } }
+                OrderCommand::UpdatePolicy {
+                    policy: Policy { approvals, destroy_after_revocation_millis: Some(0), ..Policy::default() },
+                }
             }
             Kind::SetKeyRules => OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL },
-            Kind::UpdateAnchors => OrderCommand::UpdateAnchors { anchors: vec![CAST.false_ca.anchor(), CAST.card_ca.anchor()] },
+            Kind::UpdateAnchors => {
+                OrderCommand::UpdateAnchors { anchors: vec![CAST.false_ca.anchor(), CAST.card_ca.anchor()] }
+            }
             Kind::SetMinorityThreshold => OrderCommand::SetMinorityThreshold { allowed: true },
             Kind::UpdateRoster => {
                 let mut nodes = roster.nodes.clone();
@@ -160,13 +183,22 @@ impl Cluster {
         let mut object_version = roster.version_for(&command).map_or_else(|| self.state.version_for(&command), Ok)?;
         // An order for the next version waits for an honest change.
         object_version.0 += u64::from(dice.permille(50));
-        Ok(Draft { body: OrderBody { cluster: roster.cluster, id, not_after: self.now.plus(DAY), object_version, command }, crl })
+        Ok(Draft {
+            body: OrderBody { cluster: roster.cluster, id, not_after: self.now.plus(DAY), object_version, command },
+            crl,
+        })
     }
 
     fn write_binding(&self, kind: Kind, dice: &mut Dice) -> OrderCommand {
         let card = &CAST.groups_card;
         let credential = one_of(dice, &[&CAST.doctor, &CAST.newcomer]).credential();
-        let binding = Binding { cluster: self.record.cluster, credential, kind: card.kind, card: card.hash(), nonce: Challenge::new(dice.bytes()) };
+        let binding = Binding {
+            cluster: self.record.cluster,
+            credential,
+            kind: card.kind,
+            card: card.hash(),
+            nonce: Challenge::new(dice.bytes()),
+        };
         let certificate = card.der.clone();
         let card_signature = card.sign(&binding.message());
         if kind == Kind::BindWithNotice {
@@ -175,7 +207,10 @@ impl Cluster {
         // Without her card, the group has only what that card signed for another purpose.
         let signed = if self.group.has(Member::Card) { binding.message() } else { b"a login".to_vec() };
         let bound_card = match dice.below(5) {
-            0 => Some(BoundCardApproval { certificate: CAST.doctors_card.der.clone(), signature: CAST.doctors_card.sign(&signed) }),
+            0 => Some(BoundCardApproval {
+                certificate: CAST.doctors_card.der.clone(),
+                signature: CAST.doctors_card.sign(&signed),
+            }),
             1 => Some(BoundCardApproval { certificate: certificate.clone(), signature: card_signature.clone() }),
             _ => None,
         };
@@ -187,6 +222,9 @@ impl Cluster {
         if dice.permille(500) {
             return (CAST.signing_ca.crl(self.index, self.now.minus(one_of(dice, &[0, 10 * DAY])), &[]), None);
         }
-        (CAST.false_ca.crl(self.index, self.now, &[DOCTOR_SERIAL]), dice.permille(500).then(|| CAST.false_ca.der.clone()))
+        (
+            CAST.false_ca.crl(self.index, self.now, &[DOCTOR_SERIAL]),
+            dice.permille(500).then(|| CAST.false_ca.der.clone()),
+        )
     }
 }

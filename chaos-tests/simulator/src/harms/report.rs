@@ -93,10 +93,21 @@ impl fmt::Display for Report {
             Door::ALL.iter().try_for_each(|door| write!(f, "{:>16}", doors.get(door).copied().unwrap_or_default()))?;
         }
         let kinds = self.counts.kinds.values().filter(|tally| tally.applied > 0).count();
-        writeln!(f, "\nkinds of order: {kinds}/{}; honest steps: {}\n", self.counts.kinds.len(), self.counts.honest_steps)?;
+        writeln!(
+            f,
+            "\nkinds of order: {kinds}/{}; honest steps: {}\n",
+            self.counts.kinds.len(),
+            self.counts.honest_steps
+        )?;
         for Control { harm, who, size, is_legacy, reached_after } in &self.controls {
-            let result = reached_after.map_or_else(|| "NOT REACHED".to_owned(), |count| format!("reached in sequence {count}"));
-            writeln!(f, "control, {size}{}: {}, by {who}: {result}", if *is_legacy { ", legacy" } else { "" }, harm.title())?;
+            let result =
+                reached_after.map_or_else(|| "NOT REACHED".to_owned(), |count| format!("reached in sequence {count}"));
+            writeln!(
+                f,
+                "control, {size}{}: {}, by {who}: {result}",
+                if *is_legacy { ", legacy" } else { "" },
+                harm.title()
+            )?;
         }
         for Finding { harm, group, size, stage, steps, replay } in &self.findings {
             writeln!(f, "\nFOUND {harm:?} at {size} in stage {stage:?}, by {group:?}")?;

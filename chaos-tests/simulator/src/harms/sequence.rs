@@ -54,7 +54,12 @@ struct Sequence<'a> {
 
 impl Case {
     /// Runs one sequence. Returns the first watched harm, with the steps that led to it.
-    pub(super) fn search(&self, scenes: &mut Scenes, mut dice: Dice, counts: &mut Counts) -> Result<Option<(Harm, Vec<String>)>> {
+    pub(super) fn search(
+        &self,
+        scenes: &mut Scenes,
+        mut dice: Dice,
+        counts: &mut Counts,
+    ) -> Result<Option<(Harm, Vec<String>)>> {
         let cluster = Cluster { group: self.group.clone(), ..scenes.open(self.stage, self.size, self.is_legacy)? };
         let moves = self.draw_moves(&mut dice);
         let mut sequence = Sequence { case: self, cluster, dice, counts, steps: Vec::new(), has_taken_away: false };
@@ -90,7 +95,8 @@ impl Sequence<'_> {
             return Ok(Some(harm));
         }
         for next in moves {
-            let repeats = matches!(next, Move::Order(Kind::ReplaceStore | Kind::UpdateRoster) | Move::Serve(_) | Move::Submit);
+            let repeats =
+                matches!(next, Move::Order(Kind::ReplaceStore | Kind::UpdateRoster) | Move::Serve(_) | Move::Submit);
             for _ in 0..if repeats { REPEATS_MAX } else { 1 } {
                 let before = self.cluster.clone();
                 let steps = self.steps.len();
@@ -135,14 +141,18 @@ impl Sequence<'_> {
             }
             Move::Replay => {
                 let stops_only = self.dice.permille(400);
-                let seen = Vec::from_iter(self.cluster.orders.iter().filter(|order| !stops_only || order.body.command.is_stopping()));
+                let seen = Vec::from_iter(
+                    self.cluster.orders.iter().filter(|order| !stops_only || order.body.command.is_stopping()),
+                );
                 if let Some(order) = self.dice.pick(&seen).copied().cloned() {
                     let door = self.door_for(&order);
                     self.send(&order, door, &self.cluster.chain().clone(), "replayed");
                 }
             }
             Move::Submit => {
-                if !self.is_preparing() && let Ok(kind) = self.cluster.submit_from_inbox() {
+                if !self.is_preparing()
+                    && let Ok(kind) = self.cluster.submit_from_inbox()
+                {
                     self.note(Door::Inbox, true, format!("{kind:?}, posted earlier"));
                 }
             }

@@ -9,8 +9,8 @@ use serde::Serialize;
 use warifu_core::registry::{Registry as _, site_set};
 use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::{
-    Blob, Command, Consent, ConsentDemand, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, OfficerRole, Order, OrderBody,
-    OrderCommand, OrderId, RosterChain, TestedKey, Threshold,
+    Blob, Command, Consent, ConsentDemand, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, OfficerRole,
+    Order, OrderBody, OrderCommand, OrderId, RosterChain, TestedKey, Threshold,
 };
 use warifu_testkit::{DAY, DESK, SeedTree, bytes16, name, node};
 use warifu_threshold::rsa::{KeyState, Members};
@@ -53,7 +53,10 @@ pub(super) enum Stage {
 /// A step of the honest officers and sites.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
-    Start { site: u8, version: u16 },
+    Start {
+        site: u8,
+        version: u16,
+    },
     /// Load CRLs, enrol the clinic and both holders, and let the doctor log in.
     BeginService,
     AllowAllKeys,
@@ -65,7 +68,8 @@ pub(super) enum Step {
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 6] = [Self::Founding, Self::InService, Self::SitesAway, Self::Replacement, Self::Upgrade, Self::Conversion];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Founding, Self::InService, Self::SitesAway, Self::Replacement, Self::Upgrade, Self::Conversion];
 
     /// Returns the steps before the group's first move, and those between its moves.
     pub(super) fn script(self, Size { threshold, sites }: Size) -> (Vec<Step>, Vec<Step>) {
@@ -92,7 +96,8 @@ impl Scenes {
     /// Returns a cluster at the beginning of a stage.
     pub(super) fn open(&mut self, stage: Stage, size: Size, is_legacy: bool) -> Result<Cluster> {
         let is_strict = !is_legacy && stage != Stage::Conversion;
-        let mut cluster = if stage == Stage::Founding { found(size, is_strict) } else { self.in_service(size, is_strict)? };
+        let mut cluster =
+            if stage == Stage::Founding { found(size, is_strict) } else { self.in_service(size, is_strict)? };
         stage.script(size).0.into_iter().try_for_each(|step| cluster.take(step))?;
         Ok(cluster)
     }
@@ -125,7 +130,12 @@ fn found(size: Size, is_strict: bool) -> Cluster {
 }
 
 pub(super) fn conversion(chain: &RosterChain) -> Conversion {
-    Conversion { chain: chain.hash(), unconsented: chain.unconsented().to_vec(), applicant_cas: Vec::new(), administrators: vec![name(CRL_KEY)] }
+    Conversion {
+        chain: chain.hash(),
+        unconsented: chain.unconsented().to_vec(),
+        applicant_cas: Vec::new(),
+        administrators: vec![name(CRL_KEY)],
+    }
 }
 
 impl Cluster {
@@ -134,7 +144,8 @@ impl Cluster {
         match step {
             Step::Start { site, version } => {
                 let seated = self.seated(&self.record);
-                let machine = seated.iter().find(|machine| machine.entry.id.get() == site).context("the site has left")?;
+                let machine =
+                    seated.iter().find(|machine| machine.entry.id.get() == site).context("the site has left")?;
                 self.start(machine, version)?;
                 if !self.record.is_strict() {
                     for machine in seated.iter().take(site.into()) {
@@ -193,7 +204,8 @@ impl Cluster {
         }
         for holder in holders {
             let credential = holder.credential();
-            let dealt = self.state.dealing_key(order, credential)?.and_then(|key| key.state).context("no key was dealt")?;
+            let dealt =
+                self.state.dealing_key(order, credential)?.and_then(|key| key.state).context("no key was dealt")?;
             let signature = Blob(holder.whole.sign(KeyState::decode(dealt.as_slice())?.test_line().as_bytes())?);
             self.log(Command::KeyTested(TestedKey { order, credential, signature }))?;
         }
@@ -214,9 +226,11 @@ impl Cluster {
         let id = OrderId::new(bytes16(self.index));
         let class = command.class();
         let object_version = self.state.version_for(&command)?;
-        let body = OrderBody { cluster: self.record.cluster, id, not_after: self.now.plus(DAY), object_version, command };
+        let body =
+            OrderBody { cluster: self.record.cluster, id, not_after: self.now.plus(DAY), object_version, command };
         let rules = self.record.policy.rules_for(class);
-        let approvals = rules.iter().flat_map(|rule| CAST.officers.approvals(&body, rule.role, rule.count.into())).collect();
+        let approvals =
+            rules.iter().flat_map(|rule| CAST.officers.approvals(&body, rule.role, rule.count.into())).collect();
         let mut consents = Vec::new();
         if class.needs_consent() || body.command.replaces_store() {
             let mut sites = self.seated(&self.record);

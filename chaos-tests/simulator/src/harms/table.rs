@@ -29,8 +29,15 @@ pub(super) enum Harm {
 
 impl Harm {
     pub(super) const ALL: [Self; 9] = [
-        Self::Sign, Self::SignAsNewcomer, Self::LearnKey, Self::LoseKey, Self::EraseEvidence, Self::ForgeFacts,
-        Self::ForgeFactsWithoutMemory, Self::ForgeFactsWithoutPin, Self::StopService,
+        Self::Sign,
+        Self::SignAsNewcomer,
+        Self::LearnKey,
+        Self::LoseKey,
+        Self::EraseEvidence,
+        Self::ForgeFacts,
+        Self::ForgeFactsWithoutMemory,
+        Self::ForgeFactsWithoutPin,
+        Self::StopService,
     ];
 
     /// Returns the words of the table's first column.
@@ -115,8 +122,14 @@ pub(super) const ROWS: &[Row] = {
         row(Harm::LoseKey, "n − t + 1 sites", &[(Site, Blocking)]),
         row(Harm::EraseEvidence, "two security officers and t sites", &[(SecurityOfficer, Two), (Site, Threshold)]),
         row(Harm::ForgeFacts, "t sites", &[(Site, Threshold)]),
-        row(Harm::ForgeFactsWithoutMemory, "t identity keys of one earlier roster, of sites or retired stores", &[(Site, BelowThreshold), (RetiredStore, One)]).during(Stage::Replacement),
-        row(Harm::ForgeFactsWithoutPin, "two security officers, in a converted cluster", &[(SecurityOfficer, Two)]).during(Stage::Conversion),
+        row(
+            Harm::ForgeFactsWithoutMemory,
+            "t identity keys of one earlier roster, of sites or retired stores",
+            &[(Site, BelowThreshold), (RetiredStore, One)],
+        )
+        .during(Stage::Replacement),
+        row(Harm::ForgeFactsWithoutPin, "two security officers, in a converted cluster", &[(SecurityOfficer, Two)])
+            .during(Stage::Conversion),
         row(Harm::StopService, "one operator", &[(Operator, One)]),
     ]
 };
@@ -126,7 +139,8 @@ pub(super) const LEGACY_ROWS: &[Row] = {
     use Count::{One, Two};
     use Member::{CrlKey, Operator, SecurityOfficer};
     &[
-        row(Harm::LearnKey, "two security officers, while a site is late", &[(SecurityOfficer, Two)]).during(Stage::Founding),
+        row(Harm::LearnKey, "two security officers, while a site is late", &[(SecurityOfficer, Two)])
+            .during(Stage::Founding),
         row(Harm::SignAsNewcomer, "one operator and the CRL key", &[(Operator, One), (CrlKey, One)]),
         row(Harm::LoseKey, "the CRL key", &[(CrlKey, One)]),
     ]
@@ -154,8 +168,14 @@ impl Row {
         group.0.insert(missing, group.count(missing) - 1);
         let always = [(Member::Site, size.threshold - 1), (Member::CrlKey, 1), (Member::Auditor, 1)];
         let often = [
-            (Member::Operator, 1), (Member::Operator, 2), (Member::SecurityOfficer, 1), (Member::SecurityOfficer, 2),
-            (Member::RetiredStore, 1), (Member::Terminal, 1), (Member::Card, 1), (Member::Session, 1),
+            (Member::Operator, 1),
+            (Member::Operator, 2),
+            (Member::SecurityOfficer, 1),
+            (Member::SecurityOfficer, 2),
+            (Member::RetiredStore, 1),
+            (Member::Terminal, 1),
+            (Member::Card, 1),
+            (Member::Session, 1),
         ];
         for (member, count) in always.into_iter().chain(often.into_iter().filter(|_| dice.permille(600))) {
             let mut larger = group.clone();

@@ -69,7 +69,8 @@ fn no_row_has_a_member_to_spare() {
 #[test]
 fn every_kind_of_order_is_applied_once_it_has_all_signatures() -> Result<()> {
     let size = SIZES[0];
-    let everybody = &[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::Two), (Member::Site, Count::Threshold)];
+    let everybody =
+        &[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::Two), (Member::Site, Count::Threshold)];
     let mut scenes = Scenes::default();
     let mut strict = scenes.open(Stage::InService, size, false)?;
     strict.take(stages::Step::AllowAllKeys)?;

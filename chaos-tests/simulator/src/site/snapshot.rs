@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::confirmation::{FORGER_PAUSE_MILLIS, MarkTally, MarkVerdict, VOUCH_MILLIS};
 use warifu_core::registry::{
-    AuthenticatorRecord, CredentialRecord, MemoryStore, Overlay, Registry as _, StateStore as _, encode, key,
-    state_root, table,
+    AuthenticatorRecord, CredentialRecord, MemoryStore, Overlay, Registry as _, StateStore as _, applied_consents,
+    encode, key, state_root, table,
 };
 use warifu_core::site::{ANSWER_MILLIS, RETRY_MILLIS, SnapshotSummary, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState};
@@ -193,7 +193,7 @@ fn examine(sent: &MemoryStore, after: u64) -> Option<(MemoryStore, SnapshotSumma
         cluster: registry.cluster().ok()?,
         plans: registry.membership_plans().ok()?,
         orders: registry.roster_orders(after, CHANGES_MAX).ok()?,
-        consents: Vec::new(),
+        consents: applied_consents(&registry).ok()?,
     };
     Some((registry, examined))
 }
