@@ -6,6 +6,7 @@ Usage: week.py WARIFU OUT
 import contextlib
 import functools
 import http.server
+import os
 import re
 import signal
 import subprocess
@@ -30,15 +31,17 @@ class Week:
     def __init__(self, warifu: str, work: Path, out: Path, stack: contextlib.ExitStack) -> None:
         self.warifu, self.work, self.out, self.stack = warifu, work, out, stack
         self.cluster = work / "cluster"
+        os.environ["XDG_STATE_HOME"] = str(work / "state")
         self.consoles: dict[str, str] = {}
         self.browser = stack.enter_context(contextlib.closing(Chromium(work)))
         self.album = Album(self.browser, out)
-        printed = self.start("quickstart", "--keep", "--dir", str(self.cluster))
+        printed = self.start("quickstart", "--strict", "--keep", "--dir", str(self.cluster))
         self.passphrase = (self.cluster / "officers/passphrase").read_text()
         api = re.findall(r"coordinator +(https://\S+)", printed)[0]
         clients = self.cluster / "clients"
         self.connection = ["--api", api, "--ca", re.findall(r" --ca (\S+)", printed)[0], "--proxy", "none"]
         self.connection += ["--cert", f"{clients}/ca-desk.pem", "--key", f"{clients}/ca-desk.key"]
+        self.allow_dealers()
         listen = re.findall(r'listen = "(\S+)"', (self.cluster / "registrar/registrar.toml").read_text())[0]
         self.connection += ["--registrar", f"https://{listen}"]
         self.connection += ["--registrar-ca", str(self.cluster / "registrar/https-ca.pem")]
@@ -64,6 +67,22 @@ class Week:
             self.browser.expect("Overview", officer)
             self.consoles[officer] = origin
         return printed
+
+    def allow_dealers(self) -> None:
+        """Saves the time that the sites would take to generate twenty keys."""
+        order, officers = self.work / "dealers.json", self.cluster / "officers"
+        genesis = ["--genesis", self.cluster / "genesis.toml"]
+        self.run("policy", "keys", "--allow", "dealers", "--order-out", order, *genesis, *self.connection)
+        for officer in ("security-1", "security-2"):
+            key = ["--key", officers / f"{officer}.key", "--passphrase-file", officers / "passphrase"]
+            self.run("officer", "approve", "--order", order, *key, *genesis, "--yes")
+        self.at_three_sites("consent", "--order", order, "--yes")
+        self.run("officer", "submit", "--order", order, *genesis, *self.connection)
+
+    def at_three_sites(self, *arguments: object) -> None:
+        for node in (1, 2, 3):
+            socket = next((self.cluster / f"node-{node}").rglob("*.sock"))
+            self.run("__node", "admin", "--socket", socket, *arguments)
 
     def start_console(self, key: Path) -> None:
         self.start("console", "--officer", str(key), "--genesis", str(self.cluster / "genesis.toml"), *self.connection)
@@ -176,9 +195,16 @@ class Week:
         browser.leave("Approve")
         self.album.add("revoke-running")
         browser.settle()
-        browser.expect("Every line is done", f"Done {REVOKED}")
+        browser.expect(f"Suspended, not revoked {REVOKED}")
+        self.album.add("revoke-suspended")
+        self.confirm_revocation()
         browser.open(self.consoles["operator-2"] + "/holders?state=revoked")
         browser.expect(f"{REVOKED} found")
+
+    def confirm_revocation(self) -> None:
+        self.sit("operator-2", "Inbox", "Revoke")
+        self.sign()
+        self.browser.expect("The cluster has applied")
 
     def look_after_a_doctor(self) -> None:
         """The actions on a holder's page."""
@@ -215,6 +241,8 @@ class Week:
         browser.go("Review")
         browser.expect(f"another holder, dr-{DOCTORS - 2}")
         write("Revoke", "Reason", "退職")
+        browser.expect("Suspended, not revoked")
+        self.confirm_revocation()
         choose("Add a note")
         browser.expect("Revoked", "退職", "operator-1, operator-2")
         assert browser.text().count("Certificate installed") == 2, browser.text()
@@ -256,10 +284,7 @@ class Week:
         self.sit("security-2", "Inbox", "Change roster")
         self.album.add("inbox-order")
         self.sign()
-        reference = self.reference()
-        for node in (1, 2, 3):
-            socket = next((self.cluster / f"node-{node}").rglob("*.sock"))
-            self.run("__node", "admin", "--socket", socket, "inbox", "consent", reference, "--yes")
+        self.at_three_sites("inbox", "consent", self.reference(), "--yes")
 
         def is_replaced() -> bool:
             browser.open(self.consoles["operator-2"] + "/officers")

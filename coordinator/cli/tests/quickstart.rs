@@ -254,7 +254,12 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
         said.iter().filter_map(|line| line.strip_prefix("  ")).partition(|line| line.contains("cloud_ehr.py"));
     the_cloud_ehr_leads_to_a_login(example[0]);
     for command in &commands {
-        let output = Command::new("sh").args(["-c", command]).stdin(Stdio::null()).output().unwrap();
+        let output = Command::new("sh")
+            .args(["-c", command])
+            .env("XDG_STATE_HOME", place.join("state"))
+            .stdin(Stdio::null())
+            .output()
+            .unwrap();
         let (out, told) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{command}: {out} {told}");
         assert!(!told.contains("UNVERIFIED") && !command.contains("--roster"), "{command}: {told}");

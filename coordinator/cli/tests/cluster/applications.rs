@@ -28,7 +28,7 @@ use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
 
 use crate::cluster::commands::{Desk, Ended};
-use crate::cluster::{Running, running};
+use crate::cluster::{Running, running, running_with};
 
 const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
 const BORN: &str = "1985-04-12";
@@ -59,7 +59,10 @@ impl Drop for Office {
 impl Office {
     /// The register lists the dentists with the numbers 1 to `count`.
     async fn open(count: usize) -> anyhow::Result<Self> {
-        let run = running().await?;
+        Self::open_in(running().await?, count).await
+    }
+
+    async fn open_in(run: Running, count: usize) -> anyhow::Result<Self> {
         let register: String =
             (1..=count).map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number))).collect();
         let files = TrialRegistrar::create(&run.cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), &register)?;
@@ -198,9 +201,11 @@ async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> anyhow::Result<()> {
-    let mut office = Office::open(1).await?;
+    let mut office = Office::open_in(running_with(None).await?, 1).await?;
     office.card("dentist", NAME, 1)?;
     office.json(&apply("dentist", 1, ""))?;
+    let mut bare = office.command(&office.by(SECURITY_OFFICERS[0], "accept --all --dry-run"));
+    Ended::of(bare.env_remove("WARIFU_APPLICATION_ANCHORS"))?.err_has("no application anchors")?;
     office.signs(SECURITY_OFFICERS[0], "accept --all")?;
     let settings = fs::read_to_string(&office.files.config_file)?;
     fs::write(&office.files.config_file, settings.replace("dealer = \"security-2\"", "at_sites = true"))?;
@@ -313,7 +318,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     let mut bare = office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run"));
     let bare = Ended::of(bare.env_remove("WARIFU_APPLICATION_ANCHORS"))?;
     ensure!(
-        bare.err.contains("no application anchors") && !shown.err.contains("UNVERIFIED"),
+        bare.out.contains(NAME) && !bare.err.contains("no application anchors") && !shown.err.contains("UNVERIFIED"),
         "{}{}",
         bare.err,
         shown.err

@@ -276,7 +276,10 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     ensure!(cluster["policy"]["session_signatures_max"] == 77, "{cluster}");
     let shown = desk.json(&["policy", "show", "--roster", "roster.json"])?;
     ensure!(shown["session_signatures_max"] == 77 && shown["destroy_after_revocation_millis"] == 0, "{shown}");
-    ensure_eq!(desk.json(&["policy", "show"])?["session_signatures_max"], 2000, "the genesis alone says what it said");
+    ensure_eq!(desk.json(&["policy", "show"])?, shown, "the desk needs no file");
+    let mut offline = desk.command(&words("policy show --json"));
+    offline.env_remove("WARIFU_API").env("XDG_STATE_HOME", desk.path("no-memory"));
+    ensure_eq!(Ended::of(&mut offline)?.json()?["session_signatures_max"], 2000, "the genesis alone says what it said");
 
     let ca = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
     std::fs::write(desk.path("new-ca.pem"), pem::encode(&pem::Pem::new("CERTIFICATE", ca.certificate_der())))?;

@@ -17,7 +17,7 @@ use warifu_trial::pki::list_times;
 
 use crate::cluster::commands::{Desk, Ended, words};
 use crate::cluster::token::{must_run, warifu};
-use crate::cluster::{Running, running};
+use crate::cluster::{Running, running, running_with};
 
 /// A key of a holder in a file of its own, with the certificate that it has beside it; in the place of the one that was
 /// there.
@@ -200,11 +200,11 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Result<()> {
-    let run = running().await?;
+    // Only a legacy cluster's desk deals by default, and can have an old roster.
+    let run = running_with(None).await?;
     let enrol = |run: &Running| {
         let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command
-            .args(words("credential enrol --deal --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi"));
+        command.args(words("credential enrol --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi"));
         command
     };
     let alone = enrol(&run).output()?;
@@ -225,7 +225,7 @@ async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Resu
 fn an_old_roster_deals_nothing(run: &Running) -> anyhow::Result<()> {
     let desk = Desk { run };
     desk.change("minority", &words("roster minority-threshold allow"))?;
-    let enrol = words("credential enrol --deal --suite rsa-2048 --holder dr-2 --serial-number 2 --common-name Ishi");
+    let enrol = words("credential enrol --suite rsa-2048 --holder dr-2 --serial-number 2 --common-name Ishi");
     let refused = Ended::of(approved(run, &mut desk.command(&enrol)))?;
     anyhow::ensure!(refused.code == Some(1) && refused.err.contains("roster has changed"), "{}", refused.err);
     anyhow::ensure!(listed(run, "dr-2").is_err(), "nothing is left behind");

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use warifu_api::paths;
 use warifu_client::keys::TerminalKey;
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
@@ -14,6 +15,7 @@ use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::Running;
 use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::lies::relay::Relay;
 use crate::cluster::token::warifu;
 
 /// Exit code of a command that does not reach the cluster.
@@ -94,9 +96,13 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
         run.directory.path().join("prescription.xml"),
         sample::prescription("1439e0c5-7c1d-4512-861d-263de48417bf"),
     )?;
-    let refused = terminal.log_in(&doctor, &[]).err().map(|error| error.to_string()).unwrap_or_default();
+    // This coordinator withholds the roster, so only a file brings it.
+    let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
+    relay.behave(|request, forward| forward(request).filter(|_| !request.path.starts_with(paths::ROSTER)));
+    let url = relay.url();
+    let refused = terminal.log_in(&doctor, &["--api", &url]).err().map(|error| error.to_string()).unwrap_or_default();
     ensure!(refused.contains("signatures"), "as many as the genesis allows: {refused}");
-    terminal.log_in(&doctor, &["--max", "5"])?;
+    terminal.log_in(&doctor, &["--api", &url, "--max", "5"])?;
     let unknown = Ended::of(&mut terminal.command(&sign_to("signed.xml")))?;
     ensure!(
         unknown.code == Some(1) && unknown.err.contains("--roster"),
@@ -109,10 +115,13 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     ensure_eq!(terminal.json(&sign_to("again.xml"))?["seq"], 2, "the session knows the CA from then on");
     terminal.json(&["logout", "--session", "session.json"])?;
 
-    let opened = terminal.log_in(&doctor, &["--roster", "roster.json"])?;
+    let opened = terminal.log_in(&doctor, &["--api", &url, "--roster", "roster.json"])?;
     ensure!(opened["max_signatures"] == 77, "as many as the policy allows by now: {opened}");
     ensure_eq!(terminal.json(&sign_to("later.xml"))?["seq"], 1, "the session knows the CA from its login");
     terminal.json(&["logout", "--session", "session.json"])?;
+
+    ensure_eq!(terminal.log_in(&doctor, &[])?["max_signatures"], 77, "an honest coordinator makes the file needless");
+    terminal.json(&sign_to("fetched.xml"))?;
     Ok(())
 }
 

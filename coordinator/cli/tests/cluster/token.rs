@@ -111,6 +111,7 @@ pub(crate) fn warifu(cluster: &LocalCluster, client: &str) -> Command {
         .env("WARIFU_CA", cluster.ca_file())
         .env("WARIFU_CERT", &identity.files.certificate)
         .env("WARIFU_KEY", &identity.files.key)
+        .env("XDG_STATE_HOME", cluster.directory().with_file_name(format!("state-{client}")))
         .env("WARIFU_GENESIS", cluster.genesis_file());
     command
 }

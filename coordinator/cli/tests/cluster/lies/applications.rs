@@ -141,7 +141,7 @@ async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Be
     believed.0.extend((!page.contains("署名者を確認できません")).then(|| "the console offers a forgery".to_owned()));
     let anchors = office.registrar.anchors.take();
     let page = offer_in_console(office).await?;
-    believed.0.extend((!page.contains("トラストアンカーがありません")).then(|| "the console does not warn".to_owned()));
+    believed.0.extend((!page.contains("署名者を確認できません")).then(|| "the console needs a file".to_owned()));
     office.registrar.anchors = anchors;
     office.desk_to_registrar.be_honest();
     Ok(())
@@ -372,8 +372,12 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_record_a_hidden_holder_and_a_released_desk_let_nobody_pass() -> anyhow::Result<()> {
-    let office = Office::open().await?;
-    let signed = office.apply(&[Step::Accept]).await?;
+    let mut office = Office::open_in(crate::cluster::running_with(None).await?).await?;
+    let signed = office.apply(&[]).await?;
+    let anchors = office.registrar.anchors.take();
+    ensure_contains!(offer_in_console(&office).await?, "トラストアンカーがありません", "a legacy cluster's console");
+    office.registrar.anchors = anchors;
+    office.complete(Step::Accept, &signed).await?;
     let damaged = json!({ "applications": [], "next": null, "damaged_credentials": [signed.credential()] });
     office.desk_to_registrar.edit(move |_, body| *body = damaged.clone());
     let mut items = office.open_orders(&signed).await?;

@@ -38,6 +38,7 @@ const OTHER_ROUTES: [(&[&str], &str); 7] = [
     (&[paths::AUDIT], "each node signs its answer, and nothing changes"),
     (
         &[
+            paths::ROSTER_HEAD,
             paths::SIGN,
             paths::SESSION_CLOSE,
             paths::SESSION_CLOSE_BY_CARD,

@@ -77,7 +77,10 @@ impl Signed {
 
 impl Office {
     pub(super) async fn open() -> anyhow::Result<Self> {
-        let run = running().await?;
+        Self::open_in(running().await?).await
+    }
+
+    pub(super) async fn open_in(run: Running) -> anyhow::Result<Self> {
         let cluster = &run.cluster;
         let register: String = (1..=DENTISTS)
             .map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number)))
