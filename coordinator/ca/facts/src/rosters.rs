@@ -7,7 +7,8 @@ use warifu_api::ApiClient;
 use warifu_api::retry::patiently;
 use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
-use warifu_protocol::{ClusterRecord, ConsentsFile, NodeId, RosterChain, revisions};
+use warifu_protocol::cluster::revisions;
+use warifu_protocol::{ClusterRecord, ConsentsFile, NodeId, RosterChain};
 
 use crate::error::{FactsError, Failure};
 use crate::sites::{Sites, from_any};
