@@ -61,7 +61,8 @@ pub struct NodeSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roster_pin: Option<Sha256>,
     /// Demands that replacing a store needs the consent of t sites. Once t sites have, that holds for good. Default:
-    /// false, which is not written, because earlier releases refuse the setting.
+    /// false, which is not written, because earlier releases refuse the setting. It makes the genesis the pin of a new
+    /// store that has none. A strict cluster does not need it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replacements_need_consent: bool,
     /// Directory with `tls.crt`, `tls.key`, `identity.key` and `sealing.key`, as `warifu-node init` made them.

@@ -93,6 +93,11 @@ impl ConsentService {
         let departures = view.cluster()?.departure_warnings(&order.body.command, view.generation()?.queued, runs);
         warnings.extend(departures.iter().map(|warning| warning.describe("consent")));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
+        if order.body.command.conversion().is_some() {
+            lines.push(
+                "back up once it is applied: the conversion is done when a complete backup point has it".to_owned(),
+            );
+        }
         lines.push(format!("approved so far by {}", approvers(order)));
         lines.push(format!("SHA-256 of the order: {}", order.body.digest()));
         Ok(lines)
