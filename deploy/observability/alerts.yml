@@ -277,7 +277,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Stores can be replaced without the consent of sites, so two security officers can collect every key."
-          runbook: "deploy/runbooks/consent-rule.md"
+          runbook: "deploy/runbooks/legacy-cluster.md"
 
       - alert: WarifuBackupMissing
         expr: warifu_node_backup_missing == 1
@@ -648,6 +648,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Gateway {{ $labels.gateway }} cannot renew a CRL of another CA. Its /readyz names the source."
+          runbook: "deploy/runbooks/gateway-down.md"
+
+      - alert: WarifuGatewayRosterOutdated
+        expr: warifu_gateway_roster_problems > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Gateway {{ $labels.gateway }} cannot follow the roster, so its CAs may be outdated. Its /readyz says why."
           runbook: "deploy/runbooks/gateway-down.md"
 
       - alert: WarifuGatewayReloadFailed

@@ -4,6 +4,22 @@ evaluation_interval: 30m
 group_eval_order: [warifu-log, warifu-nodes]
 
 tests:
+  - name: one gateway cannot follow the roster, and another only lags
+    interval: 30m
+    input_series:
+      - { series: 'warifu_gateway_roster_problems{gateway="a"}', values: "1 1 1 0" }
+      - { series: 'warifu_gateway_roster_problems{gateway="b"}', values: "0 1 0 0" }
+    alert_rule_test:
+      - { eval_time: 30m, alertname: WarifuGatewayRosterOutdated }
+      - eval_time: 1h
+        alertname: WarifuGatewayRosterOutdated
+        exp_alerts:
+          - exp_labels: { severity: ticket, gateway: a }
+            exp_annotations:
+              summary: "Gateway a cannot follow the roster, so its CAs may be outdated. Its /readyz says why."
+              runbook: "deploy/runbooks/gateway-down.md"
+      - { eval_time: 1h30m, alertname: WarifuGatewayRosterOutdated }
+
   - name: a cluster without the consent rule, until one node has it
     interval: 30m
     input_series:
@@ -17,7 +33,7 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: "Stores can be replaced without the consent of sites, so two security officers can collect every key."
-              runbook: "deploy/runbooks/consent-rule.md"
+              runbook: "deploy/runbooks/legacy-cluster.md"
       - { eval_time: 1h30m, alertname: WarifuReplacementsNeedNoConsent }
 
   - name: a rotation that no backup follows, a backup that ages, and shares that stay missing

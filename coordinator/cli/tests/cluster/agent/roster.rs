@@ -71,6 +71,7 @@ async fn a_new_ca_needs_no_file_and_an_older_chain_brings_no_dropped_ca_back() -
     drop(gateway);
     let gateway = hospital.start_gateway()?;
     gateway.shows("/readyz", 200, &complaint)?;
+    gateway.shows("/metrics", 200, "warifu_gateway_roster_problems 1")?;
     for (document, expected) in [(&old, false), (&new, true)] {
         ensure_eq!(is_trusted(&agent.ask("POST", "/v1/verify", document)?), expected);
         ensure_eq!(gateway_trusts(document)?, expected);

@@ -18,6 +18,7 @@ pub(super) struct Metrics {
     ready: IntGauge,
     facility_ready: IntGaugeVec,
     crl_problems: IntGauge,
+    roster_problems: IntGauge,
     reload_failed: IntGauge,
     requests: IntCounterVec,
     sessions: IntGaugeVec,
@@ -50,6 +51,7 @@ impl Metrics {
                 "1 if a coordinator has confirmed that the facility's terminal can log holders in",
             ),
             crl_problems: registry.gauge("crl_problems", "Sources in `[trust]` that have not given a fresh CRL"),
+            roster_problems: registry.gauge("roster_problems", "Reasons why the roster may be outdated"),
             reload_failed: registry.gauge("reload_failed", "1 if the last reload failed"),
             requests: registry.counters(
                 "requests_total",
@@ -80,6 +82,10 @@ impl Metrics {
 
     pub(super) fn count_request(&self, application: &Name, line: usize) {
         self.requests.with_label_values(&[application.as_str(), &line.to_string()]).inc();
+    }
+
+    pub(super) fn set_roster_problems(&self, count: usize) {
+        self.roster_problems.set(whole(count as u64));
     }
 
     pub(super) fn set_reload_failed(&self, has_failed: bool) {

@@ -319,7 +319,7 @@ impl Agent {
             }));
         }
         for chunk in chunks(&sent) {
-            let delivered = self.deliver_until(&logout, session, chunk).await;
+            let delivered = self.deliver_until(&logout, chunk).await;
             for ((index, _), outcome) in chunk.iter().zip(delivered.ok_or_else(|| self.logged_out(holder))?) {
                 outcomes[*index] = outcome;
             }
@@ -425,7 +425,7 @@ impl Agent {
             .map(|(index, (reference, one))| ((reference, one.content), (index, one.prepared)))
             .unzip();
         for chunk in chunks(&sent) {
-            let Some(delivered) = self.deliver_until(logout, session, chunk).await else { return };
+            let Some(delivered) = self.deliver_until(logout, chunk).await else { return };
             let _sessions = state.sessions.lock();
             if has_logged_out(logout) {
                 return;
@@ -475,7 +475,6 @@ impl Agent {
     async fn deliver_until(
         &self,
         logout: &watch::Receiver<()>,
-        session: &Session,
         documents: &[(usize, Prepared)],
     ) -> Option<Vec<Result<SignedDocument, ErrorBody>>> {
         // A copy, so that the caller's receiver still shows the logout.
@@ -483,16 +482,12 @@ impl Agent {
         tokio::select! {
             biased;
             _ = logout.changed() => None,
-            outcomes = self.deliver(session, documents) => Some(outcomes),
+            outcomes = self.deliver(documents) => Some(outcomes),
         }
     }
 
     /// Sends requests to one coordinator after another, until each has a definite outcome or the time is up.
-    async fn deliver(
-        &self,
-        session: &Session,
-        documents: &[(usize, Prepared)],
-    ) -> Vec<Result<SignedDocument, ErrorBody>> {
+    async fn deliver(&self, documents: &[(usize, Prepared)]) -> Vec<Result<SignedDocument, ErrorBody>> {
         let end = Instant::now() + DELIVERY_TIME;
         let mut outcomes: Vec<Result<SignedDocument, ErrorBody>> =
             documents.iter().map(|_| Err(ErrorBody::new(Code::OutcomeUnknown))).collect();
