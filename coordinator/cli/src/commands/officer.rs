@@ -27,7 +27,7 @@ use crate::error::CommandError;
 pub(crate) enum OfficerCommand {
     /// Generate an officer key and print its public entry (TOML)
     #[command(
-        after_help = "Examples:\n  warifu officer new-key --id op-1 --role operator --out op-1.key > op-1.toml\n  \
+        after_help = "Examples:\n  warifu officer new-key --id op-1 --role operator --out op-1.key --with-client > op-1.toml\n  \
         # Keep the key on a token; so-1.key then only points to it\n  \
         warifu officer new-key --id so-1 --role security-officer --out so-1.key \\\n    \
         --pkcs11-module /usr/lib/x86_64-linux-gnu/opensc-pkcs11.so > so-1.toml"
@@ -42,6 +42,9 @@ pub(crate) enum OfficerCommand {
         /// Write the encrypted key to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
+        /// Also generate the officer's client certificate and its key beside that file, as ID.tls.pem and ID.tls.key
+        #[arg(long)]
+        with_client: bool,
         /// Keep the key on a token that this PKCS#11 module reaches; the token's PIN replaces the passphrase
         #[arg(long, value_name = "PATH")]
         pkcs11_module: Option<PathBuf>,
@@ -177,8 +180,20 @@ impl From<Role> for OfficerRole {
 
 /// Runs a subcommand.
 pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(), CommandError> {
+    if let OfficerCommand::NewKey { id, out, with_client: true, .. } = &command {
+        warifu_desk::genesis::OfficerClient(id).create_beside(out)?;
+    }
     match command {
-        OfficerCommand::NewKey { id, role, out, pkcs11_module: Some(module), token_label, key_label, passphrase } => {
+        OfficerCommand::NewKey {
+            id,
+            role,
+            out,
+            pkcs11_module: Some(module),
+            token_label,
+            key_label,
+            passphrase,
+            ..
+        } => {
             let pin = passphrase.existing(&format!("Token PIN of officer {id}"))?;
             let (token, key) = (token_label.as_deref(), key_label.as_deref());
             let key = OfficerKeyFile::create_on_token(&out, id, role.into(), module, token, key, &pin)?;

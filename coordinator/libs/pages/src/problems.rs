@@ -67,6 +67,8 @@ fn known(code: &str) -> Option<&'static str> {
         | "not-stopping" => "送信内容の形式が正しくありません。運用担当者に連絡してください。",
         "wrong-cluster" => "別のクラスター宛てです。ジェネシスと接続先を確認してください。",
         "signature-invalid" => "署名が正しくありません。登録されている鍵で署名し直してください。",
+        "key-rule-forbids" => "鍵の規則により禁止されています。全拠点が共同で生成する RSA 鍵を選んでください。",
+        "revocation-incomplete" => "失効の承認が足りず、署名は止まっていません。すぐに一時停止してください。",
         "approvals-missing" => "承認が足りません。ほかの担当者に承認を依頼してください。",
         "approval-duplicate" => "同じ担当者が 2 回承認しています。指示を作り直してください。",
         "consents-missing" => "拠点の同意が足りません。各拠点の管理者に同意を依頼してください。",

@@ -88,7 +88,8 @@ fn verdict(verification: Verification) -> Done {
     let (tone, text) = words(verification.verdict);
     Done::new(text).tone(tone).details(move |page| {
         let rows = verification.checks.iter().map(|check| {
-            let (tone, text) = words(check.verdict);
+            let (tone, text) =
+                if check.is_warning() { (Tone::Warning, text!("注意", "Warning")) } else { words(check.verdict) };
             vec![
                 html! { span.whole { (plain(check.title(page.language))) } },
                 badge(tone, text.get(page.language)),

@@ -39,9 +39,9 @@ pub(crate) enum CrlCommand {
         this command from a timer, with an administrator's key, which in a strict cluster can only load CRLs.\n\n\
         Examples:\n  \
         warifu crl fetch http://crl.example.jp/cards.crl --dir crls --genesis genesis.toml \\\n    \
-        --approve-with crl.key --yes\n  \
+        --approve-with crl-loader.key --yes\n  \
         warifu crl fetch --sources municipalities.txt --dir crls --genesis genesis.toml \\\n    \
-        --approve-with crl.key --yes")]
+        --approve-with crl-loader.key --yes")]
     Fetch {
         #[command(flatten)]
         sources: SourceArgs,
@@ -54,7 +54,8 @@ pub(crate) enum CrlCommand {
         which can do much more.\n\n\
         Example:\n  \
         warifu crl watch http://crl.example.jp/cards.crl --dir crls --every 21600 \\\n    \
-        --genesis genesis.toml --approve-with crl.key --passphrase-file crl.pass --yes")]
+        --genesis genesis.toml --approve-with crl-loader.key \\\n    \
+        --passphrase-file crl-loader.pass --yes")]
     Watch(Box<WatchArgs>),
     /// List the active CRLs
     #[command(after_help = "A CA with many CRLs gets one summary row, and its stale CRLs are named below the table.")]
