@@ -306,7 +306,7 @@ async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), Command
         files::replace(&path, &files::json_bytes(&ConsentsFile { consents }), MODE_PUBLIC)?;
         console.print(format!("the sites' consents are in {}: keep that file beside the roster", path.display()));
     }
-    files::replace(out, &files::json_bytes(&RosterFile::of(roster)), MODE_PUBLIC)?;
+    files::replace(out, &files::json_bytes(&RosterFile::of(&roster)), MODE_PUBLIC)?;
     let cluster = roster.cluster();
     let revision = cluster.revision();
     console.data(cluster, || format!("written to {}: {revision} orders since the genesis", out.display()));
