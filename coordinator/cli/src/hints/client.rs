@@ -56,7 +56,9 @@ impl Hint for TerminalError {
             Self::Prescription { .. } => ACCEPT_UNVERIFIED,
             Self::SessionThere { .. } => "run `warifu terminal logout --session FILE`, or pass another file as `--out`",
             Self::SessionNotOpen { .. } => "omit `--end` to list the open sessions",
-            Self::Path(_) => "pass the current roster with `--roster`, or the intermediate CA with `--intermediate`",
+            Self::Path(_) => {
+                "log in again or pass the current roster with `--roster`; pass an intermediate CA with `--intermediate`"
+            }
             _ => return None,
         })
     }

@@ -89,7 +89,7 @@ fn verdict(verification: Verification) -> Done {
     Done::new(text).tone(tone).details(move |page| {
         let rows = verification.checks.iter().map(|check| {
             let (tone, text) =
-                if check.is_warning() { (Tone::Warning, text!("注意", "Warning")) } else { words(check.verdict) };
+                if check.is_warning() { (Tone::Warning, Text::new("注意", "Warning")) } else { words(check.verdict) };
             vec![
                 html! { span.whole { (plain(check.title(page.language))) } },
                 badge(tone, text.get(page.language)),
