@@ -339,7 +339,7 @@ impl Inbox {
     /// Refuses an officer whose signatures the nodes would refuse.
     pub fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
         let officer = key.officer();
-        if self.desk.cluster.officer(&officer.id) != Some(officer) && !self.desk.defers_to_nodes() {
+        if self.desk.cluster.officer(&officer.id) != Some(officer) && !self.desk.lacks_roster() {
             return Err(OrderError::NotAnOfficer { officer: officer.id.clone() });
         }
         if self.desk.cluster.only_loads_crls(officer.role) {

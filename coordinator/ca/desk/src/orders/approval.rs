@@ -50,16 +50,11 @@ impl Desk {
         }
     }
 
-    /// Returns true if the officers may have changed unseen, which must not hold up a stop.
-    pub(crate) const fn defers_to_nodes(&self) -> bool {
-        self.lacks_roster() && self.cluster.is_strict()
-    }
-
     /// Checks an order's approvals. Without the current roster, those of a stop are only counted.
     pub(crate) fn check_approvals(&self, OrderFile(order, _): &OrderFile) -> Result<(), Refusal> {
         let class = order.body.command.class();
         let has_enough = order.approvals.len() >= usize::from(self.cluster.policy.approvals_for(class).count);
-        if self.defers_to_nodes() && order.body.command.is_stopping() && has_enough {
+        if self.lacks_roster() && order.body.command.is_stopping() && has_enough {
             return Ok(());
         }
         self.cluster.check_approvals(order, class)
@@ -93,8 +88,8 @@ impl Desk {
         let mut orders = plan.orders.clone();
         for order in &mut orders {
             match check_officer(&self.cluster, key, order) {
-                Err(OrderError::OfficerUnknown { .. })
-                    if self.defers_to_nodes() && order.0.body.command.is_stopping() => {}
+                Err(OrderError::OfficerUnknown { .. }) if self.lacks_roster() && order.0.body.command.is_stopping() => {
+                }
                 checked => checked?,
             }
             self.check_command(&order.0.body.command)?;

@@ -143,15 +143,20 @@ impl Desk {
     /// Returns the desk for orders that stop signing. They wait for no facts, and go out whatever roster is served.
     pub async fn for_stop(&self) -> Self {
         let Ok(sites) = self.sites() else { return self.clone() };
-        match tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await {
+        let lacks_roster = match tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await {
             Ok(Ok(served)) => return self.shown(&served),
-            Ok(Err(error)) if error.is_refusal() => sites.warn_once(chain(&error)),
-            Ok(Err(_)) | Err(_) => {}
-        }
-        Self { lacks_roster: true, ..self.clone() }
+            // The refused chain or the damaged memory may hide a conversion.
+            Ok(Err(error)) if error.is_refusal() => {
+                sites.warn_once(chain(&error));
+                true
+            }
+            Ok(Err(_)) | Err(_) => self.cluster.is_strict(),
+        };
+        Self { lacks_roster, ..self.clone() }
     }
 
-    /// Returns true if [`Self::for_stop`] got no roster, so that only the nodes can tell who is an officer.
+    /// Returns true if [`Self::for_stop`] got no roster of a cluster that may be strict. Only the nodes can then tell who
+    /// is an officer.
     #[must_use]
     pub const fn lacks_roster(&self) -> bool {
         self.lacks_roster
