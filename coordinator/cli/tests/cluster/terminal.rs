@@ -10,13 +10,13 @@ use warifu_client::keys::TerminalKey;
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
-use warifu_testkit::ensure_eq;
+use warifu_testkit::{ensure_eq, until};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::cluster::Running;
 use crate::cluster::commands::{Desk, Ended};
 use crate::cluster::lies::relay::Relay;
 use crate::cluster::token::warifu;
+use crate::cluster::{READY, Running};
 
 /// Exit code of a command that does not reach the cluster.
 const UNREACHABLE: i32 = 3;
@@ -120,6 +120,9 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     ensure_eq!(terminal.json(&sign_to("later.xml"))?["seq"], 1, "the session knows the CA from its login");
     terminal.json(&["logout", "--session", "session.json"])?;
 
+    let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    let follows = async || Ok(client.roster_head().await?.revision == client.roster().await?.len() as u64);
+    until("the coordinator follows the roster", follows).await?;
     ensure_eq!(terminal.log_in(&doctor, &[])?["max_signatures"], 77, "an honest coordinator makes the file needless");
     terminal.json(&sign_to("fetched.xml"))?;
     Ok(())

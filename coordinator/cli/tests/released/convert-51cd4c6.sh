@@ -23,6 +23,11 @@ load() {
     done
 }
 
+wait_for_last() {
+    wait "${daemons[-1]}"
+    unset 'daemons[-1]'
+}
+
 has_signed() { [ "$(wc -l <signed)" -ge "$1" ]; }
 signs_on() { soon "the load has stopped" has_signed "$(($(wc -l <signed) + 10))"; }
 
@@ -61,8 +66,7 @@ converts_under_load() {
     soon "the conversion is not done" is_converted
     signs_on
     touch enough
-    wait "${daemons[-1]}"
-    unset 'daemons[-1]'
+    wait_for_last
     [ ! -s failed ] || fail "documents have failed: $(head failed)"
     verifies load-0.xml "load-$(($(wc -l <signed) - 1)).xml"
     echo "$(wc -l <signed) documents were signed"
@@ -85,7 +89,14 @@ is_strict() {
     run "one operator revokes" prints suspend exits_with 1 "$warifu" officer submit --order "revoke-$1.json" --no-wait
     signs_in_new_session "$1"
     [ -z "${RELEASED:-}" ] || warifu=released signs_in_new_session "released-$1"
+    serve "agent-$1" "${RELEASED:-$warifu}" terminal serve --config q/agent/agent.toml
+    soon "signing at the agent" agent_signs "visit-$1"
+    verifies "visit-$1.xml"
+    kill "${daemons[-1]}"
+    wait_for_last
 }
+
+agent_signs() { agent /v1/sessions -d '{"holder":"dr-1","wait_seconds":0}' && sign_at agent dr-1 "$1"; }
 
 # A clinic has only the genesis.
 released() { env -u WARIFU_ROSTER_PIN "$RELEASED" "$@"; }
