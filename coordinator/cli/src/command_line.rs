@@ -48,7 +48,7 @@ use crate::hints::Hint as _;
     2  Usage error\n  \
     3  The cluster is unreachable, or the outcome is unknown\n\n\
     To try Warifu on this machine, run:\n  \
-    warifu quickstart")]
+    warifu quickstart --strict")]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
