@@ -48,13 +48,13 @@ class Cluster:
         """Founds and starts the cluster, enrols a doctor with an RSA key, and backs up every site."""
         self.directory, self.program = directory, os.environ["WARIFU"]
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
-        self.warifu("setup", "--trial", "--out", ".")
+        self.warifu("setup", "--trial", "--strict", "--out", ".")
         self.line = self.lay_line()
         self.openssl_directory = self.create_https_ca()
         self.set_clock(0)
         for site in SITES:
             path = directory / f"site-{site}/node.toml"
-            path.write_text(path.read_text().replace('data = "data"', f'data = "{STORES}/site-{site}"\nreplacements_need_consent = true'))
+            path.write_text(path.read_text().replace('data = "data"', f'data = "{STORES}/site-{site}"'))
             self.warifu("__node", "found", "--config", str(path))
         self.start_sites(*SITES)
         for name in COORDINATORS:
