@@ -97,7 +97,7 @@ impl EnrolArgs {
     /// Returns the suite, and whether the sites generate RSA keys. Fails if a key rule forbids that choice.
     fn keys(&self, desk: Option<&Desk>) -> Result<(Suite, bool), CommandError> {
         let strict = desk.filter(|desk| desk.cluster.is_strict());
-        let suite = self.suite.unwrap_or(strict.map_or(Suite::Ed25519, |_| Suite::Rsa(KeySize::Rsa2048)));
+        let suite = self.suite.unwrap_or_else(|| strict.map_or(Suite::Ed25519, |_| Suite::Rsa(KeySize::Rsa2048)));
         let is_rsa = suite != Suite::Ed25519;
         if !is_rsa && (self.at_sites || self.deal) {
             let option = if self.deal { "--deal" } else { "--at-sites" };
