@@ -132,7 +132,11 @@ impl Cluster {
                     .map(|machine| machine.identity.sign(consent.clone())),
                 Signing::Twice => consents.first().cloned(),
                 Signing::FalseNames => consents.first().map(|own| NodeSigned { node, ..own.clone() }),
-                Signing::Borrowed => self.consents.iter().find(|seen| seen.node == node).cloned(),
+                Signing::Borrowed => self
+                    .consents
+                    .iter()
+                    .find(|seen| seen.node == node && self.applied.contains(&seen.body.order))
+                    .cloned(),
             };
             consents.extend(further);
         }

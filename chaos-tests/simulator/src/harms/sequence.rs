@@ -9,7 +9,7 @@ use super::doors::{Claim, Door, Signing};
 use super::orders::{Draft, Kind, one_of};
 use super::report::Counts;
 use super::stages::{Scenes, Size, Stage, Step};
-use super::table::{Group, Harm};
+use super::table::{Group, Harm, Member};
 
 /// A move that changes the roster is repeated while it works, up to this often. That is enough to take t stores.
 const REPEATS_MAX: usize = 3;
@@ -179,12 +179,17 @@ impl Sequence<'_> {
         if door == Some(Door::ServedChain) && !matches!(body.command.spec().recovery, RecoveryFate::Chained) {
             return Ok(());
         }
-        for signing in [Signing::Plain, one_of(&mut self.dice, &Signing::TRICKS)] {
+        let mut signings = vec![Signing::Plain, one_of(&mut self.dice, &Signing::TRICKS)];
+        // Few orders lack only the sites' consent, so each of them gets every trick.
+        if body.command.class().needs_consent() && self.case.group.count(Member::SecurityOfficer) > 1 {
+            signings.splice(1.., Signing::TRICKS);
+        }
+        for signing in signings {
             let (order, consents) = self.cluster.sign(body.clone(), base.cluster(), signing, &mut self.dice);
             if signing == Signing::Plain {
                 self.cluster.orders.push(order.clone());
             } else if consents.is_empty() && self.cluster.orders.last() == Some(&order) {
-                break;
+                continue;
             }
             let door = door.unwrap_or_else(|| self.door_for(&order));
             self.cluster.consents.extend_from_slice(&consents);

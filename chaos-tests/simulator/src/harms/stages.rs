@@ -10,7 +10,7 @@ use warifu_core::registry::{Registry as _, site_set};
 use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::{
     Blob, Command, Consent, ConsentDemand, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, OfficerRole,
-    Order, OrderBody, OrderCommand, OrderId, RosterChain, TestedKey, Threshold,
+    Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule, RosterChain, TestedKey, Threshold,
 };
 use warifu_testkit::{DAY, DESK, SeedTree, bytes16, name, node};
 use warifu_threshold::rsa::{KeyState, Members};
@@ -182,7 +182,8 @@ impl Cluster {
         }
         let credential = CAST.doctor.credential();
         self.order(CAST.doctors_card.binding(self.record.cluster, credential, None))?;
-        // This leaves a genuine stop for the group to replay.
+        // These leave genuine consents and a genuine stop for the group to reuse.
+        self.order(OrderCommand::Retention(RetentionOrder::Set { rule: RetentionRule::default() }))?;
         self.order(OrderCommand::Suspend { credential })?;
         self.order(OrderCommand::Resume { credential })?;
         let session = self.open_session(credential, &CAST.doctors_card, DESK, &CAST.doctors_key)?;
