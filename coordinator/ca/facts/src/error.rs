@@ -62,7 +62,7 @@ pub enum FactsError {
     Memory(#[from] ClusterFileError),
     /// The remembered chain is damaged, or the roster file contradicts it.
     #[error("this machine cannot tell the sites' roster (runbook change-roster)")]
-    Remembered(#[source] ClusterFileError),
+    Remembered(#[source] Box<ClusterFileError>),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]

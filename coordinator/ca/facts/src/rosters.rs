@@ -105,7 +105,9 @@ impl Sites {
     /// Takes over what this or another process has remembered.
     pub(crate) fn recall_chain(&self) -> Result<(), FactsError> {
         let (Some(memory), Some(trust)) = (&self.chains, self.trust()) else { return Ok(()) };
-        if let Some(newer) = memory.newer_than(&trust.genesis, &trust.roster).map_err(FactsError::Remembered)? {
+        if let Some(newer) =
+            memory.newer_than(&trust.genesis, &trust.roster).map_err(|error| FactsError::Remembered(error.into()))?
+        {
             self.move_on(&newer);
         }
         Ok(())

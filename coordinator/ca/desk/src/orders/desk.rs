@@ -296,7 +296,7 @@ impl Desk {
 
 fn remembered(trust: &Trust, fallback: &Fallback) -> Result<Option<RosterChain>, FactsError> {
     let Some(memory) = fallback.chains(trust) else { return Ok(None) };
-    memory.newer_than(&trust.genesis, &trust.roster).map_err(FactsError::Remembered)
+    memory.newer_than(&trust.genesis, &trust.roster).map_err(|error| FactsError::Remembered(error.into()))
 }
 
 /// Generates an RSA key for each holder. A key takes up to seconds, so it is generated on a blocking thread.
