@@ -80,9 +80,13 @@ async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -
     ensure_eq!(signed.report.facts.changes[0].consents, [node(1), node(2)]);
     ends(3, "audit verify report.html")?.out_has("ok      roster: revision 1")?;
 
-    let own = crate::cluster::audit_search::by_card(&run, &doctor, &[])?;
-    ensure!(own.json()?["rows"][0]["holder"] == "doctor" && !own.err.contains("later roster"), "{}", own.err);
-    Ok(())
+    // The coordinator shows platforms a new roster in its own time.
+    eventually(async || {
+        let own = crate::cluster::audit_search::by_card(&run, &doctor, &[])?;
+        ensure!(own.json()?["rows"][0]["holder"] == "doctor" && !own.err.contains("later roster"), "{}", own.err);
+        Ok(())
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
