@@ -191,7 +191,9 @@ impl Cluster {
 
     fn write_binding(&self, kind: Kind, dice: &mut Dice) -> OrderCommand {
         let card = &CAST.groups_card;
-        let credential = one_of(dice, &[&CAST.doctor, &CAST.newcomer]).credential();
+        // The card can be bound only once, and the newcomer needs no notice.
+        let is_doctors = kind == Kind::BindWithNotice || dice.permille(500);
+        let credential = if is_doctors { CAST.doctor.credential() } else { CAST.newcomer.credential() };
         let binding = Binding {
             cluster: self.record.cluster,
             credential,

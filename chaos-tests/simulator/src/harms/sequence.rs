@@ -71,8 +71,8 @@ impl Case {
         let claims = [Claim::Started { version }, Claim::SharesLost, Claim::SharesFound, Claim::ConsentDemanded];
         let mut moves = Vec::from_iter(Kind::ALL.iter().flat_map(|kind| [Move::Order(*kind), Move::Serve(*kind)]));
         // These orders move a key or a right to sign, and must meet the short times between honest steps.
-        let decisive = [Kind::ReplaceStore, Kind::ReplaceStore, Kind::ReplaceStore, Kind::BindAuthenticator];
-        moves.extend(decisive.map(Move::Order));
+        moves.extend([Move::Order(Kind::ReplaceStore); 3]);
+        moves.extend([Kind::BindAuthenticator, Kind::BindWithNotice, Kind::EnrolTerminal].map(Move::Order));
         moves.extend(claims.map(Move::Claim));
         moves.extend([Move::Replay; REPLAYS]);
         moves.extend(dice.permille(200).then_some(Move::Honest(Step::Wait)));
