@@ -76,7 +76,8 @@ async fn a_new_ca_needs_no_file_and_an_older_chain_brings_no_dropped_ca_back() -
         ensure_eq!(is_trusted(&agent.ask("POST", "/v1/verify", document)?), expected);
         ensure_eq!(gateway_trusts(document)?, expected);
     }
-    signed(&agent.sign("dr-1", "after-restart")?).map(drop)
+    // The login at the gateway, with the same terminal key, has ended the agent's session.
+    signed(&hospital.sign("ehr", "dr-1", "after-restart")?).map(drop)
 }
 
 /// Drops the signing CA for a new one, and allows more signatures in a session.
