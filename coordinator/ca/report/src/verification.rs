@@ -154,7 +154,6 @@ impl Verification {
         let chain = report.check_roster(genesis).map_err(|error| ("roster".to_owned(), error_chain(&error)))?;
         let (verdict, reason) = judge_roster(&signed, current);
         self.add("roster", verdict, reason);
-        self.checks.extend(Check::consent_warnings(&chain));
         for (place, attestation) in signed.attestations.iter().enumerate() {
             let party = attestation.body.party.to_string();
             signed.check_attestation(place).map_err(|error| (party.clone(), error_chain(&error)))?;
@@ -166,6 +165,7 @@ impl Verification {
         let (from, to) = (japan_time(report.facts.period.from), japan_time(report.facts.period.to));
         let content = format!("from {from} to {to} JST; criteria: {}; no conformity is claimed", report.tally());
         self.add("content", Verdict::Proved, content);
+        self.checks.extend(Check::consent_warnings(&chain));
         Ok(())
     }
 

@@ -46,7 +46,6 @@ fn run(
     require(is_in_form, "the evidence of a strict cluster has the field `consents`, and no other has it")
         .map_err(|flaw| ("file", flaw))?;
     checks.push(of_cluster(cluster));
-    checks.extend(Check::consent_warnings(&revisions.chain));
     let entries = evidence.logs.iter().flat_map(|log| &log.entries);
     let events =
         Vec::from_iter(entries.filter_map(|one| postcard::from_bytes::<AuditEntry>(one.entry.as_slice()).ok()));
@@ -75,6 +74,7 @@ fn run(
         check("sites", Ok(case.sites())),
     ]);
     checks.extend(evidence.origin.as_ref().map(|proof| check("origin", case.origin(proof))));
+    checks.extend(Check::consent_warnings(&revisions.chain));
     Ok(())
 }
 
