@@ -203,7 +203,8 @@ fn officer(setup: &Setup, name: &Name, role: OfficerRole, entry: &str) -> Vec<St
     if setup.strict {
         let text = format!(
             "When the organiser sends this directory again, put its files beside your keys. The console and every \
-             command then need only `--connection {CONNECTION_FILE}`."
+             command then need only `--connection {CONNECTION_FILE}`. Before you approve anything, point at the \
+             cluster id on the console's overview, and compare all of it with the one that you noted."
         );
         steps.push((text, Vec::new()));
     }
