@@ -5,12 +5,9 @@ use warifu_desk::genesis::OfficerClient;
 use warifu_protocol::{Name, OfficerRole, Sha256};
 
 use crate::file::Setup;
-use crate::person::{Duty, Person};
-use crate::run::GENESIS_FILE;
+use crate::person::{Duty, GENESIS_FILE, HTTPS_CA_FILE, Person};
 
 pub(crate) const CONNECTION_FILE: &str = "connection.toml";
-/// The CAs that verify the coordinators.
-pub(crate) const HTTPS_CA_FILE: &str = "https-ca.pem";
 
 /// Returns a person's connection file. It names the coordinators only to somebody who has a client certificate.
 pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>) -> String {

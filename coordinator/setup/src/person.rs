@@ -5,11 +5,14 @@ use std::path::{Path, PathBuf};
 use warifu_desk::genesis::OfficerClient;
 use warifu_protocol::{Name, NodeId, OfficerRole};
 
-use crate::connections::HTTPS_CA_FILE;
 use crate::file::{Client, Machine, Setup};
 
 /// The directory of the entries that came back.
 pub(crate) const ENTRIES: &str = "entries";
+/// The genesis, in the output directory and in each person's directory.
+pub const GENESIS_FILE: &str = "genesis.toml";
+/// The CAs that verify the coordinators.
+pub(crate) const HTTPS_CA_FILE: &str = "https-ca.pem";
 
 /// Somebody who generates a key.
 #[derive(Clone, Debug)]

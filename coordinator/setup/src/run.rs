@@ -8,16 +8,14 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_protocol::{ClusterId, Name, Sha256, chain_hash};
 
 use crate::configs::{self, CoordinatorConfig, CoordinatorFiles};
-use crate::connections::{self, CONNECTION_FILE, HTTPS_CA_FILE};
+use crate::connections::{self, CONNECTION_FILE};
 use crate::entries::{self, Entries};
 use crate::error::SetupError;
 use crate::file::Setup;
 use crate::output::{self, Output};
-use crate::person::{Duty, ENTRIES, Person};
+use crate::person::{Duty, ENTRIES, GENESIS_FILE, HTTPS_CA_FILE, Person};
 use crate::{checklists, founding};
 
-/// The genesis, in the output directory and in each person's directory.
-pub const GENESIS_FILE: &str = "genesis.toml";
 /// The copy of the set-up file in a trial's directory.
 pub const SETUP_FILE: &str = "setup.toml";
 /// The roster pin of a new legacy cluster, in the output directory and in those of officers and clients.
