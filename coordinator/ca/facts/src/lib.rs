@@ -18,7 +18,6 @@ mod error;
 mod lookups;
 mod memory;
 mod origins;
-mod rosters;
 mod sites;
 
 pub use assessment::Assessment;
@@ -29,5 +28,4 @@ pub use error::FactsError;
 pub use lookups::Fact;
 pub use memory::Memory;
 pub use origins::{CheckedKey, Provenance};
-pub use rosters::served_roster;
-pub use sites::{Fallback, Sites};
+pub use sites::{Fallback, Sites, served_roster};

@@ -1,5 +1,7 @@
 //! Asking the sites through one coordinator after the other, and the rule for clusters that sign no facts.
 
+mod rosters;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,9 +17,10 @@ use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
 use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256};
 
+pub use self::rosters::served_roster;
+use self::rosters::{Served, roster_of};
 use crate::error::{FactsError, Failure};
 use crate::memory::Memory;
-use crate::rosters::{Served, roster_of};
 
 /// Further rounds through all coordinators while nodes are merely behind. The error is returned after the last.
 const REPEATS_MAX: u32 = 3;
@@ -31,24 +34,24 @@ pub struct Sites {
     client: ApiClient,
     /// The time for t nodes to show a change.
     pub(crate) timeout: Duration,
-    pub(crate) chains: Option<ChainMemory>,
-    pub(crate) warn: fn(&str),
-    pub(crate) shared: Arc<Shared>,
+    chains: Option<ChainMemory>,
+    warn: fn(&str),
+    shared: Arc<Shared>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shared {
+struct Shared {
     /// Its roster is the newest under which nodes have signed facts, or else the local one.
-    pub(crate) trust: Mutex<Option<Arc<Trust>>>,
+    trust: Mutex<Option<Arc<Trust>>>,
     /// The file that the genesis is from, if it was remembered and not given.
     recalled: Option<PathBuf>,
     fallback: Fallback,
     has_had_facts: AtomicBool,
     has_fallen_back: AtomicBool,
     /// True once a coordinator has served a strict chain, applied or not.
-    pub(crate) was_shown_strict: AtomicBool,
+    was_shown_strict: AtomicBool,
     /// The warnings so far, so that each is given once.
-    pub(crate) warned: Mutex<BTreeSet<String>>,
+    warned: Mutex<BTreeSet<String>>,
 }
 
 /// The behaviour towards a cluster that is too old to sign facts.
@@ -166,7 +169,7 @@ impl Sites {
         Ok(Some(all))
     }
 
-    pub(crate) async fn ask_part(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
+    async fn ask_part(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
         self.recall_chain()?;
         let Some(trust) = self.trust_or_warn() else { return Ok(None) };
         let mut repeats = 0;
@@ -231,7 +234,7 @@ impl Sites {
         FactsError::of(failures, if goes_back { chain } else { self.shared.recalled.clone() })
     }
 
-    pub(crate) fn remember_genesis(&self, trust: &Trust) {
+    fn remember_genesis(&self, trust: &Trust) {
         self.shared.fallback.update(|memory| memory.remember(&self.client, &trust.genesis));
     }
 
@@ -239,7 +242,7 @@ impl Sites {
         self.shared.trust.lock().clone()
     }
 
-    pub(crate) fn trust_or_warn(&self) -> Option<Arc<Trust>> {
+    fn trust_or_warn(&self) -> Option<Arc<Trust>> {
         let trust = self.trust();
         if trust.is_none() {
             self.fall_back("no genesis is given, and this machine remembers none for the coordinator");

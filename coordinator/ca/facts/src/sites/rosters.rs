@@ -10,17 +10,17 @@ use warifu_client::error::chain;
 use warifu_protocol::cluster::revisions;
 use warifu_protocol::{ClusterRecord, ConsentsFile, NodeId, RosterChain};
 
+use super::{Sites, from_any};
 use crate::error::{FactsError, Failure};
-use crate::sites::{Sites, from_any};
 
 /// The number of warnings that are not repeated. A long-running process then starts afresh.
 const WARNINGS_MAX: usize = 1_000;
 
 /// The newer of a coordinator's chain and the known one.
-pub(crate) struct Served {
-    pub(crate) roster: RosterChain,
+pub(super) struct Served {
+    pub(super) roster: RosterChain,
     /// Present if a strict cluster's coordinator serves only a beginning of the known chain.
-    pub(crate) shorter: Option<Failure>,
+    pub(super) shorter: Option<Failure>,
 }
 
 impl Sites {
@@ -103,7 +103,7 @@ impl Sites {
     }
 
     /// Takes over what this or another process has remembered.
-    pub(crate) fn recall_chain(&self) -> Result<(), FactsError> {
+    pub(super) fn recall_chain(&self) -> Result<(), FactsError> {
         let (Some(memory), Some(trust)) = (&self.chains, self.trust()) else { return Ok(()) };
         if let Some(newer) =
             memory.newer_than(&trust.genesis, &trust.roster).map_err(|error| FactsError::Remembered(error.into()))?
@@ -114,7 +114,7 @@ impl Sites {
     }
 
     /// Takes a chain that is known to be applied.
-    pub(crate) fn adopt(&self, trust: &Trust, roster: &RosterChain) {
+    pub(super) fn adopt(&self, trust: &Trust, roster: &RosterChain) {
         self.move_on(roster);
         self.warn_about(trust, roster);
         // Released runbooks put a legacy cluster back to an earlier state.
@@ -149,7 +149,7 @@ pub async fn served_roster(client: &ApiClient, trust: &Trust) -> Result<RosterCh
     Ok(served.map_err(|failures| FactsError::of(failures, None))?.roster)
 }
 
-pub(crate) async fn roster_of(client: ApiClient, trust: &Trust) -> Result<Served, Failure> {
+pub(super) async fn roster_of(client: ApiClient, trust: &Trust) -> Result<Served, Failure> {
     let orders = patiently(|| client.roster()).await?;
     let mut consents = Vec::new();
     if orders.iter().any(|order| order.body.command.replaces_store()) {
