@@ -90,6 +90,9 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     ensure_eq!(run.desk().json(&words(&pinned))?["credential"]["state"], "revoked");
     run.proves("before").await?;
     run.proves("after").await?;
+    let report =
+        run.desk().by("security-1", 3, "audit report --from yesterday --to now --out recovered.json --officer")?;
+    ensure_eq!(report.out.matches("Sites whose consent was verified: 1, 2, 3.").count(), 3);
     says(&run.desk().by("security-1", 3, "audit search --holder doctor --officer")?, "and the recovery at")?;
     run.desk().by("security-1", 3, "audit prove unrecorded --out nothing --officer")?;
     run.complete_point(&[1, 2, 3]).await?;
