@@ -522,7 +522,9 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     }
     fs::remove_file(desk.path("genesis.toml")).unwrap();
     let founded = desk.run(&format!("{NEW_GENESIS}{spares}"));
-    assert!(founded.status.success() && founded.stderr.is_empty(), "{founded:?}");
+    let warnings = String::from_utf8_lossy(&founded.stderr);
+    let is_only_legacy = warnings.lines().count() == 1 && warnings.contains("legacy cluster");
+    assert!(founded.status.success() && is_only_legacy, "{founded:?}");
     for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }
