@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
-use warifu_protocol::directory::{CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
+use warifu_protocol::directory::{Annotation, CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
@@ -81,6 +81,13 @@ impl Sites {
     pub async fn by_id_at_once(&self, credentials: &[CredentialId]) -> BTreeMap<CredentialId, Fact<HolderRow>> {
         let found = tokio::time::timeout(NAMES_DEADLINE, self.by_id(credentials)).await;
         found.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Returns for each note whether its credential's history has it. It is `None` unless the sites sign that at once.
+    pub async fn have_notes_at_once(&self, notes: &[Annotation]) -> Option<Vec<bool>> {
+        let questions = Vec::from_iter(notes.iter().cloned().map(Question::Note));
+        let answers = tokio::time::timeout(NAMES_DEADLINE, self.ask(&questions)).await.ok()?.ok()??;
+        Some(answers.into_iter().map(|answer| answer == Answer::Note(true)).collect())
     }
 
     /// Returns the nodes that took shares of each credential's key, or `None` after a fallback.

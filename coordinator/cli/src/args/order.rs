@@ -10,7 +10,7 @@ use warifu_desk::directory::CredentialRef;
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
 use warifu_desk::{Desk, Outcome, Plan, Request};
-use warifu_protocol::{ClusterRecord, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
+use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
 use super::connection::ConnectionArgs;
 use super::inbox::post_to_inbox;
@@ -29,7 +29,7 @@ pub(crate) struct OrderArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     pub(crate) genesis: PathBuf,
 
-    /// Roster file from `warifu roster export`; required once nodes, officers or approval rules have changed
+    /// Roster file from `warifu roster export`, for a machine without a network or in a legacy cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
 
@@ -223,9 +223,13 @@ impl OrderArgs {
         let mut keys = Vec::new();
         for path in &self.approve_with {
             let key = self.passphrase.open_key(path)?;
-            inbox.check_member(&key)?;
             let can_approve =
                 |order: &OrderFile| desk.cluster.role_approves(key.officer().role, order.0.body.command.class());
+            // An administrator may not use the inbox, but a CRL with her approval does not go there.
+            let is_crl = |order: &OrderFile| order.0.body.command.class() == CommandClass::UpdateCrl;
+            if !(desk.cluster.is_strict() && plan.orders().iter().all(|order| is_crl(order) && can_approve(order))) {
+                inbox.check_member(&key)?;
+            }
             if !keys.is_empty() || plan.orders().iter().all(can_approve) {
                 match desk.approve(&mut plan, &key) {
                     // The plan has an order that she posted before.
@@ -427,7 +431,7 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
     let has = if paths.len() == 1 { "it has" } else { "each has" };
     let replaces_store = order.0.body.command.replaces_store();
     let consent = if replaces_store || order.0.body.command.class().needs_consent() {
-        let condition = if replaces_store { ", if the consent rule holds," } else { "" };
+        let condition = if replaces_store && !cluster.is_strict() { ", if the consent rule holds," } else { "" };
         format!(
             "\nthen{condition} at {} sites, each on its own node: warifu-node admin --socket SOCKET consent --order {files}",
             cluster.threshold.0

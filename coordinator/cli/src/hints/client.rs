@@ -13,7 +13,9 @@ impl Hint for ConnectionError {
     fn hint(&self) -> Option<&'static str> {
         let Self::Missing(setting) = self else { return None };
         Some(match setting {
-            Setting::Url => "pass `--api` or set WARIFU_API, or name your connection file with `--connection`",
+            Setting::Url => {
+                "pass `--api` or set WARIFU_API, or use a connection file (`--connection`) that has `coordinators`"
+            }
             Setting::Ca => "pass `--ca` or set WARIFU_CA",
             Setting::Certificate => "pass `--cert` or set WARIFU_CERT",
             Setting::Key => "pass `--key` or set WARIFU_KEY",

@@ -96,6 +96,7 @@ impl Hint for OrderError {
             Self::Api(error) if error.is(ProblemCode::RevocationIncomplete) => {
                 "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
             }
+            Self::StopUncounted { source } => return source.hint(),
             Self::KeyRuleForbids { .. } => {
                 "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"
             }

@@ -130,7 +130,14 @@ fn attach(directory: &Path, urls: &[String]) -> Result<(LocalCluster, Name), Loc
             client.facilities.first().cloned(),
         ))
     };
-    let (desk, _) = client(LocalCluster::CLIENT_CA, ClientRole::Ca)?;
+    let desk = match (client(LocalCluster::CLIENT_CA, ClientRole::Ca), setup.officers.keys().next()) {
+        // In a strict cluster, each officer is a client.
+        (Err(_), Some(officer)) if genesis.body().is_strict() => {
+            let files = ClientFiles::at(&directory.join(officer.as_str()), &format!("{officer}.tls"));
+            ClientIdentity { name: LocalCluster::CLIENT_CA, spki: client_key(&files.certificate)?, files }
+        }
+        (named, _) => named?.0,
+    };
     let (clinic, facility) = client(LocalCluster::CLIENT_CLINIC, ClientRole::Platform)?;
     let officers = Officers {
         keys: setup.officers.keys().map(|name| open_officer(directory, name)).collect::<Result<_, _>>()?,

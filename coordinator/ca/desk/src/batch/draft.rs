@@ -9,6 +9,7 @@ use super::line::{Line, Status};
 use super::reason::Reason;
 use super::replacement::is_new_key;
 use crate::Desk;
+use crate::facts::Sites;
 use crate::orders::OrderFile;
 
 /// The lines and orders so far.
@@ -85,6 +86,13 @@ impl<'a> Draft<'a> {
     /// Adds a line whose status is settled.
     pub(super) fn add_settled(&mut self, line: Line) {
         self.lines.push(line);
+    }
+
+    /// Leaves out the notes that the sites have recorded already.
+    pub(super) async fn omit_recorded_notes(&mut self, sites: &Sites) {
+        let notes = Vec::from_iter(self.notes.iter().map(|(_, note)| note.clone()));
+        let mut recorded = sites.have_notes_at_once(&notes).await.into_iter().flatten();
+        self.notes.retain(|_| recorded.next() != Some(true));
     }
 
     /// Returns the lines and their orders. Names and notes come last, because a stop must not wait for a leader.

@@ -12,7 +12,7 @@ pub enum Caveat {
     #[error("suspended, not revoked")]
     Suspended,
     /// A revocation lacks approvals, and no suspension is proved.
-    #[error("NOT SUSPENDED and not revoked ({})", reason.en)]
+    #[error("{} and not revoked ({})", if *kind == ErrorKind::Refused { "NOT SUSPENDED" } else { "NOT PROVED to be suspended," }, reason.en)]
     NotSuspended { reason: Text, kind: ErrorKind },
     #[error("{}", ConversionFault::Unfinished)]
     ConversionUnfinished,
@@ -38,7 +38,10 @@ impl Explain for Caveat {
     fn japanese(&self) -> String {
         match self {
             Self::Suspended => "一時停止しましたが、まだ失効していません。".to_owned(),
-            Self::NotSuspended { reason, .. } => format!("一時停止も失効も、できていません。{}", reason.ja),
+            Self::NotSuspended { reason, kind: ErrorKind::Refused } => {
+                format!("一時停止も失効も、できていません。{}", reason.ja)
+            }
+            Self::NotSuspended { reason, .. } => format!("失効しておらず、一時停止も確認できていません。{}", reason.ja),
             Self::ConversionUnfinished => ConversionFault::Unfinished.japanese(),
         }
     }

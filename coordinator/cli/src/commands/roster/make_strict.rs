@@ -60,7 +60,10 @@ pub(super) async fn run(args: MakeStrictArgs, console: Console) -> Result<(), Co
     if order.order_out.is_none() {
         let unordered =
             "the inbox has no such order; pass `--approve-with KEY --inbox` or `--order-out FILE` to write one";
-        if let Some(reason) = waiting(&desk).await?.or_else(|| (!order.submits()).then(|| unordered.to_owned())) {
+        if let Some(reason) = waiting(&desk, order.submits().then_some(&command))
+            .await?
+            .or_else(|| (!order.submits()).then(|| unordered.to_owned()))
+        {
             report();
             return Err(CommandError::NotStrictYet(reason));
         }
@@ -72,12 +75,16 @@ pub(super) async fn run(args: MakeStrictArgs, console: Console) -> Result<(), Co
     Ok(())
 }
 
-/// Describes the conversion that waits in the inbox, if there is one.
-async fn waiting(desk: &Desk) -> Result<Option<String>, OrderError> {
+/// Describes the conversion that waits in the inbox, if there is one, and compares it with the one asked for.
+async fn waiting(desk: &Desk, asked: Option<&OrderCommand>) -> Result<Option<String>, OrderError> {
     let mut items = Inbox::of(desk)?.list(Scope::Open).await?;
     items.retain(|item| matches!(item.state, InboxState::Waiting | InboxState::Submitting));
     let found = items.iter().find(|item| item.command().and_then(OrderCommand::conversion).is_some());
-    Ok(found.map(|item| format!("order {} is in the inbox ({})", Reference::of(item.digest), item.status())))
+    Ok(found.map(|item| {
+        let differs = asked.is_some() && asked != item.command();
+        let advice = if differs { ", and DIFFERS from this one; decline it before you post another" } else { "" };
+        format!("order {} is in the inbox ({}){advice}", Reference::of(item.digest), item.status())
+    }))
 }
 
 /// Says what is left to do in a cluster that is strict already.

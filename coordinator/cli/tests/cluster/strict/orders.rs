@@ -39,6 +39,8 @@ fn load_crls(desk: &Desk<'_>) -> anyhow::Result<()> {
         let ended = desk.by(officer, 0, "crl fetch new.crl --yes --approve-with")?;
         ensure_eq!(ended.err.contains("can do more than load CRLs"), is_warned);
     }
+    std::fs::write(desk.path("next.crl"), desk.run.cluster.jpki.crl(3, &[], now().minus(1000), now().plus(DAY))?)?;
+    desk.by("crl-loader", 0, "crl update next.crl --inbox --yes --approve-with")?;
     desk.by("crl-loader", 1, "credential suspend dr-1 --yes --approve-with")?.err_has("has the role administrator")?;
     desk.by("crl-loader", 2, "credential revoke dr-1 --yes --approve-with")?.err_has("may only load CRLs")
 }
@@ -70,6 +72,7 @@ async fn revoke_a_list_and_a_file(desk: &Desk<'_>) -> anyhow::Result<()> {
         );
         expect(desk, "dr-3", "suspended", 2).await?;
     }
+    ensure_eq!(desk.ends(0, &words("credential show dr-2"))?.out.matches("revocation ordered: retired").count(), 1);
     desk.approves("operator-2", desk.json(&words("officer inbox"))?["reference"].as_str().context("one batch")?)?;
     expect(desk, "dr-3", "revoked", 0).await?;
 
