@@ -16,8 +16,7 @@ use crate::invitations::invite_on_enter;
 #[command(after_help = "Run it on your own machine. It prints an address on 127.0.0.1 that works once; press Enter \
     for a new one. The pages ask for your passphrase whenever your key signs.\n\n\
     Example:\n  \
-    warifu console --officer op-1.key --genesis genesis.toml --api https://coordinator:8443 \\\n    \
-    --ca ca.pem --cert ca-desk.pem --key ca-desk.key")]
+    warifu console --connection op-1/connection.toml")]
 pub(crate) struct ConsoleArgs {
     /// Officer's key file
     #[arg(long, value_name = "FILE")]

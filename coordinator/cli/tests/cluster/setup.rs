@@ -32,7 +32,7 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
             "name = 'trial'\nthreshold = {threshold}\nsites = {{ 1 = {}, 2 = {}, 3 = {} }}\n\
              coordinators = {{ down = {}, up = {} }}\n\
              officers = {{ a = 'operator', b = 'operator', c = 'security-officer', d = 'security-officer' }}\n\
-             clients = {{ desk = {{ role = 'ca' }}, ehr = {{ role = 'platform', facilities = ['1310000009'] }} }}\n",
+             clients = {{ ehr = {{ role = 'platform', facilities = ['1310000009'] }} }}\n",
             machines[0], machines[1], machines[2], machines[3], machines[4]
         )
     };

@@ -80,8 +80,7 @@ converts_under_load() {
 
 # is_strict NAME: the nodes refuse one operator's revocation, which a legacy cluster would apply.
 is_strict() {
-    soon "the status" "$warifu" status
-    ! grep 'legacy cluster' output || fail "the cluster is not strict"
+    soon "the cluster is not strict" prints '^strict cluster' "$warifu" status
     run "a new Ed25519 key" prints 'rule.*ed25519' exits_with 1 \
         by operator-1 credential enrol --holder new --common-name New --serial-number 1 --suite ed25519
     run "writing a revocation" "$warifu" credential revoke r-imported --order-out "revoke-$1.json"

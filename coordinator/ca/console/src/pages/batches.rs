@@ -142,7 +142,9 @@ async fn choose(State(app): State<Arc<App>>, page: Page) -> Reply {
 
 async fn ask(State(app): State<Arc<App>>, page: Page, Path(key): Path<String>) -> Reply {
     let kind = Kind::of(&key)?;
-    let content = form(&page, kind, &app.desk().await.unwrap_or_else(|_| app.known_desk()).cluster);
+    // Only the enrolment form depends on the key rules, and the forms for stops must open at once.
+    let current = if kind.key == "enrol" { app.desk().await.ok() } else { None };
+    let content = form(&page, kind, &current.unwrap_or_else(|| app.known_desk()).cluster);
     Ok(page.show(Tab::Batches, kind.title().get(page.language), &content))
 }
 

@@ -116,7 +116,14 @@ impl Desk {
             return Ok(desk);
         };
         if !sites.known_roster()?.cluster().is_strict() {
-            let served = tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await;
+            // A pin beyond the known roster may hide a conversion, which changes what a command does.
+            let deadline = if self.trust.pinned().is_err() { self.connection.timeout } else { ROSTER_DEADLINE };
+            let served = tokio::time::timeout(deadline, sites.served_roster()).await;
+            if let Ok(Err(error)) = &served
+                && error.is_refusal()
+            {
+                sites.warn_once(chain(error));
+            }
             if !matches!(served, Ok(Ok(roster)) if roster.cluster().is_strict()) {
                 return Ok(self.clone());
             }

@@ -79,11 +79,13 @@ impl AuditSource {
             return Err(CommandError::Usage(reason.to_owned()));
         };
         // Copies are history, but a coordinator must not show less than this machine has seen.
-        let trust = trust.with_user_memory()?;
+        let desk = self.pin.desk(&self.genesis, self.roster.as_deref(), &self.connection)?.current().await?;
+        let trust = &desk.trust;
         let client = self.connection.client()?;
         let key = self.passphrase.open_key(path)?;
-        let auditor = Auditor::of_officer(&trust, client, &key).await?;
-        trust.warnings(auditor.chain()).into_iter().for_each(|warning| console.warn(warning.en));
+        let auditor = Auditor::of_officer(trust, client, &key).await?;
+        let sites = desk.sites()?;
+        trust.warnings(auditor.chain()).into_iter().for_each(|warning| sites.warn_once(warning.en));
         Ok((
             if self.with_cluster { auditor.with_archives(&self.copies()?, &console).await? } else { auditor },
             Some(key),

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use warifu_api::ProblemCode;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::batch::{
@@ -10,7 +11,8 @@ use warifu_desk::batch::{
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
-use warifu_desk::inbox::Inbox;
+use warifu_desk::inbox::{Caveat, Inbox};
+use warifu_desk::orders::OrderError;
 use warifu_protocol::{Blob, CommandClass, Note, OrderCommand};
 use warifu_threshold::Suite;
 
@@ -120,7 +122,15 @@ pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Resu
         let (desk, request) = order.request_for(one, |credential| OrderCommand::Revoke { credential }).await?;
         let needed = usize::from(desk.cluster.policy.approvals_for(CommandClass::Revoke).count);
         if !desk.cluster.is_strict() || !order.submits() || order.approve_with.len() >= needed {
-            return order.run(&desk, request, console).await;
+            return match order.run(&desk, request, console).await {
+                // The nodes know of a conversion or a policy that this machine could not fetch.
+                Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::RevocationIncomplete) => {
+                    Box::pin(order.order_for(one, |credential| OrderCommand::Suspend { credential }, console)).await?;
+                    let source = Box::new(OrderError::Api(error));
+                    Err(OrderError::RevocationNotPosted { caveat: Caveat::Suspended, source }.into())
+                }
+                result => result,
+            };
         }
         let inbox = Inbox::of(&desk)?;
         let orders = desk.plan(request, &console).await?.orders().to_vec();

@@ -108,7 +108,7 @@ pub(crate) enum RosterCommand {
         security officers and the consent of t sites. Without --approve-with or --order-out, the command only reports, \
         and exits with code 0 once the conversion is journalled and in a complete backup point.\n\n\
         Examples:\n  \
-        warifu roster make-strict --administrator crl-op --approve-with so-1.key --inbox \\\n    \
+        warifu roster make-strict --administrator crl-loader --approve-with so-1.key --inbox \\\n    \
         --applicant-ca applicant-hpki:1.2.392.100495.1.5.1.1.3.1:hpki-ca.pem\n  \
         warifu roster make-strict"
     )]

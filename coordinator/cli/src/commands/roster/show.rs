@@ -16,7 +16,9 @@ pub(super) fn cluster(cluster: &ClusterRecord) -> String {
         cluster.policy_version,
         cluster.anchors_version,
     );
-    if cluster.is_strict() {
+    if cluster.is_converted() {
+        text.push_str("strict cluster, if the nodes have applied this roster\n");
+    } else if cluster.is_strict() {
         text.push_str("strict cluster\n");
     }
     let nodes = cluster.nodes.iter().map(|node| {

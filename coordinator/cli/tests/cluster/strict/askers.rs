@@ -30,6 +30,11 @@ async fn new_officer_needs_no_roster_file_and_no_memory_holds_up_her_stop() -> a
     ends(0, &format!("facility enrol 1310000077 {by_her}"))?;
     ends(0, "roster show")?.out_has("newcomer")?;
 
+    ends(0, "roster forget --yes")?;
+    let search = format!("audit search --officer {} {passphrase}", run.cluster.officers.files[2].display());
+    eventually(async || ends(0, &search).map(drop)).await?;
+    ends(0, "roster show")?.out_has("newcomer")?;
+
     eventually(async || {
         ends(0, "status")?.out_has("strict cluster")?;
         let pinned = ends(0, &format!("status --roster-pin {}", "7".repeat(64)))?;
@@ -43,6 +48,7 @@ async fn new_officer_needs_no_roster_file_and_no_memory_holds_up_her_stop() -> a
     fs::write(memory.path(), json_bytes(&damaged))?;
     ends(1, &format!("facility enrol 1310000078 {by_her}"))?.err_has("roster forget")?;
     ends(3, &format!("credential suspend doctor --no-wait {by_her}"))?.err_has("the stop was sent")?;
+    ends(3, &format!("credential revoke doctor --no-wait {by_her}"))?.err_has("NOT PROVED to be suspended")?;
     ends(0, "roster forget --yes")?;
     eventually(async || {
         ensure_eq!(desk.json(&words("credential show doctor"))?["credential"]["state"], "suspended");
