@@ -28,7 +28,7 @@ fn a_genesis_that_breaks_one_rule_is_refused_by_that_rule() {
     let minority = |threshold, nodes| GenesisError::MinorityThreshold { threshold, nodes };
     let missing = |what| GenesisError::Missing { what };
     let duplicate = |what: String| GenesisError::Duplicate { what };
-    let table: [(&str, Change<GenesisBody>, GenesisError); 26] = [
+    let table: [(&str, Change<GenesisBody>, GenesisError); 27] = [
         ("format 0", |body| body.format = 0, GenesisError::UnknownFormat { format: 0 }),
         ("format 2", |body| body.format = 2, GenesisError::PartlyStrict),
         ("format 3", |body| body.format = 3, GenesisError::UnknownFormat { format: 3 }),
