@@ -74,6 +74,8 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.approved_plan("second", &format!("{offers} --replaces {}", first["plan"].as_str().unwrap_or_default()))?;
     run.recover_at(1, 0, "consent --yes --plan second")?;
     says(&run.recover_at(1, 1, "apply --plan final.json")?, "applies no other")?;
+    // The desk remembers the first plan, which it has finished.
+    says(&run.desk().ends(0, &words("roster forget --yes"))?, "is forgotten")?;
     run.finish(&[1, 2, 3], "second")?;
 
     // The command is interrupted after it has set the old store aside.
