@@ -174,7 +174,7 @@ fn a_strict_clusters_report_has_the_third_name_and_verifies_from_the_genesis() {
     for (history, format, warnings) in [
         (History::strict(), "warifu-report-v3", 0),
         (History::strict().replaced(5, &[1, 2, 3]), "warifu-report-v3", 0),
-        (History::legacy().replaced(5, &[]).converted().replaced(4, &[1, 2, 3]), "warifu-report-v3", 1),
+        (History::legacy().replaced(5, &[]).converted().replaced(4, &[1, 2, 3]), "warifu-report-v3", 2),
         (History::legacy().replaced(5, &[]), "warifu-report-v2", 1),
     ] {
         let signed = history.signed(history.facts(None));
