@@ -29,7 +29,6 @@
 pub mod applications;
 pub mod audit;
 pub mod batch;
-pub mod conversion;
 pub mod credential;
 pub mod crl;
 pub mod directory;

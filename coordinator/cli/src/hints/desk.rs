@@ -3,12 +3,12 @@
 use warifu_api::ProblemCode;
 use warifu_desk::Remedy;
 use warifu_desk::batch::BatchError;
-use warifu_desk::conversion::ConversionFault;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::FetchError;
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::facts::FactsError;
 use warifu_desk::inbox::Caveat;
+use warifu_desk::orders::conversion::ConversionFault;
 use warifu_desk::orders::{AttachmentKind, OrderError};
 use warifu_desk::rsa_keys::RsaKeyError;
 

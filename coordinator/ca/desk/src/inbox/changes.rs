@@ -14,7 +14,7 @@ use warifu_protocol::{
     Sha256, batch_of,
 };
 
-use super::caveat::Caveat;
+use super::Caveat;
 use super::item::Item;
 use super::reads::{Inbox, unsupported};
 use super::suspensions::Suspensions;

@@ -11,7 +11,7 @@ use warifu_protocol::{
     OrderCommand, OrderId, Posting, Reference, Sha256, UnixMillis, batch_of,
 };
 
-use super::caveat::Caveat;
+use super::Caveat;
 use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus};
 
 /// An order in the inbox.

@@ -4,14 +4,13 @@
 //! and an approval signs the order that the [`Item`] holds. An item's state is the coordinator's own in a listing.
 //! After a change, the sites confirm it.
 
-mod caveat;
 mod changes;
 mod item;
 mod new_keys;
 mod reads;
 mod suspensions;
 
-pub use caveat::Caveat;
+pub use crate::orders::Caveat;
 pub use changes::Submission;
 pub use item::{Item, is_shown_in_full, is_whole_batch};
 pub use reads::{Inbox, Scope};

@@ -7,10 +7,10 @@ use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxQuery, InboxSelection, InboxState, Reference, Sha256};
 
-use super::caveat::Caveat;
+use super::Caveat;
 use super::item::{Item, block_void_bindings, false_entry};
-use crate::conversion::is_unfinished;
 use crate::facts::{Fact, Sites};
+use crate::orders::conversion::is_unfinished;
 use crate::orders::{Desk, InboxFault, OrderError, OrderFile, RequestFault};
 
 /// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.

@@ -9,7 +9,7 @@ use warifu_pages::{Explain as _, text};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, ObjectVersion, OrderCommand, Sha256};
 
-use super::caveat::Caveat;
+use super::Caveat;
 use super::reads::Inbox;
 use crate::facts::Sites;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace, RequestFault};

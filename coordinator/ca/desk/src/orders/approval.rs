@@ -6,13 +6,14 @@ use warifu_core::{describe, officer_reserve};
 use warifu_pages::Text;
 use warifu_protocol::{Approval, ClusterRecord, OfficerRole, Refusal, Sha256};
 
+use super::conversion;
 use super::departures::departures;
 use super::desk::Desk;
 use super::error::OrderError;
 use super::file::OrderFile;
 use super::holder_lookup::HolderLookup;
 use super::plan::Plan;
-use crate::{Progress, conversion};
+use crate::Progress;
 
 /// The text that an officer reads before approving an order, line by line.
 #[derive(Clone, PartialEq, Eq, Debug)]

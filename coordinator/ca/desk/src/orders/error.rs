@@ -11,9 +11,9 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::generate::Unsupported;
 
+use super::conversion::ConversionFault;
 use super::faults::{CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault};
 use super::status::OrderStatus;
-use crate::conversion::ConversionFault;
 use crate::facts::FactsError;
 use crate::generation::QueueNote;
 use crate::rsa_keys::RsaKeyError;
@@ -176,7 +176,7 @@ pub enum OrderError {
     Conversion(#[from] ConversionFault),
     /// A revocation lacks approvals, and may not be in the inbox.
     #[error("{caveat}; ask for the revocation again, because it may not have reached the inbox")]
-    RevocationNotPosted { caveat: crate::inbox::Caveat, source: Box<Self> },
+    RevocationNotPosted { caveat: super::Caveat, source: Box<Self> },
     #[error(transparent)]
     Facts(FactsError),
     #[error(transparent)]

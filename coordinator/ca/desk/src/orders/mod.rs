@@ -1,6 +1,8 @@
 //! Orders: planned, approved by officers, and submitted.
 
 mod approval;
+mod caveat;
+pub mod conversion;
 mod crl_set;
 mod dealing;
 mod delivery;
@@ -22,6 +24,7 @@ mod status;
 mod stop;
 
 pub use approval::{Review, approvals_text};
+pub use caveat::Caveat;
 pub use crl_set::crl_name;
 pub use dealing::check_recipients;
 pub(crate) use delivery::{AT_ONCE, Pace, Sent};

@@ -5,6 +5,7 @@ use warifu_pages::{Text, text};
 use warifu_pki::Crl;
 use warifu_protocol::{ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
 
+use super::conversion::{ConversionFault, is_unfinished};
 use super::crl_set::submit_set;
 use super::dealing::submit_dealing;
 use super::delivery::Pace;
@@ -13,7 +14,6 @@ use super::file::OrderFile;
 use super::import::submit_import;
 use super::send::{send_order, submit_crl};
 use super::stop::StopWait;
-use crate::conversion::{ConversionFault, is_unfinished};
 use crate::facts::{Claim, FactsError, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::{KeyStore, KeysInMemory};

@@ -5,7 +5,7 @@ use std::fmt;
 use warifu_pages::{Explain as _, Language, Text, glossary, notes};
 use warifu_protocol::{ApprovalRule, InboxState};
 
-use crate::inbox::Caveat;
+use super::Caveat;
 
 /// The state of an order, with what it still needs. Its text says who must act.
 #[derive(Clone, Debug)]

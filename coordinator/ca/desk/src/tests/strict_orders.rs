@@ -15,8 +15,8 @@ use warifu_threshold::rsa::KeySize;
 
 use super::coordinator::{Coordinator, desk};
 use super::results::operator_key;
-use crate::conversion::{ConversionFault, command};
 use crate::inbox::{Caveat, Inbox};
+use crate::orders::conversion::{ConversionFault, command};
 use crate::orders::{Attachment, OrderError, OrderFile};
 use crate::{Desk, Plan, Request, Silent, StopWait};
 

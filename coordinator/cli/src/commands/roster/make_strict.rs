@@ -3,10 +3,10 @@
 use serde::Serialize;
 use warifu_client::error::chain;
 use warifu_desk::Desk;
-use warifu_desk::conversion::{self, ConversionFault};
 use warifu_desk::genesis::AnchorArgument;
 use warifu_desk::inbox::{Inbox, InboxState, Scope};
 use warifu_desk::orders::OrderError;
+use warifu_desk::orders::conversion::{self, ConversionFault};
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::{AnchorEntry, Name, OfficerRole, OrderCommand, Reference};
 

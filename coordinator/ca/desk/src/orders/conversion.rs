@@ -5,9 +5,9 @@ use warifu_pages::{Explain as _, Text, messages, text};
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::{AnchorEntry, Conversion, Name, OrderCommand, RosterChain};
 
+use super::{Desk, OrderError, OrderFile};
+use crate::Progress;
 use crate::facts::Sites;
-use crate::orders::{OrderError, OrderFile};
-use crate::{Desk, Progress};
 
 messages! {
     /// The reason why a conversion cannot go on, or is not done.

@@ -3,7 +3,7 @@
 use warifu_client::error::ErrorKind;
 use warifu_pages::{Explain, Text};
 
-use crate::conversion::ConversionFault;
+use super::conversion::ConversionFault;
 
 /// The reason why an order has not yet done what its officer asked for.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
