@@ -111,7 +111,7 @@ fn todays_programs_go_on_with_all_that_the_fourth_release_stored() {
 }
 
 #[test]
-#[ignore = "needs bash, xz, curl and libfaketime"]
+#[ignore = "needs bash, xz, curl, libfaketime and a release run"]
 fn the_fourth_releases_cluster_is_converted_under_load_and_stays_strict_through_lost_disks() {
     must_run("convert", FOURTH, &Released::default());
 }
