@@ -32,6 +32,7 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
         "a revocation needs at least two officers; a suspension stays as it is",
     ))
     .facts(rule_facts(KeyRules::default()))
+    .fact(unfinished_keys())
     .fact(text!("管理者ができるのは CRL の更新だけになります。", "administrators can load CRLs and do nothing else"))
     .facts(administrators.iter().map(|id| text!("オペレーター {id} を管理者にします。", "operator {id} becomes an administrator")))
     .facts(administrators.is_empty().then(|| {
@@ -68,7 +69,12 @@ pub(super) fn key_rules(rules: KeyRules, sources: &dyn Sources) -> Description {
         "REPLACE THE KEY RULES; existing keys are not affected"
     ))
     .facts(rule_facts(rules))
+    .fact(unfinished_keys())
     .change(sources, |old| Change::new(rule_facts(old.key_rules()), rule_facts(rules)))
+}
+
+fn unfinished_keys() -> Text {
+    text!("禁止される方法で登録中の鍵は、登録を中止します。", "unfinished keys that these rules forbid are abandoned")
 }
 
 fn rule_facts(rules: KeyRules) -> Vec<Fact> {
