@@ -48,7 +48,8 @@ async fn new_officer_needs_no_roster_file_and_no_memory_holds_up_her_stop() -> a
     fs::write(memory.path(), json_bytes(&damaged))?;
     ends(1, &format!("facility enrol 1310000078 {by_her}"))?.err_has("roster forget")?;
     ends(3, &format!("credential suspend doctor --no-wait {by_her}"))?.err_has("the stop was sent")?;
-    ends(3, &format!("credential revoke doctor --no-wait {by_her}"))?.err_has("NOT PROVED to be suspended")?;
+    desk.by("operator-1", 3, "credential revoke doctor --no-wait --yes --approve-with")?
+        .err_has("NOT PROVED to be suspended")?;
     ends(0, "roster forget --yes")?;
     eventually(async || {
         ensure_eq!(desk.json(&words("credential show doctor"))?["credential"]["state"], "suspended");

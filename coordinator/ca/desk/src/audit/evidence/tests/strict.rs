@@ -51,7 +51,9 @@ fn strict_evidence_needs_the_consents_of_t_sites_and_no_pin() {
     for (mut story, earlier) in [(strict(), Vec::new()), converted()] {
         let evidence = consented(&mut story, &earlier, &[2, 3, 4]);
         let whole = verified_with(&story, &evidence, &Trust::founded(story.world.genesis.clone()));
-        assert_eq!((whole.verdict, whole.lines().len()), (Verdict::Proved, 10), "{whole:#?}");
+        let warnings = whole.checks.iter().filter(|check| check.is_warning()).count();
+        assert_eq!(warnings, usize::from(!story.world.genesis.body().is_strict()), "a converted cluster needs a pin");
+        assert_eq!((whole.verdict, whole.lines().len()), (Verdict::Proved, 10 + warnings), "{whole:#?}");
         for sites in [&[][..], &[2, 3], &[2, 3, 3], &[2, 3, 6], &[2, 3, 4].repeat(11)] {
             let forged = consented(&mut story, &earlier, sites);
             assert_eq!(named(&verified(&story, &forged), Verdict::Refuted), ["cluster"], "{sites:?}");
