@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use warifu_core::registry::{Registry as _, StateStore, StateStoreError, applied_consents, consent_rule};
 use warifu_protocol::{
-    ClusterRecord, Consent, Genesis, NodeSigned, Order, PinError, PublicKey, RosterChain, RosterChainError, Sha256,
-    chain_hash,
+    ClusterRecord, Consent, Genesis, NodeSigned, Order, OrderCommand, PinError, PublicKey, RosterChain,
+    RosterChainError, Sha256, chain_hash,
 };
 
 /// What the node's settings say about the roster.
@@ -114,10 +114,21 @@ impl RosterTrust {
 
     /// Returns the pin that counts, if there is one.
     fn pin_for(&self, applied: &RosterChain, rule_holds: bool) -> Option<Sha256> {
+        if self.pin.is_some() || rule_holds || self.conversion().is_some() {
+            return Some(self.pin.filter(|pin| !applied.goes_through(*pin)).unwrap_or_else(|| applied.hash()));
+        }
         // An admitted store must follow the replacements that its cluster applies before t sites have the setting.
         let is_demanded = self.demands_consent && self.is_new_store(applied.cluster());
-        let is_pinned = self.pin.is_some() || rule_holds || is_demanded || self.conversion().is_some();
-        is_pinned.then(|| self.pin.filter(|pin| !applied.goes_through(*pin)).unwrap_or_else(|| applied.hash()))
+        is_demanded.then(|| self.own_admission().unwrap_or_else(|| applied.hash()))
+    }
+
+    /// Returns the hash of the roster file's chain up to its first unconsented replacement, if that admits this store.
+    /// It gives officers no voucher, and before the rule begins, the runbook asks no site for consent.
+    fn own_admission(&self) -> Option<Sha256> {
+        let file = self.file.as_ref()?;
+        let orders = &file.orders()[..file.unconsented().first()?.revision as usize];
+        let OrderCommand::ReplaceStore { node, .. } = &orders.last()?.body.command else { return None };
+        (node.identity == self.identity).then(|| chain_hash(self.genesis.cluster(), orders))
     }
 }
 
@@ -129,7 +140,7 @@ fn warn_of_unconsented(source: &str, chain: &RosterChain, applied: &ClusterRecor
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{BootId, Command, ConsentDemand, KeyRules, OrderCommand, StoreId};
+    use warifu_protocol::{BootId, Command, ConsentDemand, KeyRules, StoreId};
     use warifu_testkit::{World, founded_store, identity, node, node_entry_of};
 
     use super::*;
@@ -207,10 +218,25 @@ mod tests {
 
     #[test]
     fn the_setting_alone_pins_a_new_store_to_the_genesis() {
-        let (world, file, _) = unconsented();
-        for (site, demands_consent, pin, is_believed) in
-            [(3, true, None, false), (3, true, Some(file.hash()), true), (3, false, None, true), (1, true, None, true)]
-        {
+        let (mut world, own, _) = unconsented();
+        let mut body = replacement(&mut world).body;
+        body.object_version.0 += 1;
+        let orders = [own.orders(), &[world.officers.approve(body, &[])]].concat();
+        let file = RosterChain::verify(&world.genesis, orders, &[]).expect("a chain");
+
+        let trust = RosterTrust { demands_consent: true, ..trust_of(&world, &own, 3) };
+        trust.check_file(&world.store).expect("only its own admission lacks consents");
+        trust.check_snapshot(&world.store, own.orders(), &[]).expect("the same chain");
+        assert!(trust.check_snapshot(&world.store, file.orders(), &[]).is_err());
+        assert_eq!(trust_of(&world, &file, 5).own_admission(), None);
+
+        for (site, demands_consent, pin, is_believed) in [
+            (3, true, None, false),
+            (5, true, None, false),
+            (3, true, Some(file.hash()), true),
+            (3, false, None, true),
+            (1, true, None, true),
+        ] {
             let trust = RosterTrust { demands_consent, pin, ..trust_of(&world, &file, site) };
             let verdicts = [
                 trust.check_without_state().is_ok(),
