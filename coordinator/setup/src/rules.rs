@@ -8,7 +8,7 @@ use warifu_coordinator::config::ClientRole;
 use warifu_core::officer_reserve;
 use warifu_desk::genesis::FoundingError;
 use warifu_protocol::description::legacy_notice;
-use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, OfficerRole, Policy, PolicyError};
+use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, OfficerRole, PolicyError};
 use warifu_threshold::rsa::{Members, SiteSet};
 
 use crate::entries::Entries;
@@ -72,7 +72,10 @@ impl Setup {
         if self.strict {
             warnings.extend(self.strict_warnings());
         }
-        warnings.extend(officer_reserve::warnings(&self.effective_policy(), &Entries::placeholders(self).officers));
+        warnings.extend(officer_reserve::warnings(
+            &self.policy.effective(self.strict),
+            &Entries::placeholders(self).officers,
+        ));
         warnings.extend(self.cas.keys().zip(&self.anchors).filter_map(|(name, anchor)| doubt(name, anchor)));
         let mut hosts = BTreeMap::new();
         for (id, machine) in &self.sites {
@@ -125,10 +128,6 @@ impl Setup {
             ),
         ];
         doubts.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned())
-    }
-
-    fn effective_policy(&self) -> Policy {
-        if self.strict { self.policy.clone().with_strict_defaults() } else { self.policy.clone() }
     }
 
     /// Refuses the fields that a legacy cluster would ignore.
@@ -250,7 +249,7 @@ impl Setup {
             }
             GenesisError::Policy(PolicyError::ApprovalsUnreachable { role, present, .. }) => {
                 // The error names the first rule that cannot be met, which need not be the most demanding.
-                let policy = self.effective_policy();
+                let policy = self.policy.effective(self.strict);
                 let rules = CommandClass::ALL.into_iter().flat_map(|class| policy.rules_for(class));
                 let counts = rules.filter(|rule| rule.role == *role).map(|rule| usize::from(rule.count));
                 let needed = counts.max().unwrap_or_default();

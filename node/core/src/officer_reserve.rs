@@ -68,7 +68,7 @@ pub fn shortages_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<S
     } else if let Some(conversion) = command.conversion() {
         let mut officers = cluster.officers.clone();
         officers.retain(|officer| !conversion.administrators.contains(&officer.id));
-        let mut found = shortages(&cluster.policy.clone().with_strict_defaults(), &officers);
+        let mut found = shortages(&cluster.policy.effective(true), &officers);
         // The conversion takes the administrators' classes away.
         found.retain(|shortage| shortage.role != OfficerRole::Administrator);
         found

@@ -175,7 +175,7 @@ impl GenesisBody {
     /// Returns the policy with which the cluster begins.
     #[must_use]
     pub fn effective_policy(&self) -> Policy {
-        if self.is_strict() { self.policy.clone().with_strict_defaults() } else { self.policy.clone() }
+        self.policy.effective(self.is_strict())
     }
 
     /// Checks everything but the signatures.

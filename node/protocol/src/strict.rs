@@ -132,11 +132,14 @@ impl fmt::Display for KeyRule {
 pub const STRICT_REVOCATION: ApprovalRule = ApprovalRule { role: OfficerRole::Operator, count: 2 };
 
 impl Policy {
-    /// Returns the policy as a strict cluster reads it: an omitted approval row means the strict default.
+    /// Returns the policy as a cluster reads it. In a strict one, an omitted approval row means the strict default.
     #[must_use]
-    pub fn with_strict_defaults(mut self) -> Self {
-        self.approvals.entry(CommandClass::Revoke).or_insert(STRICT_REVOCATION);
-        self
+    pub fn effective(&self, is_strict: bool) -> Self {
+        let mut policy = self.clone();
+        if is_strict {
+            policy.approvals.entry(CommandClass::Revoke).or_insert(STRICT_REVOCATION);
+        }
+        policy
     }
 
     /// Returns the classes other than CRLs that the policy lets administrators approve.
@@ -171,7 +174,7 @@ impl ClusterRecord {
     /// Returns the policy that would hold if this cluster adopted `policy`.
     #[must_use]
     pub fn effective_policy(&self, policy: &Policy) -> Policy {
-        if self.is_strict() { policy.clone().with_strict_defaults() } else { policy.clone() }
+        policy.effective(self.is_strict())
     }
 
     /// Returns the role for which an officer's approval counts. In a strict cluster, administrators load CRLs in the

@@ -181,8 +181,8 @@ impl Archiver {
         let describe = move |local: &LocalStore| {
             let view = state.view()?;
             let retention = registry::retention(&view)?;
-            let consents = registry::roster_consents(&view, 0, usize::MAX)?.into_iter().flat_map(|(_, given)| given);
-            let chain = RosterChain::verify(&genesis, view.roster_orders(0, usize::MAX)?, &Vec::from_iter(consents))?;
+            let consents = registry::applied_consents(&view)?;
+            let chain = RosterChain::verify(&genesis, view.roster_orders(0, usize::MAX)?, &consents)?;
             local.attached()?.describe(&genesis, &chain, &retention)?;
             Ok(retention)
         };

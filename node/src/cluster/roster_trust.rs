@@ -65,12 +65,15 @@ impl RosterTrust {
     /// Checks a state that takes the roster file's place. Under a legacy genesis, a leader could feed an empty store a
     /// log that never reaches the pin, or leaves the conversion out.
     pub(crate) fn check_applied(&self, state: &impl StateStore) -> Result<(), TrustError> {
-        for pin in self.pin.into_iter().chain(self.conversion()) {
-            if !self.applied(state)?.goes_through(pin) {
-                return Err(PinError::NotReached { pin }.into());
-            }
+        let pins = Vec::from_iter(self.pin.into_iter().chain(self.conversion()));
+        if pins.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let applied = self.applied(state)?;
+        match pins.into_iter().find(|pin| !applied.goes_through(*pin)) {
+            Some(pin) => Err(PinError::NotReached { pin }.into()),
+            None => Ok(()),
+        }
     }
 
     /// Checks the orders that a snapshot has beyond the applied ones. A beginning of the roster file passes, because a

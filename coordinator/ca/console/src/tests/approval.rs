@@ -127,7 +127,7 @@ async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
 async fn under(key_rules: KeyRules) -> Fixture {
     Fixture::entered_with(|desk| {
         desk.cluster.strict = Some(Strictness { since: 0, key_rules });
-        desk.cluster.policy = desk.cluster.policy.clone().with_strict_defaults();
+        desk.cluster.policy = desk.cluster.policy.effective(true);
     })
     .await
 }
