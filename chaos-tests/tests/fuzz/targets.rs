@@ -279,7 +279,8 @@ pub(crate) fn document(bytes: &[u8]) -> bool {
             }
         }
     }
-    is_taken |= verify(bytes, &VerifyOptions { anchors: Ground::get().authorities.clone(), at: None }).valid;
+    is_taken |=
+        verify(bytes, &VerifyOptions { anchors: Ground::get().authorities.clone(), ..VerifyOptions::default() }).valid;
     if let Ok(document) = XmlDocument::parse(bytes)
         && let Some(root) = document.nodes().nth(1)
     {

@@ -6,7 +6,7 @@ use warifu_client::verify::{VerifyOptions, verify};
 use super::{Checked, Evidence};
 
 pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
-    let options = VerifyOptions { anchors: evidence.anchors.clone(), at: None };
+    let options = VerifyOptions { anchors: evidence.anchors.clone(), ..VerifyOptions::default() };
     for (request, xml) in evidence.said.signed() {
         let report = verify(xml.as_bytes(), &options);
         let holds = report.valid && report.document_id.as_deref() == Some(request.document_id.as_str());

@@ -66,7 +66,10 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
         (run.cluster.client_of(0, doctor.client, CALL)?, run.cluster.client_of(1, doctor.client, CALL)?);
     let anchors = session.anchors.clone();
     let session = SharedSession::new(session);
-    let trusted = VerifyOptions { anchors: vec![Certificate::parse(run.cluster.hpki.certificate_der())?], at: None };
+    let trusted = VerifyOptions {
+        anchors: vec![Certificate::parse(run.cluster.hpki.certificate_der())?],
+        ..VerifyOptions::default()
+    };
     let same = |one: &SignedDocument, other: &SignedDocument| {
         for signed in [one, other] {
             let report = verify(signed.xml.as_bytes(), &trusted);

@@ -158,7 +158,10 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
         signed["seq"] == 1 && signed["signing_time"] == pending["request"]["signing_time"],
         "the same request: {signed}"
     );
-    let trusted = VerifyOptions { anchors: vec![Certificate::parse(run.cluster.hpki.certificate_der())?], at: None };
+    let trusted = VerifyOptions {
+        anchors: vec![Certificate::parse(run.cluster.hpki.certificate_der())?],
+        ..VerifyOptions::default()
+    };
     let report = verify(&std::fs::read(run.directory.path().join("signed.xml"))?, &trusted);
     ensure!(report.valid, "{report}");
 

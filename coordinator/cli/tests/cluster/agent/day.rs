@@ -41,7 +41,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     let document_of_one = signed(&one)?;
     ensure!(document_of_one != signed(&two)?);
     let anchors = vec![Certificate::parse(run.cluster.hpki.certificate_der())?];
-    let report = verify(&document_of_one, &VerifyOptions { anchors, at: None });
+    let report = verify(&document_of_one, &VerifyOptions { anchors, ..VerifyOptions::default() });
     ensure!(report.valid, "{report}");
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one);
     let mut other = document("dr-1", "visit-1");

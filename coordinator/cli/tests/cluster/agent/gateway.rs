@@ -39,7 +39,7 @@ async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow
     drop(machine);
     let first = signed(&hospital.sign("ehr", "sato", "visit-1")?)?;
     let anchors = vec![Certificate::parse(run.cluster.hpki.certificate_der())?];
-    let report = verify(&first, &VerifyOptions { anchors, at: None });
+    let report = verify(&first, &VerifyOptions { anchors, ..VerifyOptions::default() });
     ensure!(
         report.valid && report.signatures[0].algorithm.is_some_and(|name| name.to_lowercase().contains("rsa")),
         "{report:?}"

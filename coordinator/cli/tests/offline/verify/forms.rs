@@ -218,7 +218,8 @@ fn signatures_in_the_forms_of_other_software_are_valid_and_the_jdk_agrees() {
     let mut files = Vec::new();
     for (name, form) in forms(&ca) {
         let xml = sign(&doctor, &unsigned, &form);
-        let report = verify(xml.as_bytes(), &VerifyOptions { anchors: vec![ca.certificate()], at: None });
+        let report =
+            verify(xml.as_bytes(), &VerifyOptions { anchors: vec![ca.certificate()], ..VerifyOptions::default() });
         assert!(report.valid && report.verdict == Verdict::Valid, "{name}: {report}\n{xml}");
         let forged = replace_byte(&xml, xml.find("id=\"PrescriptionDocument\">").unwrap() + 40);
         let report = check(&forged);

@@ -15,7 +15,10 @@ const LATER: UnixMillis = UnixMillis(SIGNING_TIME.0 + HOUR);
 const NAME: &str = "試験 医師";
 
 fn trusting(authorities: &[&Ca]) -> Verifier {
-    Verifier::new(VerifyOptions { anchors: authorities.iter().map(|ca| ca.certificate()).collect(), at: None }, &[])
+    Verifier::new(
+        VerifyOptions { anchors: authorities.iter().map(|ca| ca.certificate()).collect(), ..VerifyOptions::default() },
+        &[],
+    )
 }
 
 fn crl(ca: &Ca, number: u64, at: UnixMillis, serial: u64, reason: Option<RevocationReason>) -> Crl {

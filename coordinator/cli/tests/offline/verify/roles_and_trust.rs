@@ -9,7 +9,7 @@ const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
 
 fn check_with(xml: &str, anchors: &[&Ca], at: Option<UnixMillis>) -> Report {
     let anchors = anchors.iter().map(|ca| ca.certificate()).collect();
-    verify(xml.as_bytes(), &VerifyOptions { anchors, at })
+    verify(xml.as_bytes(), &VerifyOptions { anchors, at, ..VerifyOptions::default() })
 }
 
 #[test]
@@ -50,13 +50,13 @@ fn certificates_are_checked_at_the_claimed_time_or_at_the_given_one() {
     let mut doctor = ca.doctor();
     let xml = signed_prescription(&doctor);
     for (at, valid) in
-        [(SIGNING_TIME.minus(YEAR_MS), false), (SIGNING_TIME, true), (SIGNING_TIME.plus(10 * YEAR_MS), false)]
+        [(SIGNING_TIME.minus(YEAR_MS), false), (SIGNING_TIME, true), (SIGNING_TIME.plus(1000 * YEAR_MS), false)]
     {
         let report = check_with(&xml, &[], Some(at));
         assert_eq!(report.valid, valid, "{report}");
         assert!(valid || problems(&report).contains("is valid from"), "{report}");
     }
-    doctor.signing_time = SIGNING_TIME.plus(10 * YEAR_MS);
+    doctor.signing_time = SIGNING_TIME.plus(1000 * YEAR_MS);
     let report = check(&signed_prescription(&doctor));
     assert!(!report.valid && problems(&report).contains("is valid from"), "{report}");
 }
@@ -72,7 +72,7 @@ fn a_chain_to_a_trusted_ca_is_needed_when_one_is_given() {
             |signature| matches!(&signature.trust, TrustReport::Chained { anchor } if anchor.contains("Trial CA"))
         )
     );
-    let report = check_with(&xml, &[&other], None);
+    let report = check_with(&xml, &[&other], Some(SIGNING_TIME));
     assert!(!report.valid && problems(&report).contains("does not chain"), "{report}");
     let signature = &report.signatures[0];
     let reason = signature.problem.clone().unwrap();

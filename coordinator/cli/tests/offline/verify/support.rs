@@ -16,6 +16,10 @@ pub(crate) const DISPENSING_ID: &str = "5d1c9f04-2b7e-4c38-8a61-7e0f9d2b6c13";
 /// 2026-04-01T00:00:00Z, inside the validity of every trial certificate.
 pub(crate) const SIGNING_TIME: UnixMillis = UnixMillis(1_775_001_600_000);
 
+/// HPKI's policies for signing certificates.
+pub(crate) const PRODUCTION_POLICY: &str = "1.2.392.100495.1.5.1.1.3.1";
+pub(crate) const TEST_POLICY: &str = "1.2.392.100495.1.5.1.1.0.1";
+
 const RSA_SHA256: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256";
 const ECDSA: &str = "http://www.w3.org/2001/04/xmldsig-more#ecdsa-";
 
@@ -39,7 +43,10 @@ impl Ca {
 
     /// A CA under this one.
     pub(crate) fn subordinate(&self, name: &str) -> Self {
-        let issuer = self.issuer.under(1, name, |params| name_and_date(params, name));
+        let issuer = self.issuer.under(1, name, |params| {
+            name_and_date(params, name);
+            set_policies(params, &[PRODUCTION_POLICY]);
+        });
         Self { der: issuer.der.0.clone(), issuer }
     }
 
@@ -54,9 +61,14 @@ impl Ca {
 
     /// Certifies an RSA key of a doctor with a name in Japanese.
     pub(crate) fn rsa_doctor(&self, serial: u64, name: &str) -> Signer {
+        self.rsa_doctor_with(serial, name, |_| {})
+    }
+
+    pub(crate) fn rsa_doctor_with(&self, serial: u64, name: &str, edit: impl FnOnce(&mut CertificateParams)) -> Signer {
         self.certify(trial_key_pair(0), &["Medical Doctor"], |params| {
             (params.serial_number, params.key_usages) = (Some(serial.into()), vec![KeyUsagePurpose::ContentCommitment]);
             params.custom_extensions.push(warifu_testkit::japanese_name(name));
+            edit(params);
         })
     }
 
@@ -64,7 +76,7 @@ impl Ca {
         let mut params = CertificateParams::default();
         name_and_date(&mut params, "Taro Shiken");
         params.use_authority_key_identifier_extension = true;
-        params.custom_extensions = vec![policies(&[self.issuer.policy()], true)];
+        set_policies(&mut params, &[PRODUCTION_POLICY]);
         if !roles.is_empty() {
             params.custom_extensions.push(hc_roles(encode_hc_roles(roles).unwrap()));
         }
@@ -88,7 +100,14 @@ fn name_and_date(params: &mut CertificateParams, name: &str) {
     params.distinguished_name.push(DnType::OrganizationName, "Warifu Trial");
     params.distinguished_name.push(DnType::CommonName, name);
     params.not_before = rcgen::date_time_ymd(2026, 1, 1);
-    params.not_after = rcgen::date_time_ymd(2031, 1, 1);
+    // Some verdicts are given by the clock.
+    params.not_after = rcgen::date_time_ymd(2999, 1, 1);
+}
+
+pub(crate) fn set_policies(params: &mut CertificateParams, all: &[&str]) {
+    let new = policies(all, true);
+    params.custom_extensions.retain(|old| old.oid_components().ne(new.oid_components()));
+    params.custom_extensions.extend((!all.is_empty()).then_some(new));
 }
 
 pub(crate) fn ed25519() -> KeyPair {
