@@ -14,6 +14,7 @@ const CRATES: &[&str] = &[
     "api",
     "libs/https",
     "libs/document",
+    "libs/x509",
     "libs/client",
     "ca/report",
     "ca/desk",
@@ -90,6 +91,7 @@ fn dependencies_point_downward_only() {
         "warifu-pages",
         "warifu-document",
         "warifu-coordinator",
+        "warifu-x509",
         "warifu-client",
         "warifu-sheet",
         "warifu-application",
@@ -147,13 +149,13 @@ fn only_the_threshold_crate_knows_a_suites_arithmetic() {
 
 /// The workspace's lints forbid unsafe code in every crate that takes them.
 #[test]
-fn only_the_modexp_crate_may_use_unsafe_code() {
+fn only_the_bindings_to_aws_lc_may_use_unsafe_code() {
     let metadata = metadata();
     let manifest = |path| fs::read_to_string(path).expect("a manifest is text");
     assert!(manifest(metadata.workspace_root.join("Cargo.toml")).contains("\nunsafe_code = \"forbid\"\n"));
     for package in metadata.workspace_packages() {
         let takes_lints = manifest(package.manifest_path.clone()).contains("\n[lints]\nworkspace = true\n");
-        assert_eq!(takes_lints, package.name.as_str() != "warifu-modexp", "{}", package.name);
+        assert_eq!(takes_lints, !["warifu-modexp", "warifu-x509"].contains(&package.name.as_str()), "{}", package.name);
     }
 }
 
