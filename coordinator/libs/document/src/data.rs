@@ -7,6 +7,7 @@ use warifu_protocol::DocumentKind;
 
 use super::cut_off::{check_end, check_last_character};
 use super::error::{DATA_BYTES_MAX, DataError, DocumentError};
+use super::wrapper::{XSI, dispensing_around};
 use super::xml::XmlDocument;
 
 /// Checks the data of a document of this kind.
@@ -77,14 +78,14 @@ pub fn prescription_of_data(data: &[u8]) -> Result<String, DataError> {
     Ok(prescription_around(data, ""))
 }
 
-/// An unsigned dispensing of this data, with the signed prescription byte for byte in it.
+/// An unsigned dispensing of this data, with the signed prescription in it: byte for byte, apart from comments.
 ///
 /// # Errors
 /// [`DocumentError::Data`], or another one when `signed_prescription_xml` is not a prescription.
 pub fn dispensing_of_data(data: &[u8], signed_prescription_xml: &str) -> Result<String, DocumentError> {
     check_data(data, DocumentKind::Dispensing)?;
     check_end(data, DocumentKind::Dispensing)?;
-    dispensing_around(data, signed_prescription_xml, "")
+    dispensing_around(data, &XmlDocument::parse(signed_prescription_xml.as_bytes())?, "")
 }
 
 /// A prescription with this element for its id, or none.
@@ -98,27 +99,6 @@ pub(crate) fn prescription_around(data: &[u8], id: &str) -> String {
         content = BASE64.encode(data),
     )
 }
-
-/// A dispensing with this element for its id, or none.
-pub(crate) fn dispensing_around(data: &[u8], signed_prescription_xml: &str, id: &str) -> Result<String, DocumentError> {
-    let document = XmlDocument::parse(signed_prescription_xml.as_bytes())?;
-    document.expect_kind(DocumentKind::Prescription)?;
-    let prescription = document.element_at(&["Document", "Prescription"])?;
-    let tree = document.tree();
-    let start = tree.first_child(prescription).map_or(0, |node| document.range_of(node).start);
-    let end = tree.last_child(prescription).map_or(0, |node| document.range_of(node).end);
-    Ok(format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?><Document xmlns:xsi=\"{XSI}\" id=\"Document\" \
-         xsi:noNamespaceSchemaLocation=\"ED.xsd\"><DispensingManagement id=\"DispensingManagement\"><Version Value=\"EPD1.0\"/>\
-         {id}</DispensingManagement><Dispensing id=\"Dispensing\"><ReferencePrescription>\
-         {prescription}</ReferencePrescription><DispensingDocument id=\"DispensingDocument\">{content}</DispensingDocument>\
-         </Dispensing><DispensingSign></DispensingSign></Document>",
-        prescription = &signed_prescription_xml[start..end],
-        content = BASE64.encode(data),
-    ))
-}
-
-const XSI: &str = "http://www.w3.org/2001/XMLSchema-instance";
 
 #[cfg(test)]
 mod tests {

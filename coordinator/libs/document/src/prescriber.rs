@@ -1,17 +1,19 @@
-//! The facility and the doctor that a prescription's data names.
+//! The facility, the doctor and the day of issue that a prescription's data names.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
+use warifu_protocol::UnixMillis;
 
+use crate::records::{Records, date};
 use crate::{SignaturePlace, XmlDocument};
 
-/// The contents of records 1 and 5. A record that is repeated gives several values.
+/// The contents of records 1, 5 and 51. A record that is repeated gives several values.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Prescriber {
-    /// Facility codes of ten digits: prefecture, fee schedule and institution.
+    /// Facility codes of ten digits: prefecture, fee schedule and institution. An empty fee schedule is a `?`.
     pub facilities: Vec<String>,
     /// Doctors' names in Japanese.
     pub names: Vec<String>,
+    /// The start, in Japan, of the latest day of issue. It is `None` if no record 51 holds a date.
+    pub issued: Option<UnixMillis>,
 }
 
 impl Prescriber {
@@ -19,34 +21,116 @@ impl Prescriber {
     #[must_use]
     pub fn at(document: &XmlDocument<'_>, place: SignaturePlace) -> Self {
         let Ok(element) = place.signed_element(document) else { return Self::default() };
-        let digits: String = document.tree().text_content_deep(element).split_ascii_whitespace().collect();
-        Self::of_data(&BASE64.decode(digits).unwrap_or_default())
+        let records = Records::inside(document, element);
+        let facility = |[schedule, code, prefecture]: [&str; 3]| format!("{prefecture}{schedule:?<1}{code}");
+        let names = records.numbered(5).map(|[_, _, name]| name.to_owned());
+        let latest = records.numbered(51).filter_map(|[day]| date(day)).max();
+        Self {
+            facilities: records.numbered(1).map(facility).collect(),
+            names: names.collect(),
+            issued: latest.map(|day| UnixMillis::from_japan(day.into()).unwrap_or(UnixMillis(0))),
+        }
     }
 
-    fn of_data(data: &[u8]) -> Self {
-        let mut found = Self::default();
-        for record in String::from_utf8_lossy(data).lines() {
-            match Vec::from_iter(record.splitn(5, ',').map(str::trim))[..] {
-                ["1", schedule, code, prefecture, ..] => found.facilities.push(format!("{prefecture}{schedule}{code}")),
-                ["5", _, _, name, ..] => found.names.push(name.to_owned()),
-                _ => {}
-            }
-        }
-        found
+    /// Returns true if the data names another facility than the one with this code. The fee schedule is optional.
+    #[must_use]
+    pub fn names_other_facility(&self, own: &str) -> bool {
+        let without_schedule = own.get(..2).zip(own.get(3..)).map(|(prefecture, code)| format!("{prefecture}?{code}"));
+        self.facilities.iter().any(|code| code != own && Some(code) != without_schedule.as_ref())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD as BASE64;
+
     use super::*;
+    use crate::sample;
+
+    /// 2026-04-01T00:00:00+09:00.
+    const ISSUED: UnixMillis = UnixMillis(1_774_969_200_000);
+
+    fn of_xml(xml: &str, place: SignaturePlace) -> Prescriber {
+        Prescriber::at(&XmlDocument::parse(xml.as_bytes()).expect("a document"), place)
+    }
+
+    fn of_base64(text: &str) -> Prescriber {
+        let xml = sample::new_prescription().replace(&BASE64.encode(sample::prescription_data()), text);
+        of_xml(&xml, SignaturePlace::Prescription)
+    }
+
+    fn of_data(data: impl AsRef<[u8]>) -> Prescriber {
+        of_base64(&BASE64.encode(data))
+    }
 
     #[test]
     fn a_record_counts_wherever_it_stands_and_no_cut_causes_a_panic() {
         let data = "SJ1\n1,1,8000010,09,病院\n11,1,患者,ｶﾝｼﾞｬ\n5,,ｲｼｬ,医者　三郎\r\n51,1\n5,,,別人".as_bytes();
-        let Prescriber { facilities, names } = Prescriber::of_data(data);
-        assert!(facilities == ["0918000010"] && names == ["医者　三郎", "別人"]);
+        let Prescriber { facilities, names, issued } = of_data(data);
+        assert!(facilities == ["0918000010"] && names == ["医者　三郎", "別人"] && issued.is_none());
         for end in 0..data.len() {
-            assert!(!Prescriber::of_data(&data[..end]).names.concat().contains("患者"));
+            assert!(!of_data(&data[..end]).names.concat().contains("患者"));
         }
+    }
+
+    #[test]
+    fn no_spelling_hides_the_day_of_issue() {
+        for record in [
+            "\u{feff}51,20260401",
+            "12,1\r51,20260401\r",
+            "12,1\u{2028}51,20260401",
+            "\"51\",\"20260401\"",
+            "'51','20260401'",
+            "　51\t, 2026 0401 ,",
+            "051,20260401",
+            "5\u{200b}1,2026\u{0}0401",
+            "５１，２０２６０４０１",
+            "51,2026/4/1 9:00",
+            "51,20260401090000",
+            "51,5080401",
+        ] {
+            assert_eq!(of_data(format!("SJ1\n51,20200101\n{record}\n51,20210101")).issued, Some(ISSUED), "{record:?}");
+        }
+        for (day, expected) in [("", None), ("20260431", None), ("0080401", None), ("19600101", Some(UnixMillis(0)))] {
+            assert_eq!(of_data(format!("51,{day}")).issued, expected, "{day}");
+        }
+        assert!(of_data("51,99991231").issued > Some(ISSUED));
+    }
+
+    #[test]
+    fn no_encoding_hides_a_record() {
+        let data = sample::prescription_data();
+        let (text, expected) = (BASE64.encode(data), of_data(data));
+        assert_eq!(expected.issued, Some(ISSUED));
+        for text in [
+            BASE64.encode(Vec::from_iter(format!("\u{feff}{data}").encode_utf16().flat_map(u16::to_be_bytes))),
+            BASE64.encode(encoding_rs::SHIFT_JIS.encode(data).0),
+            BASE64.encode([data.as_bytes(), b"\xff"].concat()),
+            BASE64.encode(&data[..1]) + &BASE64.encode(&data[1..]),
+            format!("{}&#13;\n*<![CDATA[{}]]>", &text[..5], text[5..].trim_end_matches('=')),
+            text[..text.len() - 3].to_owned(),
+        ] {
+            assert_eq!(of_base64(&text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_empty_fee_schedule_fits_any() {
+        for (fields, differs) in [
+            ("3,0000001,13", false),
+            (",0000001,13", false),
+            ("1,0000001,13", true),
+            (",0000002,13", true),
+            (",,", true),
+        ] {
+            assert_eq!(of_data(format!("1,{fields},医院")).names_other_facility("1330000001"), differs, "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_sample_is_dated_by_the_day_in_japan() {
+        let issued = |at| of_xml(&sample::new_prescription_on(at), SignaturePlace::Prescription).issued;
+        assert_eq!([issued(ISSUED), issued(ISSUED.minus(1))], [Some(ISSUED), Some(ISSUED.minus(86_400_000))]);
     }
 }

@@ -1,10 +1,13 @@
 //! Fictitious documents for trials and tests, in the service's format.
 
-use warifu_protocol::{DocumentId, DocumentKind};
+use warifu_protocol::{DocumentId, DocumentKind, UnixMillis};
 
-use super::data::{dispensing_around, prescription_around};
+use super::data::prescription_around;
 use super::embed::Gap;
 use super::error::DocumentError;
+use super::place::SignaturePlace;
+use super::prescriber::Prescriber;
+use super::wrapper::dispensing_around;
 use super::xml::XmlDocument;
 
 /// Returns an unsigned prescription as a clinic's software produces it. It has no id, which the national service
@@ -20,20 +23,45 @@ pub const fn prescription_data() -> &'static str {
     PRESCRIPTION_CSV
 }
 
+/// As [`prescription_data`], issued on the day of `at` in Japan instead of 1 April 2026.
+#[must_use]
+pub fn prescription_data_on(at: UnixMillis) -> String {
+    PRESCRIPTION_CSV.replace("20260401", &at.format_in_japan("%Y%m%d"))
+}
+
+/// As [`new_prescription`], issued on the day of `at` in Japan.
+#[must_use]
+pub fn new_prescription_on(at: UnixMillis) -> String {
+    prescription_around(prescription_data_on(at).as_bytes(), "")
+}
+
+/// Returns the data of a pharmacy that dispenses the sample prescription on the day of `at` in Japan.
+/// `prescription_id` is empty for a prescription that has none.
+#[must_use]
+pub fn dispensing_data_on(at: UnixMillis, prescription_id: &str) -> String {
+    format!(
+        "CJ1,\n1,試験　患者,1,20000101,,,,,,,ｼｹﾝ ｶﾝｼﾞｬ\n5,{day},\n7,{prescription_id},\n\
+         11,割符試験薬局,13,4,0000002,100-0001,東京都試験区一丁目二番,,\n15,試験　薬剤師,,\n\
+         51,割符試験クリニック,13,1,0000001,\n55,試験　医師,内科,\n\
+         201,1,試験用錠剤　５ｍｇ,3,錠,2,999999999,\n301,1,１日３回毎食後　服用,7,日分,1,3,,\n",
+        day = at.format_in_japan("%Y%m%d"),
+    )
+}
+
 /// An unsigned prescription with an id. `document_id` should be a UUID; it must not need escaping in XML.
 #[must_use]
 pub fn prescription(document_id: &str) -> String {
     prescription_around(PRESCRIPTION_CSV.as_bytes(), &format!("<PrescriptionId Value=\"{document_id}\"/>"))
 }
 
-/// An unsigned dispensing of a signed prescription, which it contains byte for byte, as a pharmacy's software makes it:
-/// without an id.
+/// An unsigned dispensing of a signed prescription on its day of issue, as a pharmacy's software makes it: without an
+/// id.
 ///
 /// # Errors
 ///
 /// [`DocumentError`] when `signed_prescription_xml` is not a prescription.
 pub fn new_dispensing(signed_prescription_xml: &str) -> Result<String, DocumentError> {
-    dispensing_around(DISPENSING_CSV.as_bytes(), signed_prescription_xml, "")
+    dispensing_with(signed_prescription_xml, "")
 }
 
 /// As [`new_dispensing`], with an id.
@@ -42,11 +70,14 @@ pub fn new_dispensing(signed_prescription_xml: &str) -> Result<String, DocumentE
 ///
 /// [`DocumentError`] when `signed_prescription_xml` is not a prescription.
 pub fn dispensing(signed_prescription_xml: &str, document_id: &str) -> Result<String, DocumentError> {
-    dispensing_around(
-        DISPENSING_CSV.as_bytes(),
-        signed_prescription_xml,
-        &format!("<DispensingId Value=\"{document_id}\"/>"),
-    )
+    dispensing_with(signed_prescription_xml, &format!("<DispensingId Value=\"{document_id}\"/>"))
+}
+
+fn dispensing_with(signed_prescription_xml: &str, id: &str) -> Result<String, DocumentError> {
+    let prescription = XmlDocument::parse(signed_prescription_xml.as_bytes())?;
+    let day = Prescriber::at(&prescription, SignaturePlace::Prescription).issued.unwrap_or(UnixMillis(0));
+    let prescription_id = prescription.document_id().map(|id| id.to_string()).unwrap_or_default();
+    dispensing_around(dispensing_data_on(day, &prescription_id).as_bytes(), &prescription, id)
 }
 
 /// Does what the national service does with a signed document: puts its id in, outside what is signed. One that has an
@@ -71,6 +102,3 @@ pub fn register(xml: &str, document_id: &DocumentId) -> Result<String, DocumentE
 const PRESCRIPTION_CSV: &str = "SJ1\n1,1,0000001,13,割符試験クリニック\n2,1000001,東京都試験区一丁目一番\n\
     5,9000001,シケン　イシ,試験　医師\n11,9000002,試験　患者,ｼｹﾝ ｶﾝｼﾞｬ\n12,1\n13,20000101\n51,20260401\n\
     101,1,1,,7\n111,1,3,,１日３回毎食後　服用,1\n201,1,1,1,2,999999999,試験用錠剤　５ｍｇ,3,1,錠\n";
-
-const DISPENSING_CSV: &str = "CJ1\n1,9999998,13,割符試験薬局\n2,1000001,東京都試験区一丁目二番\n5,9000003,試験　薬剤師\n\
-    51,20260402\n201,1,1,1,2,999999999,試験用錠剤　５ｍｇ,3,1,錠\n";

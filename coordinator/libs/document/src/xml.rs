@@ -13,9 +13,12 @@ use super::text::{DOCUMENT_BYTES_MAX, checked_utf8};
 /// than bytes.
 pub const MARKUP_MAX: usize = 20_000;
 
-/// Most `=` in a document, attributes and base64 padding together, since the parser compares the attributes of an
-/// element pairwise.
+/// Most `=` in a document, attributes and base64 padding together.
 pub const ATTRIBUTES_MAX: usize = 10_000;
+
+/// Most attributes and namespace declarations of one element. A document with more is refused before parsing, since the
+/// parser compares them pairwise. Real elements have a handful.
+pub const ELEMENT_ATTRIBUTES_MAX: usize = 256;
 
 /// Most namespace declarations: canonicalization carries those in scope to every element. Archived documents have about
 /// twenty.
@@ -222,11 +225,28 @@ fn checked_text(xml: &[u8]) -> Result<&str, DocumentError> {
     let count = |wanted: u8| xml.iter().filter(|&&byte| byte == wanted).count();
     check_limit("tags", count(b'<'), MARKUP_MAX)?;
     check_limit("attributes", count(b'='), ATTRIBUTES_MAX)?;
+    let most = text.split('<').map(attribute_count).max().unwrap_or(0);
+    check_limit("attributes on one element", most, ELEMENT_ATTRIBUTES_MAX)?;
     // Only a comment or CDATA section could hold this text otherwise, and no document of the service does.
     if text.contains("<!DOCTYPE") || text.contains("<!ENTITY") {
         return Err(DocumentError::DocumentType);
     }
     Ok(text)
+}
+
+/// Counts the quoted values of the tag with which `markup` begins, after its `<`. A value may hold `>`, but never `<`.
+fn attribute_count(markup: &str) -> usize {
+    let (mut count, mut quote) = (0, None);
+    for (position, byte) in markup.bytes().enumerate() {
+        match (quote, byte) {
+            (None, b'!') if position == 0 => break,
+            (None, b'>') => break,
+            (None, b'"' | b'\'') => (count, quote) = (count + 1, Some(byte)),
+            (Some(opening), _) if opening == byte => quote = None,
+            _ => {}
+        }
+    }
+    count
 }
 
 fn check_declarations(element: &Element<'_>) -> Result<(), DocumentError> {
@@ -256,4 +276,19 @@ fn is_id(local_name: &str) -> bool {
 
 pub(super) fn path_text(path: &[&str]) -> String {
     format!("/{}", path.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_attributes_of_one_element_are_bounded() {
+        let attributes = |count| String::from_iter((0..count).map(|number| format!(" a{number}='\">'")));
+        let (most, more) = (attributes(ELEMENT_ATTRIBUTES_MAX), attributes(ELEMENT_ATTRIBUTES_MAX + 1));
+        let refusal = |xml: String| XmlDocument::parse(xml.as_bytes()).err();
+        assert!(refusal(format!("<a{most}>{more}<!--{more}--><b{most}/></a>")).is_none());
+        assert!(matches!(refusal(format!("<a{more}/>")), Some(DocumentError::TooMuchMarkup { .. })));
+        assert!(matches!(refusal(format!("<a b='<!'{more}/>")), Some(DocumentError::Malformed { .. })));
+    }
 }

@@ -43,7 +43,7 @@ impl Agent {
     fn review_prescription(&self, draft: &Draft, name: Option<&str>) -> Review {
         // Signing refuses a malformed document, and names its fault.
         let Ok(document) = XmlDocument::parse(draft.xml.as_bytes()) else { return Review::default() };
-        let Prescriber { facilities, names } = Prescriber::at(&document, SignaturePlace::Prescription);
+        let Prescriber { facilities, names, .. } = Prescriber::at(&document, SignaturePlace::Prescription);
         let code = Some(self.config.facility.as_str())
             .filter(|id| id.len() == 10 && id.bytes().all(|byte| byte.is_ascii_digit()));
         let is_compared = code.is_some() && name.is_some() && !facilities.is_empty() && !names.is_empty();
