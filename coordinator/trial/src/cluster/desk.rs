@@ -16,8 +16,8 @@ use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    AuthenticatorKind, Blob, ClusterRecord, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey,
-    SubjectFields, TerminalId,
+    AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
+    TerminalId,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
@@ -78,10 +78,14 @@ impl LocalCluster {
 
     /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
     async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
-        let (genesis, desk) = (self.genesis(), self.desk(timeout));
+        let mut desk = self.desk(timeout);
+        // The nodes refuse a key that was dealt under an earlier roster.
+        if matches!(request, Request::ImportRsa { .. }) {
+            desk = Box::pin(desk.refreshed()).await.map_err(OrderError::from)?;
+        }
         let mut plan = desk.plan(request, &Silent).await?;
         let class = plan.orders()[0].0.body.command.class();
-        for officer in self.officers.approvers(&ClusterRecord::founded(genesis), class) {
+        for officer in self.officers.approvers(&desk.cluster, class) {
             desk.approve(&mut plan, officer)?;
         }
         let sites = desk.sites().map_err(OrderError::from)?;

@@ -146,3 +146,12 @@ async fn forms_and_inbox_offer_only_keys_that_the_rules_allow() {
         assert_eq!(fixture.get(&path).await.body.contains("key rule `ed25519`"), !is_allowed);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_forms_for_batches_of_stops_wait_for_no_roster() {
+    let fixture = Fixture::entered().await;
+    for (kind, needs_roster) in [("suspend", false), ("revoke", false), ("enrol", true)] {
+        assert_eq!(fixture.get(&format!("/batches/{kind}")).await.status, StatusCode::OK);
+        assert_eq!(fixture.script.lock().roster_reads > 0, needs_roster, "{kind}");
+    }
+}

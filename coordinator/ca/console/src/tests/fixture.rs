@@ -48,6 +48,7 @@ pub(super) struct Script {
     /// If set, the entries lie this far apart, and each is a page of its own.
     pub(super) changes_per_entry: Option<u64>,
     pub(super) inbox_reads: usize,
+    pub(super) roster_reads: usize,
     /// The answer to every lookup.
     pub(super) holder: Option<HolderRow>,
     /// The answer to every question about a session.
@@ -237,10 +238,14 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
         let known = script.lock().session.clone();
         known.map(|session| Json(SessionAnswer { session })).ok_or(StatusCode::NOT_FOUND)
     };
+    let roster = async |State(script): Shared| {
+        script.lock().roster_reads += 1;
+        Json(RosterAnswer { orders: Vec::new() })
+    };
     let routes = Router::new()
         .route(paths::SESSION, get(session))
         .route(paths::DIRECTORY, post(look_up))
-        .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
+        .route(paths::ROSTER, get(roster))
         .route(paths::CONSENT_RULE, get(async || Json(ConsentRuleAnswer { rule: None })))
         .route(paths::INBOX_LOOKUP, post(read))
         .route(paths::INBOX, post(change))

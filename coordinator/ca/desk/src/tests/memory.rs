@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use parking_lot::Mutex;
 use warifu_api::paths;
 use warifu_client::cluster::{ChainMemory, ClusterFileError, Trust};
 use warifu_client::error::chain;
@@ -151,6 +152,20 @@ async fn legacy_cluster_may_be_put_back() {
     for count in [2, 0] {
         assert_eq!(revision(&machine.sites(&machine.applied(&orders[..count]))).await, Ok(count));
     }
+}
+
+#[tokio::test]
+async fn legacy_desk_warns_of_a_refused_chain_which_may_hide_a_conversion() {
+    static WARNINGS: Mutex<String> = Mutex::new(String::new());
+    let mut machine = Machine::of(World::founded());
+    let pin = Some(chain_hash(machine.world.cluster(), &machine.conversion()));
+    let withholding = machine.applied(&[]);
+    let trust = Trust { pin, ..Trust::founded(machine.world.genesis.clone()) };
+    let fallback = Fallback::Warn { memory: None, warn: |text| WARNINGS.lock().push_str(text) };
+    let desk = Desk::new(trust, connection(&machine.tls, &[&withholding]), fallback, DAY);
+    assert!(!desk.current().await.expect("the known roster").cluster.is_strict());
+    let warnings = WARNINGS.lock();
+    assert!(warnings.contains(&withholding.url) && warnings.contains("pin"), "{warnings}");
 }
 
 #[tokio::test]

@@ -125,6 +125,8 @@ pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Resu
             return match order.run(&desk, request, console).await {
                 // The nodes know of a conversion or a policy that this machine could not fetch.
                 Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::RevocationIncomplete) => {
+                    // An error of the suspension would otherwise read as one of the revocation.
+                    console.warn("NOT REVOKED: the nodes need more approvals, so a suspension is sent instead");
                     Box::pin(order.order_for(one, |credential| OrderCommand::Suspend { credential }, console)).await?;
                     let source = Box::new(OrderError::Api(error));
                     Err(OrderError::RevocationNotPosted { caveat: Caveat::Suspended, source }.into())

@@ -8,13 +8,14 @@ use warifu_protocol::OrderCommand;
 use warifu_testkit::{eventually, until};
 use warifu_trial::cluster::LocalCluster;
 
-use super::sites::with_journals;
+use super::conversion::convert;
+use super::sites::with_journals_under;
 use super::{DOCTOR, says};
 use crate::cluster::READY;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
-    let run = with_journals(3, 2).await?;
+async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
+    let run = with_journals_under(3, 2, None).await?;
     let (desk, credential) = (run.desk(), run.certified("doctor", DOCTOR).await?);
     crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
     let import = || {
@@ -32,6 +33,7 @@ async fn imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -
     run.back_up(1)?;
     ensure!(!is_recoverable()?, "one site is too few");
     run.complete_point(&[1, 2]).await?;
+    convert(&run).await?;
     says(&import()?, "not backed up yet")?;
 
     let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.expect("a stop").stop;

@@ -1,6 +1,7 @@
 //! Backup points, and the recovery of a cluster from them.
 
 mod backups;
+mod conversion;
 mod routine;
 mod sites;
 

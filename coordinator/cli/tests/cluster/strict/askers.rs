@@ -8,7 +8,7 @@ use warifu_client::files::json_bytes;
 use warifu_protocol::RosterFile;
 use warifu_testkit::{ensure_eq, eventually};
 
-use crate::cluster::commands::{Desk, words};
+use crate::cluster::commands::{Desk, until_all_applied, words};
 use crate::cluster::running;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,11 +19,13 @@ async fn new_officer_needs_no_roster_file_and_no_memory_holds_up_her_stop() -> a
     let passphrase = format!("--passphrase-file {}", run.cluster.officers.passphrase_file.display());
     let by_her = format!("--yes {passphrase} --approve-with new.key");
     let memory = ChainMemory::new(&desk.path("state/warifu"), run.cluster.genesis().cluster());
-    run.certified("doctor", "Medical Doctor").await?;
 
     let entry = ends(0, &format!("officer new-key --id newcomer --role operator --out new.key {passphrase}"))?;
     fs::write(desk.path("new.toml"), entry.out)?;
     desk.change("put", &words("roster put-officer new.toml"))?;
+    // The trial's desk must follow the roster too, as for `setup sign-sample`.
+    until_all_applied(&run.cluster).await?;
+    run.certified("doctor", "Medical Doctor").await?;
     ends(0, "roster forget --yes")?.err_has("retired keys")?;
     ends(0, "roster forget")?.out_has("no roster")?;
     ensure!(!ends(0, "roster show")?.out.contains("newcomer"));
