@@ -122,14 +122,19 @@ const SEALED: [&str; 2] = ["sealed_packet", "backup"];
 
 /// The seeds that are kept in a directory.
 pub(crate) fn kept_seeds(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut inputs = inputs_in(directory);
+    inputs.retain(|path, _| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("seed-")));
+    inputs
+}
+
+fn inputs_in(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let files =
         std::fs::read_dir(directory).into_iter().flatten().map(|file| file.expect("the corpus can be read").path());
-    let seeds = files.filter(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("seed-")));
     let read = |path: PathBuf| {
-        let seed = std::fs::read(&path).expect("the corpus can be read");
-        (path, seed)
+        let input = std::fs::read(&path).expect("the corpus can be read");
+        (path, input)
     };
-    seeds.map(read).collect()
+    files.map(read).collect()
 }
 
 fn write_seeds(directory: &Path, seeds: &[Vec<u8>]) {
@@ -169,7 +174,7 @@ fn every_target_has_kept_inputs_that_it_still_takes() {
 const NEIGHBOURS: u64 = 400;
 
 #[test]
-fn nothing_that_differs_a_little_from_what_is_right_is_a_panic() {
+fn every_target_survives_its_kept_inputs_and_those_near_valid_ones() {
     let count = std::env::var("WARIFU_FUZZ_INPUTS")
         .map_or(NEIGHBOURS, |text| text.parse().expect("WARIFU_FUZZ_INPUTS is a number"));
     let seeds = seeds();
@@ -177,8 +182,8 @@ fn nothing_that_differs_a_little_from_what_is_right_is_a_panic() {
         let mut inputs = seeds[name].clone();
         inputs.push(Vec::new());
         let mut neighbours = Neighbours::new(&inputs, count);
-        for _ in 0..count {
-            let input = neighbours.draw();
+        let found = [kept(name), kept(name).with_file_name("crashes")].map(|directory| inputs_in(&directory));
+        for input in found.into_iter().flat_map(BTreeMap::into_values).chain((0..count).map(|_| neighbours.draw())) {
             let outcome = std::panic::catch_unwind(|| target(&input));
             assert!(outcome.is_ok(), "{name} panics at {}", hex::encode(&input));
         }

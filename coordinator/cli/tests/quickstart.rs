@@ -46,7 +46,7 @@ fn daemons(directory: &Path) -> usize {
 
 /// Kills a node beside the one that quickstart has killed, so that its outage cannot come to a good end.
 fn spoil_the_outage(parent: &mut Child, directory: &Path) {
-    for count in [4, 3] {
+    for count in [5, 4] {
         while daemons(directory) != count {
             assert!(parent.try_wait().unwrap().is_none(), "it ended before there were {count} daemons");
             thread::sleep(Duration::from_millis(50));
@@ -240,15 +240,16 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let directory = warifu_testkit::cluster_directory().unwrap();
     // With what a shell would take for something else.
     let place = directory.path().join("the cluster's $HOME");
+    // Three of four sites cannot generate RSA keys, so this run takes the dealer's path.
     let mut parent = Guarded(Some(
-        quickstart(&["--strict", "--nodes", "3", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap(),
+        quickstart(&["--strict", "--nodes", "4", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap(),
     ));
     spoil_the_outage(parent.child(), &place);
     let mut printed = BufReader::new(parent.child().stdout.take().unwrap()).lines().map(Result::unwrap);
     let head = printed.by_ref().find(|line| line == "The cluster stays up until Ctrl-C.");
     assert!(head.is_some(), "{:?}", parent.output());
     let said: Vec<String> = printed.by_ref().take_while(|line| !line.contains("everything lies in")).collect();
-    assert_eq!(daemons(&place), 4);
+    assert_eq!(daemons(&place), 5);
     no_thread_yields_to_other_programs(&place);
     let (example, commands): (Vec<&str>, Vec<&str>) =
         said.iter().filter_map(|line| line.strip_prefix("  ")).partition(|line| line.contains("cloud_ehr.py"));
@@ -268,7 +269,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
             let answer: serde_json::Value = serde_json::from_str(&out).unwrap();
             let is_signed =
                 command.contains("/v1/sign") && answer["id"] == "visit-1" && answer["remaining"].as_u64() > Some(1);
-            assert!(is_signed || answer["threshold"] == 2, "{out}");
+            assert!(is_signed || answer["threshold"] == 3, "{out}");
         }
     }
     let named = |word: &str| commands.iter().filter(|command| command.contains(word)).count();
@@ -298,6 +299,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let output = parent.output();
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(1) && told.contains("exited unexpectedly"), "the outage is told: {told}");
+    assert!(told.contains("this trial allows dealers"), "{told}");
     assert_eq!(daemons(&place), 0);
 }
 

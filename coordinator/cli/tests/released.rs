@@ -118,8 +118,16 @@ fn the_fourth_releases_cluster_is_converted_under_load_and_stays_strict_through_
 
 #[test]
 #[ignore = "needs WARIFU_RELEASED"]
-fn the_released_commands_work_with_todays_sites_and_coordinator() {
-    for commit in [FIRST, SECOND, THIRD, FOURTH] {
+fn the_first_and_last_released_commands_work_with_todays_sites_and_coordinator() {
+    for commit in [FIRST, FOURTH] {
+        must_open(commit, &Released { client: true, ..Released::default() });
+    }
+}
+
+#[test]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
+fn the_other_released_commands_work_with_todays_sites_and_coordinator() {
+    for commit in [SECOND, THIRD] {
         must_open(commit, &Released { client: true, ..Released::default() });
     }
 }

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -19,7 +20,8 @@ use warifu_testkit::{Card, DAY, World, name, trial_key_pair};
 use super::{Checks, Event, Existing, Match, Need, Observed, Rules, advance, cards, carries_out, need, orders_for};
 
 const ID: CredentialId = CredentialId::new([7; 16]);
-const SEEDS: u64 = 240;
+const SEEDS: u64 = 48;
+const RELEASE_SEEDS: u64 = 240;
 const STEPS: usize = 24;
 const ISSUED_SERIAL: u64 = 22;
 
@@ -269,6 +271,16 @@ fn enrolment(latin_name: &str) -> Enrolment {
 
 #[test]
 fn nobody_signs_after_a_finished_refusal_and_ready_means_that_a_login_works() {
+    explore(0..SEEDS);
+}
+
+#[test]
+#[ignore = "needs a release run"]
+fn nobody_signs_after_a_finished_refusal_with_more_seeds() {
+    explore(SEEDS..RELEASE_SEEDS);
+}
+
+fn explore(seeds: Range<u64>) {
     use Step::{
         Accept, ApproveAll, ApproveOne, Crash, Decline, Follow, Post, Prepare, Read, Refuse, Register, RevokeCard,
         RevokeIssued, Suspend, Wait,
@@ -295,7 +307,7 @@ fn nobody_signs_after_a_finished_refusal_and_ready_means_that_a_login_works() {
     ];
     let (holders, mut reached) =
         ([None, Some(("Hanako", false)), Some(("Hanako", true)), Some(("Maiden", true))], BTreeSet::new());
-    for (seed, earlier) in (0..SEEDS).zip(holders.into_iter().cycle()) {
+    for (seed, earlier) in seeds.zip(holders.into_iter().cycle()) {
         let (mut model, mut steps, mut was_refused) = (Model::new(seed, earlier), vec![Accept], false);
         (0..STEPS).for_each(|_| steps.extend(moves.choose_weighted(&mut model.rng, |one| one.1).unwrap().0));
         steps.extend([Post, ApproveAll, Wait]);
