@@ -35,7 +35,8 @@ use super::serial::{self, CertificateSerial, SerialError};
 pub struct Certificate {
     der: Vec<u8>,
     signed: Vec<u8>,
-    algorithm: SignatureAlgorithm,
+    /// Absent for a root whose self-signature has an algorithm that is not accepted.
+    algorithm: Option<SignatureAlgorithm>,
     signature: Vec<u8>,
     hash: CertificateHash,
     spki_hash: SpkiHash,
@@ -118,8 +119,10 @@ impl Certificate {
         if tbs.version != Version::V3 {
             return Err(CertificateError::Version);
         }
-        let algorithm = SignatureAlgorithm::from_identifier(signed.algorithm, profile)
-            .map_err(|source| CertificateError::Key { source })?;
+        let algorithm = match SignatureAlgorithm::from_identifier(signed.algorithm, profile) {
+            Err(_) if profile == Profile::RelyingParty && tbs.issuer == tbs.subject => None,
+            found => Some(found.map_err(|source| CertificateError::Key { source })?),
+        };
         if tbs.signature.owned_to_ref() != signed.algorithm {
             return Err(CertificateError::AlgorithmMismatch);
         }
@@ -135,7 +138,7 @@ impl Certificate {
             not_before: instant(tbs.validity.not_before),
             not_after: instant(tbs.validity.not_after),
             key: CertificateKey::parse_spki(&spki).map_err(|source| CertificateError::Key { source })?,
-            extensions: Extensions::parse(tbs.extensions.as_deref().unwrap_or_default())
+            extensions: Extensions::parse(tbs.extensions.as_deref().unwrap_or_default(), profile)
                 .map_err(|source| CertificateError::Extension { source })?,
             algorithm,
             signed: signed.body.to_vec(),
@@ -276,7 +279,7 @@ impl Certificate {
     ///
     /// [`SignatureError`] when it does not hold.
     pub fn verify_signature(&self, issuer: &CertificateKey) -> Result<(), SignatureError> {
-        issuer.verify(self.algorithm, &self.signed, &self.signature)
+        issuer.verify(self.algorithm.ok_or(SignatureError::Algorithm)?, &self.signed, &self.signature)
     }
 
     /// The names of the points at which its issuer publishes revocation lists for it, as people know them.

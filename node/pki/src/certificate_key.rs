@@ -117,6 +117,8 @@ pub enum CertificateKeyError {
 /// A signature that does not verify.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SignatureError {
+    #[error("the signature algorithm is not accepted")]
+    Algorithm,
     /// The key is of another kind than the algorithm.
     #[error("a {key} key cannot verify a signature of algorithm {algorithm:?}")]
     WrongKeyKind {
@@ -366,7 +368,7 @@ impl SignatureAlgorithm {
         // 8410 section 3 ask for none.
         let parameters_hold = match found {
             Self::RsaPkcs1Sha256 | Self::RsaPkcs1Sha384 | Self::RsaPkcs1Sha512 => {
-                identifier.parameters.map_or(profile == Profile::Current, AnyRef::is_null)
+                identifier.parameters.map_or(profile != Profile::First, AnyRef::is_null)
             }
             Self::EcdsaSha256 | Self::EcdsaSha384 | Self::EcdsaSha512 | Self::Ed25519 => {
                 identifier.parameters.is_none()

@@ -15,9 +15,9 @@ use super::name::DistinguishedName;
 use super::profile::Profile;
 use super::serial::{CertificateSerial, SerialError};
 
-/// A complete revocation list of one issuer, version 2, parsed and not yet verified.
+/// A revocation list of one issuer, version 2, parsed and not yet verified.
 ///
-/// Delta and indirect lists are refused, as are lists for some reasons only.
+/// Indirect CRLs are refused. Only [`Profile::RelyingParty`] accepts one that is not [complete](Self::is_complete).
 #[derive(Clone, PartialEq, Eq)]
 pub struct Crl {
     signed: Vec<u8>,
@@ -25,11 +25,12 @@ pub struct Crl {
     signature: Vec<u8>,
     hash: Sha256,
     issuer: DistinguishedName,
-    authority_key_id: Vec<u8>,
+    authority_key_id: Option<Vec<u8>>,
     number: CrlNumber,
     this_update: UnixMillis,
     next_update: UnixMillis,
     scope: CrlScope,
+    is_complete: bool,
     series: Sha256,
     /// In order of serial, each once.
     revoked: Vec<RevokedEntry>,
@@ -43,14 +44,55 @@ pub struct RevokedEntry {
     pub since: UnixMillis,
     /// Why, where the issuer says so.
     pub reason: Option<RevocationReason>,
+    /// The effect on signatures. It counts every entry of this serial; `since` and `reason` are the earliest one's.
+    pub effect: RevocationEffect,
+}
+
+/// The effect of a revocation on signatures, the gravest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum RevocationEffect {
+    /// No signature of the key holds, under any certificate.
+    Compromise,
+    /// No signature under this certificate holds.
+    Void,
+    /// The certificate ended for a routine reason: at its revocation, or at its invalidity date if that is earlier.
+    Ended(UnixMillis),
+    /// No signature holds until the CA releases the certificate.
+    Hold,
+}
+
+impl RevocationEffect {
+    pub(super) const fn of(reason: Option<RevocationReason>, end: UnixMillis) -> Self {
+        use RevocationReason as R;
+        match reason {
+            Some(R::KeyCompromise | R::CaCompromise | R::AaCompromise) => Self::Compromise,
+            Some(R::Superseded | R::AffiliationChanged | R::CessationOfOperation) => Self::Ended(end),
+            Some(R::CertificateHold) => Self::Hold,
+            Some(R::Unspecified | R::PrivilegeWithdrawn) | None => Self::Void,
+        }
+    }
+
+    /// Combines two listings that both count. A hold that was never released leaves no signature to spare.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        match (self.min(other), self.max(other)) {
+            (Self::Ended(_), Self::Hold) => Self::Void,
+            (graver, _) => graver,
+        }
+    }
+
+    /// Returns the certificate's end if the revocation is routine, and so casts no doubt on earlier signatures.
+    #[must_use]
+    pub const fn routine_end(self) -> Option<UnixMillis> {
+        if let Self::Ended(end) = self { Some(end) } else { None }
+    }
 }
 
 impl RevokedEntry {
-    /// Returns the date of a routine revocation, whose reason casts no doubt on earlier signatures.
+    /// Returns the date of a routine revocation as log entries of version 4 record it: by the earliest entry alone.
     #[must_use]
     pub fn routine_since(&self) -> Option<UnixMillis> {
-        use RevocationReason::{AffiliationChanged, CessationOfOperation, Superseded};
-        matches!(self.reason?, Superseded | AffiliationChanged | CessationOfOperation).then_some(self.since)
+        RevocationEffect::of(self.reason, self.since).routine_end()
     }
 }
 
@@ -178,7 +220,7 @@ pub enum CrlError {
 }
 
 impl Crl {
-    /// Largest list in bytes: about a million entries, which take some 48 MiB once parsed.
+    /// Largest list in bytes: about a million entries, which take some 64 MiB once parsed.
     pub const DER_LEN_MAX: usize = limits::CRL_BYTES_MAX as usize;
 
     /// Reads a DER list; trailing bytes are refused. Nothing is verified yet: see [`Crl::verify`].
@@ -208,8 +250,15 @@ impl Crl {
         }
         let list = ListExtensions::parse(body.extensions.as_deref().unwrap_or_default(), profile)?;
         let issuer = DistinguishedName::from_name(&body.issuer, profile).map_err(malformed)?;
+        let series = list.scope.series(&issuer, list.authority_key_id.as_deref().unwrap_or_default());
+        let is_complete = list.part.is_empty();
         Ok(Self {
-            series: list.scope.series(&issuer, &list.authority_key_id),
+            series: if is_complete {
+                series
+            } else {
+                Sha256::new(sha256(&[series.as_ref(), list.part.as_slice()].concat()))
+            },
+            is_complete,
             hash: Sha256::new(sha256(der)),
             issuer,
             authority_key_id: list.authority_key_id,
@@ -236,10 +285,10 @@ impl Crl {
         &self.issuer
     }
 
-    /// keyIdentifier of the issuer's key, which tells generations of one name apart.
+    /// keyIdentifier of the issuer's key, which tells generations of one name apart. It is empty if the CRL has none.
     #[must_use]
     pub fn authority_key_id(&self) -> &[u8] {
-        &self.authority_key_id
+        self.authority_key_id.as_deref().unwrap_or_default()
     }
 
     /// CRLNumber: grows with every list of one series.
@@ -266,8 +315,8 @@ impl Crl {
         &self.scope
     }
 
-    /// Names the series that this list belongs to: one issuer name, key and distribution point. Of each series only the
-    /// list with the highest number counts.
+    /// Names the series that this list belongs to: one issuer name, key and distribution point. CRLs that are not
+    /// complete have series of their own.
     #[must_use]
     pub const fn series(&self) -> Sha256 {
         self.series
@@ -286,6 +335,16 @@ impl Crl {
         self.revoked.iter()
     }
 
+    /// Returns false for a delta CRL, and one for some reasons only. Those can prove a revocation, but not its absence.
+    #[must_use]
+    pub const fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
+    fn may_have_key(&self, key_id: Option<&[u8]>) -> bool {
+        key_id.zip(self.authority_key_id.as_deref()).is_none_or(|(other, own)| other == own)
+    }
+
     /// Verifies that this issuer's key signed the list and that its certificate allows that. Whether the issuer is
     /// trusted and valid is the path's matter.
     ///
@@ -293,7 +352,7 @@ impl Crl {
     ///
     /// [`CrlError::WrongIssuer`], [`CrlError::IssuerMayNotSign`] or [`CrlError::Signature`].
     pub fn verify(&self, issuer: &Certificate) -> Result<(), CrlError> {
-        let same_key = issuer.subject_key_id().is_none_or(|own| own == self.authority_key_id);
+        let same_key = self.may_have_key(issuer.subject_key_id());
         if !same_key || self.issuer != *issuer.subject() {
             return Err(CrlError::WrongIssuer { list: self.issuer.to_string(), issuer: issuer.subject().to_string() });
         }
@@ -329,7 +388,7 @@ impl Crl {
     ///
     /// [`CrlError::WrongIssuer`] or [`CrlError::OutOfScope`].
     pub fn covers(&self, certificate: &Certificate) -> Result<(), CrlError> {
-        let same_key = certificate.authority_key_id().is_none_or(|named| named == self.authority_key_id);
+        let same_key = self.may_have_key(certificate.authority_key_id());
         if !same_key || self.issuer != *certificate.issuer() {
             return Err(CrlError::WrongIssuer {
                 list: self.issuer.to_string(),

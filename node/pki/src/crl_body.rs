@@ -4,6 +4,7 @@ use const_oid::db::rfc5280;
 use der::asn1::{IntRef, Uint};
 use der::{Decode, Header, Reader, Sequence, SliceReader, Tag};
 use spki::AlgorithmIdentifierRef;
+use warifu_protocol::UnixMillis;
 use x509_cert::Version;
 use x509_cert::ext::pkix::crl::{CrlReason, IssuingDistributionPoint};
 use x509_cert::ext::{Extension, Extensions};
@@ -11,7 +12,7 @@ use x509_cert::name::Name;
 use x509_cert::time::Time;
 
 use super::certificate::instant;
-use super::crl::{CrlError, RevocationReason, RevokedEntry};
+use super::crl::{CrlError, RevocationEffect, RevocationReason, RevokedEntry};
 use super::crl_number::CrlNumber;
 use super::crl_scope::CrlScope;
 use super::extensions;
@@ -57,9 +58,11 @@ impl<'a> Body<'a> {
 }
 
 pub(super) struct ListExtensions {
-    pub(super) authority_key_id: Vec<u8>,
+    pub(super) authority_key_id: Option<Vec<u8>>,
     pub(super) number: CrlNumber,
     pub(super) scope: CrlScope,
+    /// Identifies the part of the revocations that the CRL has. It is empty for a complete CRL.
+    pub(super) part: Vec<u8>,
 }
 
 impl ListExtensions {
@@ -67,6 +70,7 @@ impl ListExtensions {
         let refused = |source| CrlError::Extension { source };
         extensions::check_unique(list).map_err(refused)?;
         let (mut authority_key_id, mut number, mut scope) = (None, None, CrlScope::default());
+        let (is_lenient, mut part) = (profile == Profile::RelyingParty, Vec::new());
         for extension in list {
             match extension.extn_id {
                 rfc5280::ID_CE_AUTHORITY_KEY_IDENTIFIER => {
@@ -81,20 +85,25 @@ impl ListExtensions {
                     number = Some(found);
                 }
                 rfc5280::ID_CE_ISSUING_DISTRIBUTION_POINT => {
-                    let point: IssuingDistributionPoint = extensions::decode(extension).map_err(refused)?;
+                    let mut point: IssuingDistributionPoint = extensions::decode(extension).map_err(refused)?;
+                    if let Some(reasons) = point.only_some_reasons.take_if(|_| is_lenient) {
+                        part.extend(reasons.bits().to_be_bytes());
+                    }
                     scope = CrlScope::new(&point)?;
                 }
+                rfc5280::ID_CE_DELTA_CRL_INDICATOR if is_lenient => part.extend(b"delta"),
                 // Critical by its own rule; a list that forgot the mark is no less a delta.
                 rfc5280::ID_CE_DELTA_CRL_INDICATOR => return Err(CrlError::NotComplete { kind: "a delta CRL" }),
                 extension_id => extensions::refuse_critical(extension, extension_id).map_err(refused)?,
             }
         }
-        Ok(Self {
-            authority_key_id: authority_key_id
-                .ok_or(CrlError::Missing { part: "authorityKeyIdentifier with a keyIdentifier" })?,
-            number: number.ok_or(CrlError::Missing { part: "CRLNumber" })?,
-            scope,
-        })
+        if !is_lenient {
+            authority_key_id
+                .as_ref()
+                .ok_or(CrlError::Missing { part: "authorityKeyIdentifier with a keyIdentifier" })?;
+            number.ok_or(CrlError::Missing { part: "CRLNumber" })?;
+        }
+        Ok(Self { authority_key_id, number: number.unwrap_or_else(|| 0.into()), scope, part })
     }
 }
 
@@ -111,18 +120,38 @@ fn parse_entries(der: &[u8], profile: Profile) -> Result<Vec<RevokedEntry>, CrlE
     let mut entries = Vec::new();
     while !reader.is_finished() {
         let entry = Entry::decode(&mut reader).map_err(malformed)?;
-        let reason = parse_entry_extensions(entry.extensions.as_deref().unwrap_or_default())?;
+        let extensions = entry.extensions.as_deref().unwrap_or_default();
+        let reason = match parse_entry_extensions(extensions) {
+            Err(error) if error == REMOVAL && profile == Profile::RelyingParty => continue,
+            reason => reason?,
+        };
+        let since = instant(entry.since);
+        let effect = RevocationEffect::of(reason, invalidity_date(extensions).unwrap_or(since).min(since));
         match serial::from_integer(entry.serial.as_bytes()) {
-            Ok(serial) => entries.push(RevokedEntry { serial, since: instant(entry.since), reason }),
+            Ok(serial) => entries.push(RevokedEntry { serial, since, reason, effect }),
             Err(source) if profile == Profile::First => return Err(CrlError::Serial { source }),
             // No certificate with such a number is accepted, so that it cannot matter.
             Err(_) => {}
         }
     }
     entries.sort_unstable_by_key(|entry: &RevokedEntry| (entry.serial, entry.since));
-    entries.dedup_by_key(|entry| entry.serial);
+    entries.dedup_by(|later, kept| {
+        let is_repeated = later.serial == kept.serial;
+        if is_repeated {
+            kept.effect = kept.effect.and(later.effect);
+        }
+        is_repeated
+    });
     Ok(entries)
 }
+
+/// A date that cannot be read lies before every signature.
+fn invalidity_date(list: &[Extension]) -> Option<UnixMillis> {
+    let found = list.iter().find(|extension| extension.extn_id == rfc5280::ID_CE_INVALIDITY_DATE)?;
+    Some(extensions::decode(found).map_or(UnixMillis(0), instant))
+}
+
+const REMOVAL: CrlError = CrlError::NotComplete { kind: "a delta CRL (removeFromCRL)" };
 
 fn parse_entry_extensions(list: &[Extension]) -> Result<Option<RevocationReason>, CrlError> {
     let refused = |source| CrlError::Extension { source };
@@ -140,9 +169,7 @@ fn parse_entry_extensions(list: &[Extension]) -> Result<Option<RevocationReason>
                     CrlReason::Superseded => RevocationReason::Superseded,
                     CrlReason::CessationOfOperation => RevocationReason::CessationOfOperation,
                     CrlReason::CertificateHold => RevocationReason::CertificateHold,
-                    CrlReason::RemoveFromCRL => {
-                        return Err(CrlError::NotComplete { kind: "a delta CRL (removeFromCRL)" });
-                    }
+                    CrlReason::RemoveFromCRL => return Err(REMOVAL),
                     CrlReason::PrivilegeWithdrawn => RevocationReason::PrivilegeWithdrawn,
                     CrlReason::AaCompromise => RevocationReason::AaCompromise,
                 });

@@ -24,6 +24,12 @@ pub struct CrlScope {
 }
 
 impl CrlScope {
+    /// Returns false if the CRL lists CA certificates only.
+    #[must_use]
+    pub const fn lists_end_entities(&self) -> bool {
+        !self.only_ca
+    }
+
     /// Checks that a certificate of the list's issuer is one that the list speaks of.
     ///
     /// # Errors

@@ -9,6 +9,8 @@ use x509_cert::ext::pkix::crl::dp::DistributionPoint;
 use x509_cert::ext::pkix::name::DistributionPointName;
 use x509_cert::ext::pkix::{self, AuthorityKeyIdentifier, BasicConstraints, CertificatePolicies, SubjectKeyIdentifier};
 
+use super::profile::Profile;
+
 /// The keyUsage of a certificate as the set of its bits, bit 0 being digitalSignature (RFC 5280 section 4.2.1.3).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct KeyUsage(u16);
@@ -96,7 +98,7 @@ pub(super) struct Extensions {
 
 impl Extensions {
     /// Reads the extensions of a certificate.
-    pub(super) fn parse(extensions: &[Extension]) -> Result<Self, ExtensionError> {
+    pub(super) fn parse(extensions: &[Extension], profile: Profile) -> Result<Self, ExtensionError> {
         check_unique(extensions)?;
         let mut parsed = Self::default();
         for extension in extensions {
@@ -138,6 +140,11 @@ impl Extensions {
                 rfc5912::ID_CE_SUBJECT_DIRECTORY_ATTRIBUTES if !extension.critical => {
                     parsed.subject_directory_attributes = Some(extension.extn_value.as_bytes().to_vec());
                 }
+                rfc5280::ID_CE_NAME_CONSTRAINTS
+                | rfc5280::ID_CE_POLICY_MAPPINGS
+                | rfc5280::ID_CE_INHIBIT_ANY_POLICY
+                | rfc5280::ID_CE_SUBJECT_ALT_NAME
+                    if profile == Profile::RelyingParty => {}
                 extension_id => refuse_critical(extension, extension_id)?,
             }
         }

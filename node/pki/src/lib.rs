@@ -31,7 +31,7 @@ pub use alternative_name::{alternative_names, names_and_serial};
 pub use card::{CardAlgorithm, CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signature};
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};
-pub use crl::{Crl, CrlError, RevocationReason, RevokedEntry};
+pub use crl::{Crl, CrlError, RevocationEffect, RevocationReason, RevokedEntry};
 pub use crl_number::CrlNumber;
 pub use crl_scope::{CrlScope, ListedAt};
 pub use csr::{CsrError, CsrParts, assemble_csr, render_csr, verify_csr};

@@ -66,7 +66,7 @@ impl DistinguishedName {
         let der = name.to_der()?;
         let compared = match profile {
             Profile::First => der.clone(),
-            Profile::Current => name_match::prepared(name)?,
+            Profile::Current | Profile::RelyingParty => name_match::prepared(name)?,
         };
         Ok(Self { der, compared, attributes, parsed: name.clone() })
     }

@@ -261,7 +261,8 @@ fn find_path<'a>(
     if intermediates.len() > INTERMEDIATES_MAX {
         return Err(PathError::TooManyIntermediates { given: intermediates.len() });
     }
-    check_end_entity(end_entity, usage, kind, now)?;
+    check_validity(end_entity, now)?;
+    check_end_entity(end_entity, usage, kind)?;
     let mut first_error = None;
     for anchor in anchors.iter().filter(|anchor| anchor.kind == kind) {
         let direct = names_issuer(end_entity, &anchor.certificate).then_some(None);
@@ -334,14 +335,9 @@ pub const fn end_entity_usage(kind: AnchorKind) -> KeyUsage {
     }
 }
 
-fn check_end_entity(
-    certificate: &Certificate,
-    expected: KeyUsage,
-    kind: AnchorKind,
-    now: UnixMillis,
-) -> Result<(), PathError> {
+/// Checks that a certificate is an end entity's, with exactly this key usage and a purpose that fits its kind.
+pub fn check_end_entity(certificate: &Certificate, expected: KeyUsage, kind: AnchorKind) -> Result<(), PathError> {
     let hash = certificate.hash();
-    check_validity(certificate, now)?;
     if certificate.is_ca() {
         return Err(PathError::EndEntityIsCa { certificate: hash });
     }
@@ -416,7 +412,8 @@ fn check_validity(certificate: &Certificate, now: UnixMillis) -> Result<(), Path
 
 /// Whether the name, and the key identifiers where both are there, point at this issuer. Generations of a CA share one
 /// name.
-fn names_issuer(subject: &Certificate, issuer: &Certificate) -> bool {
+#[must_use]
+pub fn names_issuer(subject: &Certificate, issuer: &Certificate) -> bool {
     let same_key = match (subject.authority_key_id(), issuer.subject_key_id()) {
         (Some(named), Some(own)) => named == own,
         (Some(_), None) | (None, Some(_)) | (None, None) => true,

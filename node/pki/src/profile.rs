@@ -3,7 +3,6 @@
 /// The subset of RFC 5280 that is accepted.
 ///
 /// A site judges an old log entry as the programs of its time did, or it would come to another state than they.
-/// Everybody else reads by the current profile.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Profile {
     /// The first release's: RSA signatures must have a NULL parameter, names are equal when their bytes are, a
@@ -12,4 +11,8 @@ pub enum Profile {
     /// None of that.
     #[default]
     Current,
+    /// For the verdict on other CAs' signatures, and never for a node. A certificate may have the constraints that a
+    /// full path validation enforces, and a root any self-signature. A CRL may lack its key identifier and its number,
+    /// and need not be [complete](crate::Crl::is_complete).
+    RelyingParty,
 }

@@ -335,10 +335,12 @@ fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
     };
     assert_eq!(ask(&world, &world.card_ca, physician.card.der), SignerRevocation::default());
     let certificate = Card::rsa(&world.signing_ca, 77, |_| {}).der;
-    for (reason, since) in [(Superseded, Some(world.now)), (KeyCompromise, None)] {
+    let rows = [([Superseded; 2], Some(world.now)), ([KeyCompromise; 2], None), ([Superseded, KeyCompromise], None)];
+    for (reasons, since) in rows {
         let number = world.fresh();
-        let crl =
-            world.signing_ca.crl_with(number, world.now, &[77], |crl| crl.revoked_certs[0].reason_code = Some(reason));
+        let crl = world.signing_ca.crl_with(number, world.now, &[77, 77], |crl| {
+            crl.revoked_certs.iter_mut().zip(reasons).for_each(|(entry, reason)| entry.reason_code = Some(reason));
+        });
         world.must_load_list(&crl, number);
         let found = ask(&world, &world.signing_ca, certificate.clone());
         assert_eq!((found.listed, found.routine_since), (true, since));

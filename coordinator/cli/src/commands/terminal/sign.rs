@@ -131,7 +131,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     let is_unverified = kind == DocumentKind::Dispensing && args.accept_unverified_prescription;
     if kind == DocumentKind::Dispensing {
         let verifier = Verifier::new(VerifyOptions::default(), &file.secret.anchors);
-        let mut reports = [verifier.verify(xml.as_bytes())];
+        let mut reports = [verifier.verify(xml.as_bytes(), now())];
         verifier.check_revocation_at(&client, &mut reports, now()).await;
         let has_broken_chain = reports[0].signatures.iter().any(|one| matches!(one.trust, TrustReport::Refused { .. }));
         match reports[0].before_dispensing(false) {

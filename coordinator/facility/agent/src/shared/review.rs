@@ -23,7 +23,7 @@ impl Agent {
     /// Returns the verdict on each document.
     pub(crate) async fn verify(&self, documents: &[&[u8]]) -> Vec<Report> {
         let verifier = &self.trust.authorities().verifier;
-        let mut reports = Vec::from_iter(documents.iter().map(|xml| block_in_place(|| verifier.verify(xml))));
+        let mut reports = Vec::from_iter(documents.iter().map(|xml| block_in_place(|| verifier.verify(xml, now()))));
         verifier.check_revocation_at(&self.coordinators, &mut reports, now()).await;
         reports
     }

@@ -20,7 +20,7 @@ pub enum Check {
 pub struct Checks {
     /// The certificate's key signed this content.
     pub signature: Check,
-    /// The certificate was valid at the signing time, and chains to a trusted CA.
+    /// The certificate was valid at the time of judgement, and chains to a trusted CA under the required policies.
     pub chain: Check,
     /// The certificate's licence allows this kind of document.
     pub role: Check,
@@ -50,6 +50,12 @@ pub enum Concern {
     SignerDiffers,
     FacilityDiffers,
     NotCompared,
+    TestPolicy,
+    ExpiredUnproven,
+    RevokedUnproven,
+    SigningTimeAhead,
+    IssueDateDiffers,
+    TimestampUnverified,
 }
 
 impl Concern {
@@ -70,7 +76,35 @@ impl Concern {
             Self::RevokedLater => [
                 "revoked-later",
                 "証明書は、署名の日時より後に、更新などの理由で失効しています。",
-                "The certificate was revoked for a routine reason after the claimed signing time.",
+                "The certificate was revoked for a routine reason after the signature was made.",
+            ],
+            Self::TestPolicy => {
+                ["test-policy", "テスト用の証明書で署名されています。", "The certificate is for tests only."]
+            }
+            Self::ExpiredUnproven => [
+                "expired-unproven",
+                "証明書の有効期限が切れています。期限内の署名であることを示す、交付日以降の検証済みタイムスタンプがありません。",
+                "The certificate has expired, and no verified timestamp from the day of issue on shows that it signed before.",
+            ],
+            Self::RevokedUnproven => [
+                "revoked-unproven",
+                "証明書は失効しています。失効前の署名であることを示す、交付日以降の検証済みタイムスタンプがありません。",
+                "The certificate is revoked, and no verified timestamp from the day of issue on shows that it signed before.",
+            ],
+            Self::SigningTimeAhead => [
+                "signing-time-ahead",
+                "署名日時が、タイムスタンプまたは検証の日時より後になっています。",
+                "The claimed signing time is later than the timestamp or the time of verification.",
+            ],
+            Self::IssueDateDiffers => [
+                "issue-date-differs",
+                "署名日時が、処方箋の交付年月日（レコード51）と合いません。",
+                "The claimed signing time does not fit the prescription's date of issue (record 51).",
+            ],
+            Self::TimestampUnverified => [
+                "timestamp-unverified",
+                "署名のタイムスタンプを検証できなかったため、その日時は使っていません。",
+                "The signature's timestamp could not be verified, so its time was not used.",
             ],
             Self::Revoked => [
                 "revoked",

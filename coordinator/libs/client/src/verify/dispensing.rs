@@ -20,15 +20,25 @@ impl Report {
             |concern, problem: &Option<String>| Objection { concern, detail: problem.clone().unwrap_or_default() };
         let doctors = self.signatures.iter().find(|signature| signature.kind == DocumentKind::Prescription);
         let doctors = doctors.ok_or_else(|| object(Concern::Unverified, &self.problem))?;
-        let concerns = doctors.detail.concerns.clone();
-        let concern = match doctors.trust {
-            TrustReport::Chained { .. } if doctors.valid => return Ok(concerns),
-            _ if doctors.detail.checks.revocation == Check::Failed => Concern::Revoked,
-            _ if doctors.detail.names_trusted_issuer => Concern::Unverified,
-            TrustReport::Refused { .. } if lists_issuers => Concern::IssuerUnknown,
-            TrustReport::Refused { .. } => return Ok([vec![Concern::IssuerUnknown], concerns].concat()),
-            _ => Concern::Unverified,
+        let detail = &doctors.detail;
+        let unknown = match doctors.trust {
+            TrustReport::Chained { .. } if doctors.valid => None,
+            _ if detail.checks.revocation == Check::Failed => return Err(object(Concern::Revoked, &doctors.problem)),
+            _ if !detail.is_only_unknown => return Err(object(Concern::Unverified, &doctors.problem)),
+            _ if lists_issuers => return Err(object(Concern::IssuerUnknown, &doctors.problem)),
+            _ => Some(Concern::IssuerUnknown),
         };
-        Err(object(concern, &doctors.problem))
+        let stops = |concern: &Concern| match concern {
+            Concern::ExpiredUnproven | Concern::RevokedUnproven => true,
+            Concern::TestPolicy => !detail.allows_test_policy,
+            _ => false,
+        };
+        let concerns = detail.concerns.iter().copied();
+        let Some(concern) = concerns.clone().rfind(stops) else {
+            return Ok(unknown.into_iter().chain(concerns).collect());
+        };
+        let timestamp =
+            detail.timestamps.problem.as_ref().map(|problem| format!(" The timestamp is not verified: {problem}"));
+        Err(Objection { concern, detail: doctors.warning(concern).en + &timestamp.unwrap_or_default() })
     }
 }

@@ -1,44 +1,48 @@
 //! Verification of a whole document.
 
+use std::sync::Arc;
+
 use uppsala::NodeId;
 use warifu_document::signature::{
-    Covered, Findings, SignatureProblem, SigningTime, archived_certificates, check_signature, instant,
+    Covered, Findings, SignatureProblem, SigningTime, Unsigned, check_signature, instant,
 };
 use warifu_document::{DocumentError, Prescriber, SignaturePlace, XmlDocument, to_utf8};
 use warifu_pki::folding::is_same_name;
-use warifu_pki::{Certificate, named_issuers, names_and_serial};
-use warifu_protocol::{DocumentKind, UnixMillis};
+use warifu_pki::path::{check_end_entity, names_issuer};
+use warifu_pki::{Certificate, KeyUsage, names_and_serial};
+use warifu_protocol::{AnchorKind, DocumentKind, UnixMillis};
 
 use super::checks::{Check, Checks, Concern};
 use super::coverage::uncovered;
-use super::report::{Report, SignatureReport, SignerReport, TrustReport, Verdict};
-use super::trust::check_trust;
+use super::hierarchy::{Hierarchy, NoPath, Path};
+use super::report::{Report, SignatureReport, Signer, SignerReport, TrustReport, Verdict};
+use super::status::{Answers, Enclosed};
+use super::times::Times;
+use super::verifier::{Verifier, VerifyOptions};
+use crate::clock;
 use crate::error::chain;
 
-/// The trust anchors and the time to verify a document against.
-#[derive(Debug, Clone, Default)]
-pub struct VerifyOptions {
-    /// Trusted CA certificates; with none, chains are not checked.
-    pub anchors: Vec<Certificate>,
-    /// The instant at which certificates must be valid, in place of each signature's own claimed SigningTime.
-    pub at: Option<UnixMillis>,
-}
-
-/// Checks a prescription or dispensing document and all its signatures.
-///
-/// The document is valid if it has the signature of its own kind and every signature in it passes all checks: value,
-/// References, certificate, licence and, if `options` has trusted certificates, the chain to one of them. Nothing is
-/// fetched, and timestamps are not checked. A [`Verifier`](super::Verifier) adds revocation.
+/// As [`Verifier::verify`], now and without CRLs.
 #[must_use]
 pub fn verify(xml: &[u8], options: &VerifyOptions) -> Report {
-    let report = to_utf8(xml).and_then(|text| verify_document(&XmlDocument::parse(text.as_bytes())?, options));
-    report.unwrap_or_else(|error| {
-        let verdict = if error.is_form() { Verdict::Unsupported } else { Verdict::Invalid };
-        Report::refused(verdict, chain(&error))
-    })
+    Verifier::new(options.clone(), &[]).verify(xml, clock::now())
 }
 
-fn verify_document(document: &XmlDocument<'_>, options: &VerifyOptions) -> Result<Report, DocumentError> {
+impl Verifier {
+    /// Checks a prescription or dispensing record, with the CRLs at hand. It may take long for a large document.
+    ///
+    /// The document is valid if it has the signature of its own kind, and no check of any signature fails.
+    #[must_use]
+    pub fn verify(&self, xml: &[u8], now: UnixMillis) -> Report {
+        let report = to_utf8(xml).and_then(|text| verify_document(&XmlDocument::parse(text.as_bytes())?, self, now));
+        report.unwrap_or_else(|error| {
+            let verdict = if error.is_form() { Verdict::Unsupported } else { Verdict::Invalid };
+            Report::refused(verdict, chain(&error))
+        })
+    }
+}
+
+fn verify_document(document: &XmlDocument<'_>, verifier: &Verifier, now: UnixMillis) -> Result<Report, DocumentError> {
     let kind = document.kind()?;
     let mut stray: Vec<_> = document.nodes().filter(|&node| document.is_signature(node)).collect();
     let mut signatures = Vec::new();
@@ -46,7 +50,7 @@ fn verify_document(document: &XmlDocument<'_>, options: &VerifyOptions) -> Resul
     for &place in places(kind) {
         let Some(signature) = document.signature_at(place)? else { continue };
         stray.retain(|&other| other != signature);
-        let (report, elements) = verify_signature(document, place, signature, options);
+        let (report, elements) = verify_signature(document, place, signature, verifier, now);
         signatures.push(report);
         covered.extend(elements);
     }
@@ -64,18 +68,17 @@ fn verify_document(document: &XmlDocument<'_>, options: &VerifyOptions) -> Resul
     } else {
         Some("the document has a Signature element where the format allows none".to_owned())
     };
-    // The worst verdict counts.
-    let of_signatures = signatures.iter().map(|signature| signature.verdict).max().unwrap_or(Verdict::Invalid);
-    let verdict = if problem.is_some() { Verdict::Invalid } else { of_signatures };
-    Ok(Report {
-        valid: verdict == Verdict::Valid,
-        verdict,
+    let mut report = Report {
+        valid: false,
+        verdict: Verdict::Invalid,
         problem,
         kind: Some(kind),
         document_id: document.document_id().ok().map(|id| id.to_string()),
         signatures,
         uncovered: uncovered(document, &covered),
-    })
+    };
+    report.conclude();
+    Ok(report)
 }
 
 /// Returns the places where a document of this kind may hold signatures, in signing order.
@@ -91,61 +94,32 @@ fn verify_signature(
     document: &XmlDocument<'_>,
     place: SignaturePlace,
     element: NodeId,
-    options: &VerifyOptions,
+    verifier: &Verifier,
+    now: UnixMillis,
 ) -> (SignatureReport, Vec<Covered>) {
-    let mut findings = Findings::default();
-    let outcome = check_signature(document, place, element, options.at, &mut findings);
-    let mut report = SignatureReport::at(place);
+    let (mut report, mut findings) = (SignatureReport::at(place), Findings::default());
+    let mut times = Times::new(now, verifier.at);
+    let outcome = Unsigned::of(document, element).and_then(|unsigned| {
+        (times.stamped, report.detail.timestamps) = verifier.check_timestamps(&unsigned, now);
+        let at = times.given.filter(|_| times.stamped.is_none());
+        Ok((check_signature(document, place, element, at, &mut findings)?, unsigned))
+    });
+    let prescriber = match place.kind() {
+        DocumentKind::Prescription => Prescriber::at(document, place),
+        DocumentKind::Dispensing => Prescriber::default(),
+    };
+    (times.claimed, times.issued) = (findings.signing_time.and_then(SigningTime::claimed), prescriber.issued);
     report.algorithm = findings.algorithm;
     report.signer = findings.certificate.as_ref().map(SignerReport::of);
-    let claimed = findings.signing_time.and_then(SigningTime::claimed);
-    report.claimed_signing_time = claimed.map(|claimed| instant(claimed).to_string());
-    report.checked_at = findings.checked_at.map(|at| instant(at).to_string());
-    report.trust = if options.anchors.is_empty() { TrustReport::NotAsked } else { TrustReport::NotReached };
-    let outcome = outcome.and_then(|covered| {
-        if let (Some(certificate), Some(at), false) =
-            (&findings.certificate, findings.checked_at, options.anchors.is_empty())
-        {
-            let intermediates = [findings.others.clone(), archived_certificates(document, element)].concat();
-            report.detail.names_trusted_issuer = !named_issuers(certificate, &options.anchors).is_empty();
-            let found = check_trust(certificate, &intermediates, &options.anchors, at);
-            report.trust = match &found {
-                Ok((anchor, _)) => TrustReport::Chained { anchor: anchor.subject().to_string() },
-                Err(problem) => TrustReport::Refused { reason: chain(problem) },
-            };
-            report.detail.path = found?.1;
-        }
-        Ok(covered)
-    });
-    report.detail.checks = checks_of(outcome.as_ref().err(), !options.anchors.is_empty());
-    report.detail.signed_at = claimed;
-    if place.kind() == DocumentKind::Prescription
-        && let Some(certificate) = &findings.certificate
-    {
-        let own = names_and_serial(certificate.der()).0;
-        let own = Vec::from_iter(own.iter().filter(|name| !name.is_ascii()));
-        let is_own = |name: &String| own.iter().any(|own| is_same_name(own, name));
-        if !own.is_empty() && !Prescriber::at(document, place).names.iter().all(is_own) {
-            report.detail.concerns.push(Concern::SignerDiffers);
-        }
-    }
-    match outcome {
-        Ok(covered) => {
-            report.conclude(Verdict::Valid);
-            report.note = match findings.signing_time {
-                Some(SigningTime::WithoutZone(_)) => Some(
-                    "SigningTime has no time zone and is read as Japan Standard Time, so the time at which the \
-                     certificate was checked may be off by hours",
-                ),
-                Some(SigningTime::Unsaid) if options.at.is_none() => Some(
-                    "the signature states no signing time, so the certificate was checked at the start of its \
-                     validity period",
-                ),
-                _ => None,
-            };
-            report.detail.has_unsure_time = report.note.is_some();
-            (report, covered)
-        }
+    report.claimed_signing_time = times.claimed.map(|claimed| instant(claimed).to_string());
+    report.checked_at = findings.checked_at.map(|_| instant(times.of_judgement()).to_string());
+    report.trust = if verifier.signers.is_empty() { TrustReport::NotAsked } else { TrustReport::NotReached };
+    report.detail.checks = checks_of(outcome.as_ref().err());
+    report.detail.allows_test_policy = verifier.allows_test_policy;
+    let differs = findings.certificate.as_ref().is_some_and(|signer| names_another_doctor(&prescriber, signer));
+    report.detail.concerns.extend(differs.then_some(Concern::SignerDiffers));
+    let (covered, unsigned) = match outcome {
+        Ok(found) => found,
         Err(problem) => {
             if problem.is_form() {
                 report.conclude(Verdict::Unsupported);
@@ -153,18 +127,59 @@ fn verify_signature(
                     Some("Warifu cannot check this form of signature; the checks that did run found no fault");
             }
             report.problem = Some(chain(&problem));
-            (report, Vec::new())
+            return (report, Vec::new());
         }
-    }
+    };
+
+    let certificate = findings.certificate.expect("a verified signature has a certificate");
+    let (others, cas) = ([findings.others, unsigned.certificates].concat(), &verifier.signers);
+    let paths = (!cas.is_empty()).then(|| paths_of_signer(cas, &certificate, &others));
+    let unverified = report.detail.timestamps.problem.as_ref().map(|_| Concern::TimestampUnverified);
+    report.detail.signer = Some(Arc::new(Signer {
+        is_of_unknown_ca: matches!(paths, Some(Err(NoPath::Unknown(_))))
+            && !cas.listed().any(|ca| names_issuer(&certificate, ca)),
+        enclosed: match &paths {
+            Some(Ok(paths)) => Enclosed::new(others, &unsigned.crls, cas, paths),
+            _ => Enclosed::default(),
+        },
+        paths: paths.map(|paths| {
+            paths.map_err(|error| format!("the signer's certificate does not chain to a trusted CA: {error}"))
+        }),
+        concerns: unverified.into_iter().chain(times.concerns()).chain(report.detail.concerns.drain(..)).collect(),
+        note: match findings.signing_time {
+            Some(SigningTime::WithoutZone(_)) => {
+                Some("SigningTime has no time zone and is read as Japan Standard Time")
+            }
+            Some(SigningTime::Unsaid) if times.given.is_none() => Some("the signature states no signing time"),
+            _ => None,
+        },
+        certificate,
+        times,
+    }));
+    verifier.judge(&mut report, &Answers::new());
+    let covered = if report.detail.checks.chain == Check::Failed { Vec::new() } else { covered };
+    (report, covered)
 }
 
-/// Tells from the first problem how far the checks got.
-const fn checks_of(problem: Option<&SignatureProblem>, has_anchors: bool) -> Checks {
+fn paths_of_signer(cas: &Hierarchy, signer: &Certificate, others: &[Certificate]) -> Result<Vec<Path>, NoPath> {
+    let paths = cas.paths(signer, others)?;
+    check_end_entity(signer, KeyUsage::NON_REPUDIATION, AnchorKind::HpkiSigning)
+        .map_err(|error| NoPath::invalid(signer, chain(&error)))?;
+    Ok(paths)
+}
+
+fn names_another_doctor(prescriber: &Prescriber, signer: &Certificate) -> bool {
+    let mut own = names_and_serial(signer.der()).0;
+    own.retain(|name| !name.is_ascii());
+    !own.is_empty() && !prescriber.names.iter().all(|name| own.iter().any(|own| is_same_name(own, name)))
+}
+
+/// Tells from the first problem how far the checks of the signature itself got.
+const fn checks_of(problem: Option<&SignatureProblem>) -> Checks {
     use Check::{Failed, NotChecked, Passed};
-    use SignatureProblem::{HcRole, KeyUsage, Path, Role, Validity};
+    use SignatureProblem::{HcRole, KeyUsage, Role, Validity};
     let (signature, chain, role) = match problem {
-        None => (Passed, if has_anchors { Passed } else { NotChecked }, Passed),
-        Some(Path { .. }) => (Passed, Failed, Passed),
+        None => (Passed, NotChecked, Passed),
         Some(Role { .. } | HcRole { .. }) => (Passed, NotChecked, Failed),
         Some(KeyUsage | Validity { .. }) => (Passed, Failed, NotChecked),
         Some(problem) => (if problem.is_form() { NotChecked } else { Failed }, NotChecked, NotChecked),

@@ -1,17 +1,20 @@
 //! The verification report, as text and as JSON.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::Serialize;
 use utoipa::ToSchema;
 use warifu_document::SignaturePlace;
 use warifu_document::signature::instant;
 use warifu_pki::Certificate;
+use warifu_protocol::DocumentKind;
 use warifu_protocol::note::is_hidden;
-use warifu_protocol::{DocumentKind, UnixMillis};
 
-use super::checks::{Checks, Concern, Warning};
-use super::trust::Link;
+use super::checks::{Check, Checks, Concern, Warning};
+use super::hierarchy::Path;
+use super::status::Enclosed;
+use super::times::Times;
 
 /// The result of a check, ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
@@ -68,7 +71,7 @@ pub struct SignatureReport {
     pub signer: Option<SignerReport>,
     /// SigningTime in UTC, as the signer claims it. It is not verified.
     pub claimed_signing_time: Option<String>,
-    /// The instant for which the certificates were checked.
+    /// The time of judgement: that of a verified timestamp, or else the present.
     pub checked_at: Option<String>,
     /// The result of validating the certificate chain.
     pub trust: TrustReport,
@@ -78,6 +81,9 @@ pub struct SignatureReport {
     /// As `checks`, only on request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warnings: Option<Vec<Warning>>,
+    /// Only a client that asks for interface version 5 gets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timestamps: Option<TimestampReport>,
     #[serde(skip)]
     pub(super) detail: Detail,
 }
@@ -87,12 +93,42 @@ pub struct SignatureReport {
 pub(super) struct Detail {
     pub(super) checks: Checks,
     pub(super) concerns: Vec<Concern>,
-    /// The chain, from the signer's certificate on. It is empty unless the signature is valid.
-    pub(super) path: Vec<Link>,
-    /// True if the certificate names a trusted CA as its issuer, whether or not the chain holds.
-    pub(super) names_trusted_issuer: bool,
-    pub(super) signed_at: Option<UnixMillis>,
-    pub(super) has_unsure_time: bool,
+    /// The subjects of the certificates that concerns are about.
+    pub(super) subjects: Vec<(Concern, String)>,
+    pub(super) timestamps: TimestampReport,
+    /// Absent unless the content and the role have passed.
+    pub(super) signer: Option<Arc<Signer>>,
+    /// True if an unknown issuer is all that fails the signature.
+    pub(super) is_only_unknown: bool,
+    pub(super) allows_test_policy: bool,
+}
+
+/// The facts about a signer that no later news of a revocation changes.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Signer {
+    pub(super) certificate: Certificate,
+    /// The valid paths, or why there is none. Absent if no CA is trusted.
+    pub(super) paths: Option<Result<Vec<Path>, String>>,
+    pub(super) is_of_unknown_ca: bool,
+    pub(super) enclosed: Enclosed,
+    pub(super) times: Times,
+    pub(super) concerns: Vec<Concern>,
+    pub(super) note: Option<&'static str>,
+}
+
+/// The timestamps of one signature.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
+pub struct TimestampReport {
+    /// The check of the signature timestamp. One that fails proves no time, but does not fail the signature.
+    pub signature: Check,
+    /// The time of the verified signature timestamp, in UTC.
+    pub time: Option<String>,
+    /// The subject of its authority's certificate.
+    pub authority: Option<String>,
+    /// The reason why a signature timestamp is present and not verified.
+    pub problem: Option<String>,
+    /// The number of archive timestamps, none of which is checked.
+    pub archive_not_checked: usize,
 }
 
 /// The signer's certificate.
@@ -147,9 +183,27 @@ impl Report {
     pub fn with_checks(mut self) -> Self {
         for signature in &mut self.signatures {
             signature.checks = Some(signature.detail.checks);
-            signature.warnings = Some(signature.detail.concerns.iter().copied().map(Warning::from).collect());
+            signature.warnings =
+                Some(signature.detail.concerns.iter().map(|concern| signature.warning(*concern)).collect());
         }
         self
+    }
+
+    /// Adds `timestamps`, for a client that asks for them.
+    #[must_use]
+    pub fn with_timestamps(mut self) -> Self {
+        for signature in &mut self.signatures {
+            signature.timestamps = Some(signature.detail.timestamps.clone());
+        }
+        self
+    }
+
+    /// Takes the worst verdict of the signatures, unless the document has a problem of its own.
+    pub(super) fn conclude(&mut self) {
+        if self.problem.is_none() {
+            self.verdict = self.signatures.iter().map(|signature| signature.verdict).max().unwrap_or(Verdict::Invalid);
+            self.valid = self.verdict == Verdict::Valid;
+        }
     }
 
     pub(super) const fn refused(verdict: Verdict, problem: String) -> Self {
@@ -183,6 +237,7 @@ impl SignatureReport {
             trust: TrustReport::NotAsked,
             checks: None,
             warnings: None,
+            timestamps: None,
             detail: Detail::default(),
         }
     }
@@ -193,10 +248,14 @@ impl SignatureReport {
         self.detail.concerns.contains(&concern)
     }
 
-    /// Returns true if the signature is valid, but the time at which its certificate was checked is a guess.
-    #[must_use]
-    pub const fn has_unsure_time(&self) -> bool {
-        self.valid && self.detail.has_unsure_time
+    /// Returns a concern's warning, which names the certificates that it is about.
+    pub(super) fn warning(&self, concern: Concern) -> Warning {
+        let mut warning = Warning::from(concern);
+        for (_, subject) in self.detail.subjects.iter().filter(|(about, _)| *about == concern) {
+            warning.ja += &format!("（証明書: {subject}）");
+            warning.en += &format!(" (Certificate: {subject})");
+        }
+        warning
     }
 
     pub(super) fn conclude(&mut self, verdict: Verdict) {
@@ -250,7 +309,7 @@ impl fmt::Display for SignatureReport {
         if let Some(problem) = &self.problem {
             line("  problem", problem)?;
         }
-        if let Some(note) = self.note {
+        if let Some(note) = self.detail.signer.as_ref().map_or(self.note, |signer| signer.note) {
             line("  note", note)?;
         }
         line("  covers", &format!("{}{holds}", self.covers))?;
@@ -264,20 +323,28 @@ impl fmt::Display for SignatureReport {
             line("  algorithm", algorithm)?;
         }
         if let Some(time) = &self.claimed_signing_time {
-            line("  signed at", &format!("{time} (claimed by the signer; no timestamp was verified)"))?;
+            line("  signed at", &format!("{time} (claimed by the signer)"))?;
+        }
+        let stamps = &self.detail.timestamps;
+        match (stamps.time.as_ref().zip(stamps.authority.as_ref()), &stamps.problem) {
+            (Some((time, authority)), _) => line("  timestamp", &format!("{time}, verified, by {authority}"))?,
+            (None, Some(problem)) => line("  timestamp", &format!("not verified: {problem}"))?,
+            (None, None) => line("  timestamp", "no timestamp was verified")?,
+        }
+        if stamps.archive_not_checked > 0 {
+            line("  archive", &format!("{} archive timestamp(s) present, not checked", stamps.archive_not_checked))?;
         }
         let at = self.checked_at.as_deref().unwrap_or("an unknown time");
         let trust = match &self.trust {
             TrustReport::NotAsked => "not checked, since no trusted CA certificate was given".to_owned(),
             TrustReport::NotReached => "not checked, since an earlier check failed".to_owned(),
             TrustReport::Refused { reason } => format!("refused at {at}: {reason}"),
-            TrustReport::Chained { anchor } => format!("chains to {anchor}, valid at {at}"),
+            TrustReport::Chained { anchor } => format!("chains to {anchor}, judged at {at}"),
         };
         line("  trust", &trust)?;
         let Checks { signature, chain, role, revocation } = self.detail.checks;
         line("  checks", &format!("signature {signature}, chain {chain}, role {role}, revocation {revocation}"))?;
-        let warnings = self.detail.concerns.iter().map(|concern| concern.texts()[2]);
-        warnings.filter(|text| Some(*text) != self.note).try_for_each(|text| line("  warning", text))
+        self.detail.concerns.iter().try_for_each(|concern| line("  warning", &self.warning(*concern).en))
     }
 }
 

@@ -1,44 +1,64 @@
-//! Verification with revocation, by CRLs at hand and by those of the cluster.
+//! The verifier: trusted CAs, and what CRLs and the cluster have said about their certificates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use const_oid::ObjectIdentifier;
 use parking_lot::Mutex;
 use warifu_api::{ApiClient, ApiError, ProblemCode, RevocationsBody, SignersAnswer};
-use warifu_pki::{Certificate, Crl};
+use warifu_pki::{Certificate, Crl, TrustAnchor};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, SignerRevocation};
-use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, Sha256, SpkiHash, UnixMillis};
+use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, SpkiHash, UnixMillis};
 
-use super::checks::{Check, Concern};
-use super::document::{VerifyOptions, verify};
-use super::report::{Report, SignatureReport, Verdict};
-use super::trust::Link;
+use super::hierarchy::{Hierarchy, is_same_ca};
+use super::report::{Report, SignatureReport};
+use super::revocations::{AddedCrl, Revocations};
+use super::signer::HPKI_TEST_POLICY;
+use super::status::{Answers, Enclosed, Sources};
+use super::times::{SKEW_MILLIS, Times};
 use crate::error::chain;
 
 /// A pharmacist waits for the verdict.
 const CLUSTER_DEADLINE: Duration = Duration::from_secs(5);
 /// Revoked certificates that are remembered for the time in which the cluster cannot be asked.
 const REMEMBERED_MAX: usize = 100_000;
-/// A CA's clock may be this far ahead.
-const SKEW_MILLIS: u64 = 5 * 60 * 1000;
+
+/// What a user trusts.
+#[derive(Debug, Clone, Default)]
+pub struct VerifyOptions {
+    /// The CAs of signers; with none, chains are not checked.
+    pub anchors: Vec<Certificate>,
+    /// If there are any, every path through one of the `anchors` needs one of these policies.
+    pub policies: Vec<ObjectIdentifier>,
+    /// The CAs of timestamp authorities.
+    pub timestamp_anchors: Vec<Certificate>,
+    /// Lets a test card's prescription be dispensed where no policy is required.
+    pub allow_test_policy: bool,
+    /// The time that stands in for the present.
+    pub at: Option<UnixMillis>,
+}
 
 /// Trusted CAs, and what is known of their revocations.
 #[derive(Debug, Default)]
 pub struct Verifier {
-    options: VerifyOptions,
-    /// The keys of the CAs whose CRLs the cluster has.
-    pinned: Vec<SpkiHash>,
-    known: Arc<Mutex<Known>>,
+    pub(super) signers: Hierarchy,
+    pub(super) stampers: Hierarchy,
+    pub(super) allows_test_policy: bool,
+    pub(super) at: Option<UnixMillis>,
+    /// The CAs whose CRLs the cluster has.
+    pinned: Vec<Certificate>,
+    pub(super) known: Arc<Mutex<Known>>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
-    /// The latest CRL of each series, by the key that signed it.
-    crls: BTreeMap<SpkiHash, BTreeMap<Sha256, Crl>>,
+pub(super) struct Known {
+    crls: Revocations,
     /// The revocations that the cluster has reported.
-    reported: BTreeMap<CertificateHash, SignerRevocation>,
+    reported: Answers,
+    /// For the key of a listed CA, the last unlisted certificate that a verdict found uncovered.
+    pub(super) uncovered: BTreeMap<SpkiHash, Certificate>,
 }
 
 /// The reason why a CRL is not used.
@@ -51,14 +71,28 @@ pub enum CrlRefused {
 }
 
 impl Verifier {
-    /// Trusts the anchors of `options`, and the signing CAs among those that a cluster pins.
+    /// Trusts the CAs of `options`, and the signing CAs among those that a cluster pins.
     #[must_use]
-    pub fn new(mut options: VerifyOptions, pinned: &[AnchorEntry]) -> Self {
-        let signing = pinned.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
-        let own = Vec::from_iter(signing.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()));
-        let pinned = own.iter().map(Certificate::spki_hash).collect();
-        options.anchors.extend(own);
-        Self { options, pinned, known: Arc::default() }
+    pub fn new(options: VerifyOptions, pinned: &[AnchorEntry]) -> Self {
+        let pins = TrustAnchor::usable(pinned.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning));
+        let pinned = Vec::from_iter(pins.iter().map(|pin| pin.certificate.clone()));
+        let mut signers = Hierarchy::new(options.anchors.iter().chain(&pinned).cloned());
+        options.anchors.iter().for_each(|ca| signers.require(ca, &options.policies));
+        for ca in &pinned {
+            // The sites accept the policies of either pin of one CA.
+            let own = pins.iter().filter(|pin| is_same_ca(&pin.certificate, ca));
+            signers.require(ca, &Vec::from_iter(own.flat_map(|pin| pin.policies.clone())));
+        }
+        let is_trial =
+            !pins.is_empty() && pins.iter().flat_map(|pin| &pin.policies).all(|policy| *policy == HPKI_TEST_POLICY);
+        Self {
+            signers,
+            stampers: Hierarchy::new(options.timestamp_anchors),
+            allows_test_policy: options.allow_test_policy || is_trial,
+            at: options.at,
+            pinned,
+            known: Arc::default(),
+        }
     }
 
     /// Shares the revocations that an earlier verifier knows.
@@ -67,54 +101,27 @@ impl Verifier {
         Self { known: Arc::clone(&earlier.known), ..self }
     }
 
-    /// Verifies a CRL, and uses it unless a later one is known. Returns whether it is in use.
-    pub fn add_crl(&self, crl: Crl, now: UnixMillis) -> Result<bool, CrlRefused> {
-        let issuer = self.options.anchors.iter().find(|anchor| crl.verify(anchor).is_ok());
-        let issuer = issuer.ok_or_else(|| CrlRefused::Untrusted(crl.issuer().to_string()))?;
+    #[must_use]
+    pub fn has_timestamp_cas(&self) -> bool {
+        !self.stampers.is_empty()
+    }
+
+    /// Verifies a CRL, and counts its entries beside those of all other CRLs.
+    pub fn add_crl(&self, crl: &Crl, now: UnixMillis) -> Result<AddedCrl, CrlRefused> {
+        let signer = self.signers.listed().chain(self.stampers.listed()).find(|ca| crl.verify(ca).is_ok());
+        let signer = signer.ok_or_else(|| CrlRefused::Untrusted(crl.issuer().to_string()))?;
         if crl.this_update() > now.plus(SKEW_MILLIS) {
             return Err(CrlRefused::Early(crl.this_update()));
         }
-        let mut known = self.known.lock();
-        let own = known.crls.entry(issuer.spki_hash()).or_default();
-        let is_latest =
-            own.get(&crl.series()).is_none_or(|other| other.number() < crl.number() || other.hash() == crl.hash());
-        if is_latest {
-            own.insert(crl.series(), crl);
-        }
-        Ok(is_latest)
+        Ok(self.known.lock().crls.add(crl, signer, self.at.unwrap_or(now)))
     }
 
-    /// Returns the names of the trusted CAs that are valid, are not pinned, and have no fresh CRL.
-    #[must_use]
-    pub fn without_crl(&self, now: UnixMillis) -> Vec<String> {
-        let known = self.known.lock();
-        let has_crl = |key| {
-            self.pinned.contains(&key)
-                || known.crls.get(&key).is_some_and(|own| own.values().any(|crl| crl.next_update() >= now))
-        };
-        let lacking =
-            self.options.anchors.iter().filter(|anchor| anchor.is_valid_at(now) && !has_crl(anchor.spki_hash()));
-        lacking.map(|anchor| anchor.subject().to_string()).collect()
-    }
-
-    /// Checks everything but revocation, which [`Self::check_revocation`] adds. It may take long for a large document.
-    #[must_use]
-    pub fn verify(&self, xml: &[u8]) -> Report {
-        verify(xml, &self.options)
-    }
-
-    /// Completes reports with the CRLs at hand and, for the CAs that it pins, with those of the cluster.
+    /// Judges reports again, after asking the cluster about the paths through the CAs that it pins.
     pub async fn check_revocation_at(&self, cluster: &ApiClient, reports: &mut [Report], now: UnixMillis) {
-        let paths = reports.iter().flat_map(|report| &report.signatures).map(|signature| &signature.detail.path);
-        let own = paths.filter(|path| path.iter().any(|link| self.pinned.contains(&link.issuer.spki_hash())));
-        let links = Vec::from_iter(BTreeMap::from_iter(own.flatten().map(|link| (link.certificate.hash(), link))));
-        let mut answers = BTreeMap::new();
-        for part in links.chunks(REVOCATION_QUERIES_MAX) {
-            let query = |(_, link): &(_, &Link)| RevocationQuery {
-                certificate: link.certificate.der().into(),
-                issuer: link.issuer.spki_hash(),
-            };
-            let body = RevocationsBody { certificates: part.iter().map(query).collect() };
+        let queries = self.queries(reports);
+        let mut answers = Answers::new();
+        for part in queries.chunks(REVOCATION_QUERIES_MAX) {
+            let body = RevocationsBody { certificates: part.iter().map(|(_, query)| query.clone()).collect() };
             let answer = tokio::time::timeout(CLUSTER_DEADLINE, ask(cluster, &body)).await;
             match answer.map_err(|error| chain(&error)).and_then(|answer| answer.map_err(|error| chain(&error))) {
                 Ok(answer) => answers.extend(part.iter().map(|(hash, _)| *hash).zip(answer.results)),
@@ -133,12 +140,41 @@ impl Verifier {
                 known.reported.remove(hash);
             }
         }
-        reports.iter_mut().for_each(|report| known.conclude(report, &answers, now));
+        drop(known);
+        for report in reports {
+            report.signatures.iter_mut().for_each(|signature| self.judge(signature, &answers));
+            report.conclude();
+        }
     }
 
-    /// Completes a report with the CRLs at hand.
-    pub fn check_revocation(&self, report: &mut Report, now: UnixMillis) {
-        self.known.lock().conclude(report, &BTreeMap::new(), now);
+    fn queries(&self, reports: &[Report]) -> Vec<(CertificateHash, RevocationQuery)> {
+        let signers = reports.iter().flat_map(|report| &report.signatures).flat_map(|one| &one.detail.signer);
+        let paths = signers.flat_map(|signer| &signer.paths).flatten().flatten().filter(|path| self.is_pinned(path));
+        let mut links = BTreeMap::from_iter(paths.flat_map(|path| path.windows(2)).map(|link| (link[0].hash(), link)));
+        // One certificate outside the nodes' profile would fail the whole request.
+        links.retain(|_, link| Certificate::parse(link[0].der()).is_ok());
+        let query =
+            |link: &[Certificate]| RevocationQuery { certificate: link[0].der().into(), issuer: link[1].spki_hash() };
+        links.into_iter().map(|(hash, link)| (hash, query(link))).collect()
+    }
+
+    /// Returns true if the cluster pins one of these CAs.
+    pub(super) fn is_pinned(&self, cas: &[Certificate]) -> bool {
+        cas.iter().any(|ca| self.pinned.iter().any(|pinned| is_same_ca(pinned, ca)))
+    }
+
+    /// Judges a signature's signer, if the checks got that far.
+    pub(super) fn judge(&self, signature: &mut SignatureReport, answers: &Answers) {
+        let Some(signer) = signature.detail.signer.clone() else { return };
+        let mut known = self.known.lock();
+        let judgement = signature.judge(&signer, known.sources(&self.signers, &signer.enclosed, answers, signer.times));
+        let is_listed = |certificate| self.signers.listed().any(|ca| is_same_ca(ca, certificate));
+        for link in judgement.path.windows(2).filter(|link| !link[0].is_covered) {
+            let (certificate, issuer) = (link[0].certificate, link[1].certificate);
+            if is_listed(issuer) && !is_listed(certificate) && certificate.is_valid_at(signer.times.now) {
+                known.uncovered.insert(issuer.spki_hash(), certificate.clone());
+            }
+        }
     }
 }
 
@@ -155,49 +191,13 @@ async fn ask(cluster: &ApiClient, body: &RevocationsBody) -> Result<SignersAnswe
 }
 
 impl Known {
-    fn conclude(&self, report: &mut Report, answers: &BTreeMap<CertificateHash, SignerRevocation>, now: UnixMillis) {
-        let look_up = |Link { certificate, issuer }: &Link| {
-            let crls = self.crls.get(&issuer.spki_hash()).into_iter().flat_map(BTreeMap::values);
-            let at_hand = crls.filter(|crl| crl.covers(certificate).is_ok()).map(|crl| {
-                let entry = crl.is_revoked(certificate.serial());
-                SignerRevocation {
-                    listed: entry.is_some(),
-                    routine_since: entry.and_then(warifu_pki::RevokedEntry::routine_since),
-                    fresh_until: Some(crl.next_update()),
-                }
-            });
-            let of_cluster = [answers, &self.reported].map(|all| all.get(&certificate.hash()).copied());
-            let found = at_hand
-                .chain(of_cluster.into_iter().flatten())
-                .fold(SignerRevocation::default(), SignerRevocation::and);
-            // A CA may drop an expired certificate from its CRL.
-            SignerRevocation { fresh_until: found.fresh_until.min(Some(certificate.not_after())), ..found }
-        };
-        for signature in report.signatures.iter_mut().filter(|signature| !signature.detail.path.is_empty()) {
-            judge(&Vec::from_iter(signature.detail.path.iter().map(look_up)), signature, now);
-            report.verdict = report.verdict.max(signature.verdict);
-            report.valid &= signature.valid;
-        }
+    pub(super) fn sources<'a>(
+        &'a self,
+        hierarchy: &'a Hierarchy,
+        enclosed: &'a Enclosed,
+        answers: &'a Answers,
+        times: Times,
+    ) -> Sources<'a> {
+        Sources { hierarchy, loaded: &self.crls, enclosed, cluster: [&self.reported, answers], at: times.present() }
     }
-}
-
-/// The signer chooses the date, so only a routine revocation spares the signatures that are dated before it.
-fn judge(found: &[SignerRevocation], signature: &mut SignatureReport, now: UnixMillis) {
-    let detail = &mut signature.detail;
-    let is_spared =
-        |one: &SignerRevocation| detail.signed_at.zip(one.routine_since).is_some_and(|(at, since)| at < since);
-    if let Some(place) = found.iter().position(|one| one.listed && !is_spared(one)) {
-        detail.checks.revocation = Check::Failed;
-        signature.problem =
-            Some(format!("the certificate of `{}` is revoked", detail.path[place].certificate.subject()));
-        return signature.conclude(Verdict::Invalid);
-    }
-    detail.concerns.extend(found.iter().any(|one| one.listed).then_some(Concern::RevokedLater));
-    if found.iter().all(|one| one.fresh_until >= Some(now)) {
-        detail.checks.revocation = Check::Passed;
-    } else {
-        detail.concerns.push(Concern::RevocationNotChecked);
-    }
-    // Released clients read only the note, and the last concern is the gravest.
-    signature.note = detail.concerns.last().map(|concern| concern.texts()[2]).or(signature.note);
 }

@@ -1,7 +1,7 @@
 //! The reasons why a signature is invalid.
 
 use jiff::Timestamp;
-use warifu_pki::{CertificateError, HcRoleError, PathError, SignatureError};
+use warifu_pki::{CertificateError, HcRoleError, SignatureError};
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
 
@@ -153,12 +153,6 @@ pub enum SignatureProblem {
     Issuer {
         #[source]
         source: SignatureError,
-    },
-    /// The certificate does not lead to a trusted one.
-    #[error("the signer's certificate does not chain to a trusted CA")]
-    Path {
-        #[source]
-        source: PathError,
     },
 }
 

@@ -1,0 +1,131 @@
+//! The revocation status of a path's certificates, from every source.
+
+use std::collections::BTreeMap;
+
+use warifu_pki::{Certificate, Crl, Profile, RevocationEffect};
+use warifu_protocol::wire::SignerRevocation;
+use warifu_protocol::{CertificateHash, UnixMillis};
+
+use super::hierarchy::{Hierarchy, Path, is_same_ca};
+use super::revocations::{Revocations, Series};
+
+/// A cluster's answers about certificates.
+pub(super) type Answers = BTreeMap<CertificateHash, SignerRevocation>;
+
+/// What is known of one certificate of a path.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Status<'a> {
+    pub(super) certificate: &'a Certificate,
+    pub(super) revocation: Option<RevocationEffect>,
+    /// True if a fresh CRL would list it. A trust anchor needs none.
+    pub(super) is_covered: bool,
+}
+
+/// What came with a document. Its signer chose it, so it can prove a revocation, but never that there is none.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Enclosed {
+    pub(super) certificates: Vec<Certificate>,
+    pub(super) crls: Revocations,
+}
+
+impl Enclosed {
+    /// Keeps the CRLs that a listed CA, or one on these paths, has signed.
+    pub(super) fn new(certificates: Vec<Certificate>, crls: &[Vec<u8>], hierarchy: &Hierarchy, paths: &[Path]) -> Self {
+        let cas = paths.iter().flat_map(|path| &path[1..]).chain(hierarchy.listed());
+        let cas = BTreeMap::from_iter(cas.map(|ca| (ca.hash(), ca)));
+        let mut verified = Revocations::default();
+        for crl in crls.iter().filter_map(|der| Crl::parse_in(Profile::RelyingParty, der).ok()) {
+            if let Some(signer) = cas.values().find(|ca| crl.verify(ca).is_ok()) {
+                verified.add(&crl, signer, crl.this_update());
+            }
+        }
+        Self { certificates, crls: verified }
+    }
+}
+
+/// The sources of revocation status.
+#[derive(Clone, Copy)]
+pub(super) struct Sources<'a> {
+    pub(super) hierarchy: &'a Hierarchy,
+    pub(super) loaded: &'a Revocations,
+    pub(super) enclosed: &'a Enclosed,
+    /// The cluster's earlier and present answers.
+    pub(super) cluster: [&'a Answers; 2],
+    /// The time at which CRLs must be fresh.
+    pub(super) at: UnixMillis,
+}
+
+impl Sources<'_> {
+    pub(super) fn of_path<'p>(&self, path: &'p [Certificate]) -> Vec<Status<'p>> {
+        let status = |(position, certificate)| {
+            let (issuer, revocation) = (path.get(position + 1), self.revocation(certificate));
+            let is_covered = issuer.is_none_or(|issuer| self.is_covered(certificate, issuer, revocation.is_some()));
+            // A root is withdrawn by taking it out of the trusted CAs. Its serial may recur under its other keys.
+            let revocation = revocation.filter(|_| issuer.is_some());
+            let compromise = self.is_compromised(certificate).then_some(RevocationEffect::Compromise);
+            Status { certificate, revocation: compromise.or(revocation), is_covered }
+        };
+        path.iter().enumerate().map(status).collect()
+    }
+
+    /// Returns true if a fresh CRL covers at least some of a CA's holders.
+    pub(super) fn covers_holders_of(&self, ca: &Certificate) -> bool {
+        let of_holders = self.speaking_for(ca, |series| series.scope.lists_end_entities());
+        of_holders.iter().any(|series| series.fresh_since(self.at).is_some())
+    }
+
+    fn revocation(&self, certificate: &Certificate) -> Option<RevocationEffect> {
+        let loaded = self.loaded.series().filter(|series| series.concerns(certificate));
+        let enclosed = self.enclosed.crls.series().filter(|series| series.concerns(certificate));
+        let of_crls = loaded.clone().chain(enclosed).filter_map(|series| {
+            let of_same_key = loaded.clone().filter(|other| is_same_ca(&other.signer, &series.signer));
+            series.effect(certificate, of_same_key.filter_map(Series::complete_at).max())
+        });
+        // The cluster tells only whether the reason is routine.
+        let listed = self.answers(certificate).filter(|answer| answer.listed);
+        let of_cluster =
+            listed.map(|answer| answer.routine_since.map_or(RevocationEffect::Compromise, RevocationEffect::Ended));
+        of_crls.chain(of_cluster).reduce(RevocationEffect::and)
+    }
+
+    /// Returns true if any certificate for the same key was revoked for a compromise.
+    fn is_compromised(&self, certificate: &Certificate) -> bool {
+        let known = self.hierarchy.listed().chain(&self.enclosed.certificates);
+        known
+            .filter(|other| other.spki_hash() == certificate.spki_hash())
+            .any(|other| self.revocation(other) == Some(RevocationEffect::Compromise))
+    }
+
+    fn is_covered(&self, certificate: &Certificate, issuer: &Certificate, is_listed: bool) -> bool {
+        // No key vouches for its own certificate.
+        let series = self
+            .speaking_for(issuer, |series| series.concerns(certificate) && !is_same_ca(&series.signer, certificate));
+        let of_crls = series.iter().filter_map(|series| series.fresh_since(self.at));
+        let of_cluster =
+            self.answers(certificate).filter(|answer| answer.fresh_until >= Some(self.at)).map(|_| self.at);
+        // A CA may drop an expired certificate from its CRL.
+        of_crls
+            .chain(of_cluster)
+            .any(|date| is_listed || date.max(self.at).as_secs() <= certificate.not_after().as_secs())
+    }
+
+    /// Returns the wanted series whose silence counts for a CA's key: its own, or else those of a linked key.
+    /// A CA that has changed its key may sign one CRL for both, or one with each.
+    fn speaking_for(&self, ca: &Certificate, is_wanted: impl Fn(&Series) -> bool) -> Vec<&Series> {
+        let wanted = self.loaded.series().filter(|series| is_wanted(series));
+        let own = Vec::from_iter(wanted.clone().filter(|series| is_same_ca(&series.signer, ca)));
+        if !own.is_empty() {
+            return own;
+        }
+        let is_in_force = |signer| {
+            let is_clean = |one: &Certificate| one.is_valid_at(self.at) && self.revocation(one).is_none();
+            self.hierarchy.listed().any(|one| is_same_ca(one, signer) && is_clean(one)) && !self.is_compromised(signer)
+        };
+        wanted.filter(|series| self.hierarchy.are_linked(ca, &series.signer) && is_in_force(&series.signer)).collect()
+    }
+
+    fn answers(&self, certificate: &Certificate) -> impl Iterator<Item = &SignerRevocation> {
+        let hash = certificate.hash();
+        self.cluster.into_iter().filter_map(move |answers| answers.get(&hash))
+    }
+}

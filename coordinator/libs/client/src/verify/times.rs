@@ -1,0 +1,67 @@
+//! The times of a signature, and what they prove about a certificate that has ended.
+
+use warifu_protocol::UnixMillis;
+
+use super::checks::{Check, Concern};
+
+/// The clock of a CA, a timestamp authority or a signer may be this far off.
+pub(super) const SKEW_MILLIS: u64 = 5 * 60 * 1000;
+/// A prescription is usually valid for four days, its day of issue included.
+const PRESCRIPTION_MILLIS: u64 = 4 * 24 * 60 * 60 * 1000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Times {
+    pub(super) now: UnixMillis,
+    /// The time that the user gave in place of `now`.
+    pub(super) given: Option<UnixMillis>,
+    /// The time of the latest verified signature timestamp.
+    pub(super) stamped: Option<UnixMillis>,
+    /// SigningTime, which the signer chooses.
+    pub(super) claimed: Option<UnixMillis>,
+    /// The start of the prescription's day of issue.
+    pub(super) issued: Option<UnixMillis>,
+}
+
+impl Times {
+    pub(super) const fn new(now: UnixMillis, given: Option<UnixMillis>) -> Self {
+        Self { now, given, stamped: None, claimed: None, issued: None }
+    }
+
+    /// Returns the time at which CRLs must be fresh.
+    pub(super) fn present(self) -> UnixMillis {
+        self.given.unwrap_or(self.now)
+    }
+
+    pub(super) fn of_judgement(self) -> UnixMillis {
+        self.stamped.unwrap_or_else(|| self.present())
+    }
+
+    pub(super) fn has_reached(self, end: UnixMillis) -> bool {
+        end <= self.present().max(self.of_judgement())
+    }
+
+    /// Checks that the signature was made before a certificate's end. A claim can refute that, but cannot prove it.
+    pub(super) fn precede(self, end: UnixMillis) -> Check {
+        if self.stamped.max(self.claimed).max(self.issued) >= Some(end) {
+            Check::Failed
+        } else if self.stamped.is_some() && self.stamped >= self.issued || self.given.is_some_and(|at| at < end) {
+            Check::Passed
+        } else if self.claimed.is_none() {
+            Check::Failed
+        } else {
+            Check::NotChecked
+        }
+    }
+
+    /// Returns the doubts about SigningTime.
+    pub(super) fn concerns(self) -> impl Iterator<Item = Concern> {
+        let fits = |(claimed, day): (UnixMillis, UnixMillis)| {
+            (day.minus(SKEW_MILLIS)..day.plus(PRESCRIPTION_MILLIS)).contains(&claimed)
+        };
+        let differs = !self.claimed.zip(self.issued).is_none_or(fits);
+        let is_ahead = self.claimed > Some(self.of_judgement().plus(SKEW_MILLIS));
+        [differs.then_some(Concern::IssueDateDiffers), is_ahead.then_some(Concern::SigningTimeAhead)]
+            .into_iter()
+            .flatten()
+    }
+}
