@@ -5,11 +5,15 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_document::{DOCUMENT_FILE_BYTES_MAX, to_utf8};
 use warifu_pki::CertificateSerial;
+use warifu_protocol::UnixMillis;
 use warifu_trial::pki::{
-    TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, create_https, list_times, signing_validity,
+    TimestampAuthority, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, TrialPkiError, create_https,
+    list_times, signing_validity,
 };
 
+use crate::args::start_time;
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -55,6 +59,22 @@ pub(crate) enum TrialCaCommand {
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
+    /// Add a timestamp to a signed document, as the national service does
+    #[command(after_help = "Example:\n  warifu trial-ca stamp signed.xml --dir trial-timestamp --out stamped.xml")]
+    Stamp {
+        /// Signed prescription or dispensing record
+        #[arg(value_name = "FILE")]
+        document: PathBuf,
+        /// Directory of a trial CA of kind `timestamp`
+        #[arg(long, value_name = "DIR")]
+        dir: PathBuf,
+        /// Stamp with this time, such as "2026-04-01 09:30" in Japan, instead of now
+        #[arg(long, value_name = "TIME", value_parser = start_time)]
+        at: Option<UnixMillis>,
+        /// Write the stamped document to this file
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+    },
     /// Issue a CRL
     #[command(after_help = "Example:\n  warifu trial-ca crl --kind hpki --dir trial-hpki --number 1 --out hpki.crl")]
     Crl {
@@ -90,6 +110,8 @@ pub(crate) enum TrialKind {
     Jpki,
     /// JPKI CA for the signature certificates of My Number Cards, which a registrar trusts
     JpkiSignature,
+    /// CA of a timestamp authority, which a pharmacy trusts
+    Timestamp,
 }
 
 /// The JSON output of every subcommand.
@@ -124,6 +146,10 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                     ca.save(&dir)?;
                     ca.anchor().policies
                 }
+                TrialKind::Timestamp => {
+                    TimestampAuthority::new(now())?.save(&dir)?;
+                    Vec::new()
+                }
             };
             Created { written: dir.join("ca.crt"), policy: policies.into_iter().next() }
         }
@@ -141,6 +167,13 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             create_https(&names, &ca, &dir.join("https.crt"), &dir.join("https.key"))?;
             Created { written: ca, policy: None }
         }
+        TrialCaCommand::Stamp { document, dir, at, out } => {
+            let file = files::read(&document, "document", DOCUMENT_FILE_BYTES_MAX)?;
+            let xml = to_utf8(&file).map_err(TrialPkiError::from)?;
+            let stamped = TimestampAuthority::load(&dir)?.stamp(&xml, at.unwrap_or_else(now))?;
+            files::write_new(&out, stamped.as_bytes(), MODE_PUBLIC)?;
+            Created { written: out, policy: None }
+        }
         TrialCaCommand::Crl { kind, dir, number, revoke, point, out } => {
             let ((from, until), point) = (list_times(now()), point.as_deref());
             let list = match kind {
@@ -152,6 +185,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                     TrialJpkiSignature::load(&dir)?.crl_at(point, number, &revoke, from, until)?
                 }
                 TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
+                TrialKind::Timestamp => TimestampAuthority::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
             };
             write_pem(&out, "X509 CRL", list)?;
             Created { written: out, policy: None }

@@ -13,6 +13,7 @@ pub mod files;
 pub mod hardening;
 pub mod interrupt;
 pub mod keys;
+pub mod signed_data;
 pub mod terminal;
 pub mod time;
 pub mod verify;

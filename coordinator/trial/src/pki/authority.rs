@@ -15,9 +15,8 @@ use warifu_protocol::{AnchorEntry, AnchorKind, Blob, UnixMillis};
 use super::error::TrialPkiError;
 use super::profile;
 
-/// An issuing CA of one kind, RSA-2048 with SHA-256 as the real ones.
+/// An issuing CA, RSA-2048 with SHA-256 as the real ones.
 pub(super) struct Authority {
-    pub(super) kind: AnchorKind,
     pub(super) key: KeyPair,
     /// DER of its own certificate.
     pub(super) certificate: Vec<u8>,
@@ -30,36 +29,37 @@ impl Authority {
     /// Creates a CA: self-signed for JPKI, under a new root for HPKI. The root's key is discarded at once.
     pub(super) fn new(kind: AnchorKind, now: UnixMillis) -> Result<Self, TrialPkiError> {
         let params = profile::authority(kind, now)?;
-        let make = |source| TrialPkiError::Make { what: "CA certificate", source };
+        if !profile::has_root(kind) {
+            return Self::self_signed(params);
+        }
+        let (key, root_key, root_params) = (rsa_key()?, rsa_key()?, profile::hpki_root(now)?);
+        let root = root_params.self_signed(&root_key).map_err(not_certified)?.der().to_vec();
+        let certificate = params.signed_by(&key, &Issuer::new(root_params, root_key)).map_err(not_certified)?;
+        Ok(Self { key, certificate: certificate.der().to_vec(), root: Some(root), params })
+    }
+
+    pub(super) fn self_signed(params: CertificateParams) -> Result<Self, TrialPkiError> {
         let key = rsa_key()?;
-        let (certificate, root) = if profile::has_root(kind) {
-            let (root_key, root_params) = (rsa_key()?, profile::hpki_root(now)?);
-            let root = root_params.self_signed(&root_key).map_err(make)?;
-            let issuer = Issuer::new(root_params, root_key);
-            (params.signed_by(&key, &issuer).map_err(make)?, Some(root.der().to_vec()))
-        } else {
-            (params.self_signed(&key).map_err(make)?, None)
-        };
-        Ok(Self { kind, key, certificate: certificate.der().to_vec(), root, params })
+        let certificate = params.self_signed(&key).map_err(not_certified)?.der().to_vec();
+        Ok(Self { key, certificate, root: None, params })
     }
 
     /// Assembles a CA from stored parts, which the caller has checked to belong together.
     /// Only name, usages and key identifiers of the parameters matter to what it issues.
     pub(super) const fn from_parts(
-        kind: AnchorKind,
         params: CertificateParams,
         key: KeyPair,
         certificate: Vec<u8>,
         root: Option<Vec<u8>>,
     ) -> Self {
-        Self { kind, key, certificate, root, params }
+        Self { key, certificate, root, params }
     }
 
-    pub(super) fn anchor(&self) -> AnchorEntry {
+    pub(super) fn anchor(&self, kind: AnchorKind) -> AnchorEntry {
         AnchorEntry {
-            kind: self.kind,
+            kind,
             certificate: Blob::from(self.certificate.as_slice()),
-            policies: vec![profile::policy(self.kind).to_owned()],
+            policies: vec![profile::policy(kind).to_owned()],
         }
     }
 
@@ -105,7 +105,7 @@ impl Authority {
 
 impl fmt::Debug for Authority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Authority({:?}, key <redacted>)", self.kind)
+        f.write_str("Authority(key <redacted>)")
     }
 }
 
@@ -140,13 +140,14 @@ macro_rules! authority_methods {
             ///
             /// [`TrialPkiError`] when files are missing, exposed, or not those of such a CA.
             pub fn load(directory: &Path) -> Result<Self, TrialPkiError> {
-                files::load(Self::KIND, profile::authority(Self::KIND, UnixMillis(0))?, directory).map(Self)
+                let params = profile::authority(Self::KIND, UnixMillis(0))?;
+                files::load(profile::has_root(Self::KIND), params, directory).map(Self)
             }
 
             /// Returns the entry that a genesis pins: the CA's certificate and the policy under which it issues.
             #[must_use]
             pub fn anchor(&self) -> warifu_protocol::AnchorEntry {
-                self.0.anchor()
+                self.0.anchor(Self::KIND)
             }
 
             /// DER of the CA's certificate.
@@ -247,7 +248,11 @@ pub(super) fn random() -> Result<[u8; 16], TrialPkiError> {
     Ok(bytes)
 }
 
-fn rsa_key() -> Result<KeyPair, TrialPkiError> {
+const fn not_certified(source: rcgen::Error) -> TrialPkiError {
+    TrialPkiError::Make { what: "CA certificate", source }
+}
+
+pub(super) fn rsa_key() -> Result<KeyPair, TrialPkiError> {
     KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048)
         .map_err(|source| TrialPkiError::Make { what: "CA key", source })
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use warifu_document::DocumentError;
 use warifu_pki::{CertificateError, CertificateKeyError, CsrError, HcRoleError};
 
 /// A trial CA cannot be created, stored or used.
@@ -67,4 +68,22 @@ pub enum TrialPkiError {
     /// Key and certificate of two different CAs.
     #[error("the key and the certificate in {directory} do not match")]
     KeyMismatch { directory: PathBuf },
+    /// The file to stamp is not a document of the national service.
+    #[error("the document cannot be stamped")]
+    Document {
+        #[from]
+        source: DocumentError,
+    },
+    /// There is no signature to stamp.
+    #[error("the document has no XAdES signature of its own; sign it before you stamp it")]
+    NotSigned,
+    /// The signature has been extended before.
+    #[error("the signature already has a timestamp or other unsigned properties; stamp the document as it was signed")]
+    AlreadyStamped,
+    /// A token cannot be encoded.
+    #[error("cannot encode the timestamp")]
+    Token {
+        #[from]
+        source: der::Error,
+    },
 }

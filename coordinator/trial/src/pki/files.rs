@@ -8,17 +8,14 @@ use pem::Pem;
 use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256, PublicKeyData};
 use warifu_client::files::{self, FileError, MODE_PUBLIC, MODE_SECRET, owner_only};
 use warifu_pki::{Certificate, CertificateKey, Crl};
-use warifu_protocol::{AnchorKind, UnixMillis};
+use warifu_protocol::UnixMillis;
 use zeroize::Zeroizing;
 
 use super::authority::Authority;
 use super::error::TrialPkiError;
-use super::profile;
 
-/// PKCS#8 PEM of the CA's key, mode 0600.
-const KEY_FILE: &str = "ca.key";
-/// PEM of the CA's certificate.
-const CERTIFICATE_FILE: &str = "ca.crt";
+/// The stem of the file names of the CA's key and certificate.
+const CA_FILES: &str = "ca";
 /// PEM of the root's certificate, for the two-tier kinds.
 const ROOT_FILE: &str = "root.crt";
 /// Largest file that is read. An RSA-2048 key has 1.7 KiB, a certificate of at most 8 KiB has 11 KiB as PEM.
@@ -27,9 +24,7 @@ const FILE_BYTES_MAX: u64 = 16 * 1024;
 /// Writes a CA into `directory`, which is made when it is absent. Files that exist are never overwritten.
 pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialPkiError> {
     files::make_directory(directory).map_err(|error| failed("create the directory", directory, error))?;
-    let key = Zeroizing::new(authority.key.serialize_pem());
-    write_new(&directory.join(KEY_FILE), key.as_bytes(), MODE_SECRET)?;
-    write_new(&directory.join(CERTIFICATE_FILE), certificate_pem(&authority.certificate).as_bytes(), MODE_PUBLIC)?;
+    save_pair(&authority.key, &authority.certificate, directory, CA_FILES)?;
     match &authority.root {
         Some(root) => write_new(&directory.join(ROOT_FILE), certificate_pem(root).as_bytes(), MODE_PUBLIC),
         None => Ok(()),
@@ -37,23 +32,38 @@ pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialP
 }
 
 /// Reads a CA that [`save`] wrote, and checks that it is of this kind and that key and certificate belong together.
-pub(super) fn load(kind: AnchorKind, params: CertificateParams, directory: &Path) -> Result<Authority, TrialPkiError> {
-    let key = read_key(&directory.join(KEY_FILE))?;
-    let certificate = read_certificate(&directory.join(CERTIFICATE_FILE))?;
-    let root = profile::has_root(kind).then(|| read_certificate(&directory.join(ROOT_FILE))).transpose()?;
-    let same_key = matches!(certificate.key(), CertificateKey::Rsa { pkcs1, .. } if pkcs1 == key.der_bytes());
-    if !same_key {
-        return Err(TrialPkiError::KeyMismatch { directory: directory.to_owned() });
-    }
+pub(super) fn load(has_root: bool, params: CertificateParams, directory: &Path) -> Result<Authority, TrialPkiError> {
+    let (key, certificate) = load_pair(directory, CA_FILES)?;
+    let root = has_root.then(|| read_certificate(&directory.join(ROOT_FILE))).transpose()?;
     let authority =
-        Authority::from_parts(kind, params, key, certificate.der().to_vec(), root.map(|root| root.der().to_vec()));
+        Authority::from_parts(params, key, certificate.der().to_vec(), root.map(|root| root.der().to_vec()));
     // A CRL that it signs must verify under the certificate that was read. That compares name and key identifier, and
     // therefore the kind.
     let list = authority.crl(None, 0, &[], UnixMillis(0), UnixMillis(1000))?;
     if !Crl::parse(&list).is_ok_and(|list| list.verify(&certificate).is_ok()) {
-        return Err(TrialPkiError::Content { path: directory.join(CERTIFICATE_FILE), expected: "certificate" });
+        return Err(TrialPkiError::Content {
+            path: directory.join(format!("{CA_FILES}.crt")),
+            expected: "certificate",
+        });
     }
     Ok(authority)
+}
+
+/// Writes a key as `STEM.key` (PKCS#8, mode 0600) and its certificate as `STEM.crt`, both in PEM.
+pub(super) fn save_pair(key: &KeyPair, certificate: &[u8], directory: &Path, stem: &str) -> Result<(), TrialPkiError> {
+    write_new(&directory.join(format!("{stem}.key")), Zeroizing::new(key.serialize_pem()).as_bytes(), MODE_SECRET)?;
+    write_new(&directory.join(format!("{stem}.crt")), certificate_pem(certificate).as_bytes(), MODE_PUBLIC)
+}
+
+/// Reads what [`save_pair`] wrote.
+pub(super) fn load_pair(directory: &Path, stem: &str) -> Result<(KeyPair, Certificate), TrialPkiError> {
+    let key = read_key(&directory.join(format!("{stem}.key")))?;
+    let certificate = read_certificate(&directory.join(format!("{stem}.crt")))?;
+    let same_key = matches!(certificate.key(), CertificateKey::Rsa { pkcs1, .. } if pkcs1 == key.der_bytes());
+    if !same_key {
+        return Err(TrialPkiError::KeyMismatch { directory: directory.to_owned() });
+    }
+    Ok((key, certificate))
 }
 
 pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), TrialPkiError> {

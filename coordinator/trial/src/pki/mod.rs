@@ -12,6 +12,7 @@ mod https;
 mod jpki;
 mod jpki_signature;
 mod profile;
+mod timestamp;
 
 #[cfg(all(test, unix))]
 mod tests;
@@ -24,3 +25,4 @@ pub use https::create_https;
 pub use jpki::TrialJpki;
 pub use jpki_signature::{Resident, TrialJpkiSignature};
 pub use profile::{JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};
+pub use timestamp::{TimestampAuthority, TimestampSigner};

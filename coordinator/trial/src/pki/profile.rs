@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use const_oid::ObjectIdentifier;
-use const_oid::db::rfc5280::{ID_CE_CERTIFICATE_POLICIES, ID_CE_SUBJECT_KEY_IDENTIFIER};
+use const_oid::db::rfc5280::{
+    ID_CE_CERTIFICATE_POLICIES, ID_CE_EXT_KEY_USAGE, ID_CE_SUBJECT_KEY_IDENTIFIER, ID_KP_TIME_STAMPING,
+};
 use const_oid::db::rfc5912::ID_CE_SUBJECT_DIRECTORY_ATTRIBUTES;
 use der::Encode;
 use der::asn1::OctetString;
@@ -98,6 +100,34 @@ pub(super) fn end_entity(
     params.custom_extensions.push(extension(ID_CE_SUBJECT_KEY_IDENTIFIER, false, key_id));
     params.custom_extensions.push(policies(policy(kind))?);
     Ok(params)
+}
+
+/// Parameters of the timestamp CA's own certificate.
+pub(super) fn timestamp_ca(now: UnixMillis) -> Result<CertificateParams, TrialPkiError> {
+    let mut params = timestamp_base("TRIAL Timestamp CA", now)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    Ok(params)
+}
+
+/// Parameters of the certificate that signs timestamps (RFC 3161 section 2.3).
+pub(super) fn timestamp_signer(
+    serial: &CertificateSerial,
+    now: UnixMillis,
+) -> Result<CertificateParams, TrialPkiError> {
+    let mut params = timestamp_base("TRIAL Timestamp Authority", now)?;
+    params.serial_number = Some(SerialNumber::from_slice(serial.as_bytes()));
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::ContentCommitment];
+    let usage = vec![ID_KP_TIME_STAMPING].to_der().map_err(encoding)?;
+    params.custom_extensions.push(extension(ID_CE_EXT_KEY_USAGE, true, usage));
+    Ok(params)
+}
+
+fn timestamp_base(common_name: &str, now: UnixMillis) -> Result<CertificateParams, TrialPkiError> {
+    let mut name = named_in("TRIAL Warifu");
+    name.push(DnType::CommonName, common_name);
+    base(name, Validity { not_before: now.minus(CA_LIFE_MILLIS), not_after: now.plus(CA_LIFE_MILLIS) })
 }
 
 /// Builds a CRL distribution point from an address.

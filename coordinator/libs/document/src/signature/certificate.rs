@@ -1,22 +1,18 @@
 //! Finds the certificate of a signature's signer.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use uppsala::NodeId;
-use warifu_pki::Certificate;
+use warifu_pki::{Certificate, CertificateError, Profile};
 use warifu_prescription::uri;
 
 use super::algorithm::DigestMethod;
 use super::problem::SignatureProblem;
 use super::structure::{base64_of, dsig_child, xades_child};
+use super::unsigned::{archived_certificates, check_count};
 use crate::XmlDocument;
 
 /// Most certificates in one KeyInfo, and most that a signature names as its signer's path. The format has one; others
 /// send their CA's along.
 const CERTIFICATES_MAX: usize = 8;
-
-/// Most archived certificates that are read; a fully archived signature has about ten.
-const ARCHIVED_CERTIFICATES_MAX: usize = 32;
 
 /// The signer's certificate, not yet believed.
 pub(super) struct Signer {
@@ -41,7 +37,7 @@ pub(super) fn find_signer(
         .into_iter()
         .flat_map(|data| document.children_named(data, Some(uri::XMLDSIG), "X509Certificate"))
         .collect();
-    check_count("certificates", elements.len())?;
+    check_count("certificates", elements.len(), CERTIFICATES_MAX)?;
     let certificates = elements
         .into_iter()
         .map(|element| base64_of(document, element, "X509Certificate"))
@@ -52,7 +48,7 @@ pub(super) fn find_signer(
     let der = match named {
         Some(part) => find_named(document, xades_child(document, properties, part)?, part, signature, &certificates)?,
         None => {
-            let is_ca = |der: &[u8]| Certificate::parse(der).is_ok_and(|certificate| certificate.is_ca());
+            let is_ca = |der: &[u8]| parse(der).is_ok_and(|certificate| certificate.is_ca());
             let mut holders = certificates.iter().filter(|der| !is_ca(der));
             match (holders.next(), holders.next()) {
                 (Some(der), None) => der.clone(),
@@ -60,9 +56,8 @@ pub(super) fn find_signer(
             }
         }
     };
-    let others =
-        certificates.iter().filter(|other| **other != der).filter_map(|der| Certificate::parse(der).ok()).collect();
-    let certificate = Certificate::parse(&der).map_err(|source| SignatureProblem::Certificate { source })?;
+    let others = certificates.iter().filter(|other| **other != der).filter_map(|der| parse(der).ok()).collect();
+    let certificate = parse(&der).map_err(|source| SignatureProblem::Certificate { source })?;
     Ok(Signer { certificate, others, is_named: named.is_some() })
 }
 
@@ -76,13 +71,12 @@ fn find_named(
     certificates: &[Vec<u8>],
 ) -> Result<Vec<u8>, SignatureProblem> {
     let entries: Vec<_> = document.children_named(named, Some(uri::XADES), "Cert").collect();
-    check_count("certificates in SigningCertificate", entries.len())?;
+    check_count("certificates in SigningCertificate", entries.len(), CERTIFICATES_MAX)?;
     if entries.is_empty() {
         return Err(SignatureProblem::Part { part: "Cert" });
     }
     // A signature may leave its certificate out of KeyInfo and archive it.
-    let archived: Vec<_> =
-        archived_certificates(document, signature).iter().map(|certificate| certificate.der().to_vec()).collect();
+    let archived = archived_certificates(document, signature)?;
     let mut found: Option<Vec<u8>> = None;
     for entry in entries {
         let digest = xades_child(document, entry, "CertDigest")?;
@@ -91,7 +85,7 @@ fn find_named(
         let Some(der) = certificates.iter().chain(&archived).find(|der| method.matches(der, &expected)) else {
             continue;
         };
-        if !Certificate::parse(der).is_ok_and(|certificate| certificate.is_ca()) {
+        if !parse(der).is_ok_and(|certificate| certificate.is_ca()) {
             return Ok(der.clone());
         }
         found.get_or_insert_with(|| der.clone());
@@ -99,28 +93,6 @@ fn find_named(
     found.ok_or(SignatureProblem::SigningCertificate { part })
 }
 
-fn check_count(part: &'static str, count: usize) -> Result<(), SignatureProblem> {
-    if count > CERTIFICATES_MAX {
-        Err(SignatureProblem::TooMany { part, count, max: CERTIFICATES_MAX })
-    } else {
-        Ok(())
-    }
-}
-
-/// The certificates that archiving put into the signature's unsigned properties. They prove nothing themselves.
-#[must_use]
-pub fn archived_certificates(document: &XmlDocument<'_>, signature: NodeId) -> Vec<Certificate> {
-    let tree = document.tree();
-    let elements = tree
-        .descendants(signature)
-        .into_iter()
-        .filter(|&node| document.is_named(node, Some(uri::XADES), "EncapsulatedX509Certificate"));
-    elements
-        .take(ARCHIVED_CERTIFICATES_MAX)
-        .filter_map(|element| {
-            let mut text = tree.text_content_deep(element);
-            text.retain(|character| !character.is_ascii_whitespace());
-            Certificate::parse(&BASE64.decode(text).ok()?).ok()
-        })
-        .collect()
+fn parse(der: &[u8]) -> Result<Certificate, CertificateError> {
+    Certificate::parse_in(Profile::RelyingParty, der)
 }

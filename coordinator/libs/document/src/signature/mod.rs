@@ -13,10 +13,11 @@ mod problem;
 mod references;
 mod signer;
 mod structure;
+mod unsigned;
 
-pub use certificate::archived_certificates;
 pub use check::{Findings, check_signature};
 pub use doctor::{PrescriptionProblem, check_prescription_inside};
 pub use problem::SignatureProblem;
 pub use references::Covered;
 pub use signer::{SigningTime, instant};
+pub use unsigned::{SignatureTimestamp, Unsigned};
