@@ -101,8 +101,6 @@ pub enum FeatureGate {
     CardValidity,
     /// The dates of routine revocations of signing certificates are kept.
     RoutineRevocations,
-    /// Those dates take account of invalidity dates, and of every entry of a serial that a CRL lists twice.
-    InvalidityDates,
 }
 
 impl FeatureGate {
@@ -124,7 +122,6 @@ impl FeatureGate {
             | Self::MoreInCertificates => 2,
             Self::RsaRefresh | Self::StepDeadlines | Self::HoldsReleased => 3,
             Self::CardValidity | Self::RoutineRevocations => 4,
-            Self::InvalidityDates => 5,
         }
     }
 }

@@ -335,8 +335,13 @@ fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
     };
     assert_eq!(ask(&world, &world.card_ca, physician.card.der), SignerRevocation::default());
     let certificate = Card::rsa(&world.signing_ca, 77, |_| {}).der;
-    let rows = [([Superseded; 2], Some(world.now)), ([KeyCompromise; 2], None), ([Superseded, KeyCompromise], None)];
-    for (reasons, since) in rows {
+    let (now, twice) = (Some(world.now), [Superseded, KeyCompromise]);
+    for (is_strict, reasons, since) in
+        [(false, [Superseded; 2], now), (false, [KeyCompromise; 2], None), (false, twice, now), (true, twice, None)]
+    {
+        if is_strict {
+            world.convert();
+        }
         let number = world.fresh();
         let crl = world.signing_ca.crl_with(number, world.now, &[77, 77], |crl| {
             crl.revoked_certs.iter_mut().zip(reasons).for_each(|(entry, reason)| entry.reason_code = Some(reason));

@@ -70,8 +70,7 @@ impl Sources<'_> {
 
     /// Returns true if a fresh CRL covers at least some of a CA's holders.
     pub(super) fn covers_holders_of(&self, ca: &Certificate) -> bool {
-        let of_holders = self.speaking_for(ca, |series| series.scope.lists_end_entities());
-        of_holders.iter().any(|series| series.fresh_since(self.at).is_some())
+        self.speaking_for(ca).any(|series| series.scope.lists_end_entities() && series.fresh_since(self.at).is_some())
     }
 
     fn revocation(&self, certificate: &Certificate) -> Option<RevocationEffect> {
@@ -99,8 +98,9 @@ impl Sources<'_> {
     fn is_covered(&self, certificate: &Certificate, issuer: &Certificate, is_listed: bool) -> bool {
         // No key vouches for its own certificate.
         let series = self
-            .speaking_for(issuer, |series| series.concerns(certificate) && !is_same_ca(&series.signer, certificate));
-        let of_crls = series.iter().filter_map(|series| series.fresh_since(self.at));
+            .speaking_for(issuer)
+            .filter(|series| series.concerns(certificate) && !is_same_ca(&series.signer, certificate));
+        let of_crls = series.filter_map(|series| series.fresh_since(self.at));
         let of_cluster =
             self.answers(certificate).filter(|answer| answer.fresh_until >= Some(self.at)).map(|_| self.at);
         // A CA may drop an expired certificate from its CRL.
@@ -109,19 +109,17 @@ impl Sources<'_> {
             .any(|date| is_listed || date.max(self.at).as_secs() <= certificate.not_after().as_secs())
     }
 
-    /// Returns the wanted series whose silence counts for a CA's key: its own, or else those of a linked key.
-    /// A CA that has changed its key may sign one CRL for both, or one with each.
-    fn speaking_for(&self, ca: &Certificate, is_wanted: impl Fn(&Series) -> bool) -> Vec<&Series> {
-        let wanted = self.loaded.series().filter(|series| is_wanted(series));
-        let own = Vec::from_iter(wanted.clone().filter(|series| is_same_ca(&series.signer, ca)));
-        if !own.is_empty() {
-            return own;
-        }
-        let is_in_force = |signer| {
-            let is_clean = |one: &Certificate| one.is_valid_at(self.at) && self.revocation(one).is_none();
-            self.hierarchy.listed().any(|one| is_same_ca(one, signer) && is_clean(one)) && !self.is_compromised(signer)
-        };
-        wanted.filter(|series| self.hierarchy.are_linked(ca, &series.signer) && is_in_force(&series.signer)).collect()
+    /// Returns the series whose silence counts for a CA's key: its own, and those of a linked key that is in force. A CA
+    /// that has changed its key may sign one CRL for both (RFC 5280 section 6.3.3).
+    fn speaking_for(&self, ca: &Certificate) -> impl Iterator<Item = &Series> {
+        self.loaded.series().filter(move |Series { signer, .. }| {
+            is_same_ca(signer, ca) || self.hierarchy.are_linked(ca, signer) && self.is_in_force(signer)
+        })
+    }
+
+    fn is_in_force(&self, ca: &Certificate) -> bool {
+        let is_clean = |one: &Certificate| one.is_valid_at(self.at) && self.revocation(one).is_none();
+        self.hierarchy.listed().any(|one| is_same_ca(one, ca) && is_clean(one)) && !self.is_compromised(ca)
     }
 
     fn answers(&self, certificate: &Certificate) -> impl Iterator<Item = &SignerRevocation> {

@@ -29,11 +29,8 @@ pub(super) fn record<S: StateStore>(
     let prefix = key(table::ROUTINE_REVOCATION, &[crl.series().as_ref()]);
     let mut earlier = BTreeMap::from_iter(state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?);
     for entry in crl.revoked() {
-        let end = if FeatureGate::InvalidityDates.is_in(context.version) {
-            entry.effect.routine_end()
-        } else {
-            entry.routine_since()
-        };
+        // A legacy cluster may have nodes of release 0.4.0, and must come to their state.
+        let end = if context.cluster.is_strict() { entry.effect.routine_end() } else { entry.routine_since() };
         let Some(since) = end.as_ref().map(encode) else { continue };
         let place =
             key(table::ROUTINE_REVOCATION, &[crl.series().as_ref(), serial_digest(issuer, &entry.serial).as_ref()]);
