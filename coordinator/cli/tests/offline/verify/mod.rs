@@ -12,3 +12,4 @@ mod roles_and_trust;
 mod sample;
 pub(crate) mod support;
 mod tampering;
+mod timestamps;

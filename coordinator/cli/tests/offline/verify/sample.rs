@@ -1,14 +1,34 @@
-//! The service's own sample, which is not in the repository.
+//! The service's own samples, which are not in the repository.
 
-use warifu_client::verify::{VerifyOptions, verify};
+use warifu_client::verify::timestamp::verify_token;
+use warifu_client::verify::{Check, Report, Verifier, VerifyOptions};
 use warifu_document::XmlDocument;
 use warifu_pki::Certificate;
-use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::public_sample;
+use warifu_testkit::{DAY, NOW, public_sample};
 
 use super::support::{Ca, check};
 use super::tampering::{replace_byte, signed_range};
+use super::timestamps::{text_range, timestamp, unsigned, with_token};
+
+/// Each signed sample, with the time of its outermost signature's timestamp. The second contains the first.
+const SAMPLES: [(&str, &str); 2] = [
+    ("prescription-004-signed-rsa.xml", "2022-09-07T08:18:25.197Z"),
+    ("dispensing-005-signed-rsa.xml", "2022-09-30T09:40:56.797Z"),
+];
+const ROOT: &str = "MHLW HPKI Root CA V2";
+const TIMESTAMP_CA: &str = "Test CA for TimeStampServer";
+
+/// Verifies a sample under one of the CAs inside it, long after all its certificates have expired.
+fn verify_under(ca: &str, xml: &str) -> Report {
+    let named = |name: &str| {
+        let is_named = |certificate: &Certificate| certificate.subject().to_string().contains(name);
+        vec![unsigned(xml).certificates.into_iter().find(is_named).unwrap()]
+    };
+    let options =
+        VerifyOptions { anchors: named(ca), timestamp_anchors: named(TIMESTAMP_CA), ..VerifyOptions::default() };
+    Verifier::new(options, &[]).verify(xml.as_bytes(), NOW.plus(30 * 365 * DAY)).with_checks().with_timestamps()
+}
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
@@ -34,25 +54,66 @@ fn the_rsa_sample_is_valid_as_it_stands() {
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
 fn the_rsa_sample_chains_to_its_signing_ca_and_over_it_to_the_root() {
-    use base64::Engine as _;
-    let xml = public_sample("prescription-004-signed-rsa.xml");
-    let document = XmlDocument::parse(xml.as_bytes()).unwrap();
-    let archived = document
-        .nodes()
-        .filter(|&node| document.is_named(node, Some(uri::XADES), "EncapsulatedX509Certificate"))
-        .collect::<Vec<_>>();
-    let ca = |name: &str| {
-        let mut found = archived.iter().filter_map(|&node| {
-            let text: String = document.tree().text_content_deep(node).split_whitespace().collect();
-            Certificate::parse(&base64::engine::general_purpose::STANDARD.decode(text).unwrap()).ok()
-        });
-        found.find(|certificate| certificate.subject().to_string().contains(name)).unwrap()
-    };
-    for (name, valid) in
-        [("HPKI-01-MedisSignCA2", true), ("MHLW HPKI Root CA V2", true), ("Test CA for TimeStampServer", false)]
-    {
-        let report = verify(xml.as_bytes(), &VerifyOptions { anchors: vec![ca(name)], at: None });
+    let xml = public_sample(SAMPLES[0].0);
+    for (name, valid) in [("HPKI-01-MedisSignCA2", true), (ROOT, true), (TIMESTAMP_CA, false)] {
+        let report = verify_under(name, &xml);
         assert_eq!(report.valid, valid, "{name}: {report}");
+    }
+}
+
+#[test]
+#[ignore = "needs WARIFU_SAMPLES"]
+fn both_samples_are_judged_at_their_timestamps() {
+    for (index, (name, _)) in SAMPLES.into_iter().enumerate() {
+        let report = verify_under(ROOT, &public_sample(name));
+        assert!(report.valid && report.signatures.len() == index + 1, "{report}");
+        for (index, signature) in report.signatures.iter().enumerate() {
+            assert_eq!(signature.checked_at.as_deref(), Some(SAMPLES[index].1), "{report}");
+            assert_eq!(signature.checks.unwrap().chain, Check::Passed, "{report}");
+            assert_eq!(signature.timestamps.as_ref().unwrap().archive_not_checked, index);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs WARIFU_SAMPLES"]
+fn neither_sample_is_judged_at_its_timestamp_after_a_change_to_token_signature_or_time() {
+    for (index, (name, _)) in SAMPLES.into_iter().enumerate() {
+        let xml = public_sample(name);
+        let token = timestamp(&xml).token;
+        let in_token = |position: usize| {
+            let mut changed = token.clone();
+            changed[position] ^= 1;
+            with_token(&xml, index, &changed)
+        };
+        let in_element = |name, offset: usize| replace_byte(&xml, text_range(&xml, name, index).start + offset);
+        let seconds = token.windows(6).position(|bytes| bytes == b"202209").unwrap() + 13;
+        for changed in [
+            in_token(seconds),
+            in_token(token.len() - 1),
+            in_element("xs:SignatureValue", 9),
+            in_element("xa:SigningTime", 18),
+        ] {
+            let report = verify_under(ROOT, &changed);
+            let signature = &report.signatures[index];
+            assert!(signature.checked_at.iter().all(|time| !time.starts_with("2022")), "{report}");
+            assert_ne!(signature.checks.unwrap().chain, Check::Passed, "{report}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs WARIFU_SAMPLES and a release run"]
+fn every_bit_of_the_samples_tokens_counts() {
+    for (name, _) in SAMPLES {
+        let xml = public_sample(name);
+        let (stamp, others) = (timestamp(&xml), unsigned(&xml).certificates);
+        verify_token(&stamp.token, &stamp.stamped, &others).unwrap();
+        for bit in 0..stamp.token.len() * 8 {
+            let mut changed = stamp.token.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            assert!(verify_token(&changed, &stamp.stamped, &others).is_err(), "bit {bit} in {name}");
+        }
     }
 }
 

@@ -17,6 +17,9 @@ use x509_cert::ext::pkix::ExtendedKeyUsage;
 use crate::files::ber::{self, BerFault};
 use crate::signed_data::{self, Content, FIELD_0, Hash, SHA_256};
 
+#[cfg(test)]
+mod tests;
+
 /// The content type of a token, id-ct-TSTInfo.
 pub const TST_INFO: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.16.1.4");
 
