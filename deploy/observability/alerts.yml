@@ -647,7 +647,7 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "Gateway {{ $labels.gateway }} cannot renew a CRL of another CA. Its /readyz names the source."
+          summary: "Gateway {{ $labels.gateway }} lacks a CRL of another CA. Its /readyz names the source or the CA."
           runbook: "deploy/runbooks/gateway-down.md"
 
       - alert: WarifuGatewayRosterOutdated

@@ -13,10 +13,9 @@ use tempfile::TempDir;
 use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
 use warifu_client::keys::{KeyKind, LocalKey, OfficerKeyFile, Passphrase, TerminalKey};
 use warifu_client::terminal::{SessionFile, SessionSecret};
-use warifu_client::verify::load_anchors;
+use warifu_client::trust::{load_anchors, load_crls};
 use warifu_core::registry::Registry as _;
 use warifu_core::signer::ShareRecord;
-use warifu_desk::crl::{Web, fetch_crls};
 use warifu_desk::orders::read_packets;
 use warifu_node::kek::{FileKek, KekProvider};
 use warifu_node::keys::NodeKeys;
@@ -98,7 +97,7 @@ pub(crate) fn backups() -> Vec<Vec<u8>> {
 /// Certificates and revocation lists, in PEM or DER.
 pub(crate) fn pki_file(bytes: &[u8]) -> bool {
     from_file(bytes, |path| {
-        let list = futures::executor::block_on(fetch_crls(path.to_str().expect("a path in Unicode"), &Web::default()));
+        let list = load_crls(path, warifu_pki::Profile::RelyingParty);
         load_anchors(&[path.to_owned()]).is_ok() || list.is_ok()
     })
 }

@@ -521,7 +521,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, gateway: "g1" }
             exp_annotations:
-              summary: "Gateway g1 cannot renew a CRL of another CA. Its /readyz names the source."
+              summary: "Gateway g1 lacks a CRL of another CA. Its /readyz names the source or the CA."
               runbook: "deploy/runbooks/gateway-down.md"
       - { eval_time: 4m, alertname: WarifuGatewayReloadFailed }
       - eval_time: 5m

@@ -56,8 +56,9 @@ impl Health {
                     tracing::warn!(?reasons, "the registrar is not ready");
                 }
             }
-            let unpinned = misfits.warnings.iter().map(|text| format!("warning: {text}"));
-            *self.found.lock() = (reasons, unpinned.chain(warnings).collect());
+            let unusable = block_in_place(|| registrar.issuers.unusable());
+            let remarks = misfits.warnings.iter().chain(&unusable).map(|text| format!("warning: {text}"));
+            *self.found.lock() = (reasons, remarks.chain(warnings).collect());
             tokio::time::sleep(CHECK_PAUSE).await;
         }
     }

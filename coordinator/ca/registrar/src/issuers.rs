@@ -1,12 +1,13 @@
 //! The CAs whose certificates may sign applications, and their CRLs.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use warifu_application::{Identity, Reason, Signer, SignerAnchor};
 use warifu_client::error::chain;
-use warifu_client::files;
-use warifu_pki::{Certificate, Crl};
+use warifu_client::trust::{FetchedCrl, LoadError, Loaded, describe, load_crls};
+use warifu_pki::{Certificate, Crl, CrlError, Profile};
 use warifu_protocol::UnixMillis;
 
 use crate::config;
@@ -23,8 +24,8 @@ pub(crate) struct Issuers {
 
 struct Issuer {
     anchor: SignerAnchor,
-    /// The CRLs that this CA signed.
-    crls: Watched<Vec<Crl>>,
+    /// The CRLs that this CA signed, and `None` for those of other CAs that share the directory.
+    crls: Watched<Loaded<Option<Crl>>>,
 }
 
 impl Issuers {
@@ -49,12 +50,12 @@ impl Issuers {
     ) -> Result<Signer, Failure> {
         let issuer = &self.issuers[SignerAnchor::find(self.anchors(), certificate, valid_at)?];
         let crls = issuer.crls().map_err(Failure::Unavailable)?;
-        let covering: Vec<&Crl> = crls.iter().filter(|crl| crl.covers(certificate).is_ok()).collect();
+        let covering: Vec<&Crl> = crls.usable().flatten().filter(|crl| crl.covers(certificate).is_ok()).collect();
         if covering.iter().any(|crl| crl.is_revoked(certificate.serial()).is_some()) {
             return Err(Reason::CertificateRevoked.into());
         }
         let name = issuer.anchor.certificate().subject().to_string();
-        let fresh = covering.into_iter().filter(|crl| self.is_fresh(crl, now)).max_by_key(|crl| crl.this_update());
+        let fresh = covering.into_iter().filter(|crl| self.is_reliable(crl, now)).max_by_key(|crl| crl.this_update());
         let crl = fresh.ok_or_else(|| Failure::Unavailable(no_fresh_crl(&name)))?;
         Ok(Signer {
             kind: issuer.anchor.kind,
@@ -73,29 +74,40 @@ impl Issuers {
     /// Names each CA that has no fresh CRL.
     pub(crate) fn warnings(&self, now: UnixMillis) -> Vec<String> {
         let warning = |issuer: &Issuer| match issuer.crls() {
-            Ok(crls) if crls.iter().any(|crl| self.is_fresh(crl, now)) => None,
+            Ok(crls) if crls.usable().flatten().any(|crl| self.is_reliable(crl, now)) => None,
             Ok(_) => Some(no_fresh_crl(&issuer.anchor.certificate().subject().to_string())),
             Err(reason) => Some(reason),
         };
         self.issuers.iter().filter_map(warning).collect()
     }
 
-    fn is_fresh(&self, crl: &Crl, now: UnixMillis) -> bool {
-        crl.freshness(now, self.crl_millis_max, SKEW_MILLIS).is_ok()
+    /// Names the CRLs that are damaged or refused.
+    pub(crate) fn unusable(&self) -> BTreeSet<String> {
+        self.issuers.iter().flat_map(Issuer::crls).flat_map(|crls| describe(&crls.unusable)).collect()
+    }
+
+    /// As [`Self::unusable`], with the other files that lie among the CRLs.
+    pub(crate) fn unused(&self) -> BTreeSet<String> {
+        self.issuers.iter().flat_map(Issuer::crls).flat_map(|crls| crls.unused()).collect()
+    }
+
+    /// Returns whether a CRL can show that a certificate is not revoked.
+    fn is_reliable(&self, crl: &Crl, now: UnixMillis) -> bool {
+        crl.is_complete() && crl.freshness(now, self.crl_millis_max, SKEW_MILLIS).is_ok()
     }
 }
 
 impl Issuer {
-    fn crls(&self) -> Result<Arc<Vec<Crl>>, String> {
-        self.crls.current(|path: &Path| {
-            let mut own = Vec::new();
-            for der in files::read_crls(path).map_err(|error| chain(&error))? {
-                let crl = Crl::parse(&der).map_err(|error| format!("`{}`: {}", path.display(), chain(&error)))?;
-                // Several CAs may share a directory.
-                own.extend(crl.verify(self.anchor.certificate()).is_ok().then_some(crl));
-            }
-            Ok(own)
-        })
+    fn crls(&self) -> Result<Arc<Loaded<Option<Crl>>>, String> {
+        let own = |FetchedCrl { crl, .. }| match crl.verify(self.anchor.certificate()) {
+            Ok(()) => Ok(Some(crl)),
+            Err(CrlError::WrongIssuer { .. }) => Ok(None),
+            Err(error) => Err(chain(&error)),
+        };
+        self.crls.current_of_many(
+            |path: &Path| Ok(load_crls(path, Profile::RelyingParty).map_err(|error| chain(&error))?.refine(own)),
+            |crls| !crls.unusable.iter().any(|error| matches!(error, LoadError::File(_))),
+        )
     }
 }
 

@@ -135,6 +135,7 @@ pub fn check(config: &Config) -> Result<Vec<String>, StartError> {
     Ok(misfits
         .map(|text| format!("by the roster that this registrar knows, {text}"))
         .chain(issuers.warnings(now()))
+        .chain(issuers.unused())
         .collect())
 }
 

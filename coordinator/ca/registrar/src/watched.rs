@@ -32,10 +32,20 @@ impl<T> Watched<T> {
 
     /// Returns the current content. If a changed file cannot be read, the old content is not used.
     pub(crate) fn current(&self, read: impl FnOnce(&Path) -> Result<T, String>) -> Result<Arc<T>, String> {
+        self.current_of_many(read, |_| true)
+    }
+
+    /// As [`Self::current`], for content that may lack some files, which are then tried again.
+    pub(crate) fn current_of_many(
+        &self,
+        read: impl FnOnce(&Path) -> Result<T, String>,
+        is_whole: fn(&T) -> bool,
+    ) -> Result<Arc<T>, String> {
         let mut last = self.last.lock();
         let stamps = self.stamps();
-        let stands =
-            |last: &&Reading<T>| last.stamps == stamps && (last.content.is_ok() || last.at.elapsed() < RETRY_AFTER);
+        let stands = |last: &&Reading<T>| {
+            last.stamps == stamps && (last.content.as_deref().is_ok_and(is_whole) || last.at.elapsed() < RETRY_AFTER)
+        };
         if let Some(last) = last.as_ref().filter(stands) {
             return last.content.clone();
         }
@@ -67,5 +77,14 @@ mod tests {
         assert_eq!(watched.current(|_| Ok(1)), Err("broken".to_owned()));
         fs::write(&file, "mended").expect("writes");
         assert_eq!(watched.current(|_| Ok(2)), Ok(Arc::new(2)));
+    }
+
+    #[test]
+    fn content_that_lacks_a_file_is_read_again_later() {
+        let watched = Watched::new(PathBuf::from("nowhere"));
+        for (read, expected) in [(1, 1), (2, 2), (3, 2)] {
+            assert_eq!(watched.current_of_many(|_| Ok(read), |files| *files > 1), Ok(Arc::new(expected)));
+            watched.last.lock().as_mut().expect("a reading").at -= RETRY_AFTER;
+        }
     }
 }

@@ -170,7 +170,9 @@ async fn write_csr(
 /// Erases applications whose retention has ended and warns of stale CRLs and forbidden settings, every hour.
 pub(crate) async fn upkeep(registrar: &Registrar) {
     loop {
-        for warning in block_in_place(|| registrar.issuers.warnings(now())) {
+        for warning in
+            block_in_place(|| registrar.issuers.warnings(now()).into_iter().chain(registrar.issuers.unusable()))
+        {
             tracing::warn!("{warning}");
         }
         if let Ok(count @ 1..) = registrar.store(|store| store.forget_notices(now())) {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_client::files;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Plan;
@@ -254,9 +253,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
             let mut imported = None;
             let attachment = if !crl.is_empty() {
-                Attachment::Crls(
-                    crl.iter().map(|path| files::read_crls(path)).collect::<Result<Vec<_>, _>>()?.concat().concat(),
-                )
+                Attachment::Crls(super::crl::read_crls(&crl, console)?.concat())
             } else if let Some(path) = packets {
                 Attachment::Packets(read_packets(&path)?)
             } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {

@@ -7,10 +7,13 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use warifu_client::clock::now;
-use warifu_client::files::crls::{crl_files, read_crls};
-use warifu_client::verify::{Verifier, VerifyOptions, load_anchors};
+use warifu_client::error::chain;
+use warifu_client::trust::{
+    LoadError, ObjectIdentifier, load_anchors, load_crls, load_timestamp_anchors, parse_policy,
+};
+use warifu_client::verify::{Verifier, VerifyOptions};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
-use warifu_pki::Crl;
+use warifu_pki::Profile;
 use warifu_protocol::{UnixMillis, printable};
 
 use crate::args::start_time;
@@ -23,7 +26,7 @@ use crate::hints::Hint as _;
     Exit codes:\n  \
     0  The document is signed and every signature is valid\n  \
     1  The document is unsigned, or a signature is not valid\n  \
-    2  Usage error, or a file cannot be read\n\n\
+    2  Usage error, or a given file or directory is unreadable or has nothing usable\n\n\
     Example:\n  \
     warifu verify signed.xml --trust hpki-ca.pem --crl hpki.crl")]
 pub(crate) struct VerifyArgs {
@@ -36,7 +39,13 @@ pub(crate) struct VerifyArgs {
     /// CRL of a trusted CA, or a directory of them. Without a fresh one, revocation is not checked
     #[arg(long, value_name = "FILE_OR_DIR", requires = "trust")]
     pub(crate) crl: Vec<PathBuf>,
-    /// Validate certificates at this time, such as "2026-04-01 09:30" in Japan, instead of each signature's claimed signing time
+    /// Accept only this certificate policy (repeatable). HPKI's production policy is 1.2.392.100495.1.5.1.1.3.1
+    #[arg(long, value_name = "OID", requires = "trust", value_parser = parse_policy)]
+    pub(crate) policy: Vec<ObjectIdentifier>,
+    /// Certificate of a trusted timestamp CA, or a directory of them. A signature is judged at its verified timestamp
+    #[arg(long, value_name = "FILE_OR_DIR")]
+    pub(crate) timestamp_trust: Vec<PathBuf>,
+    /// Judge at this time instead of now, such as "2026-04-01 09:30" in Japan. The CRLs must be fresh then
     #[arg(long, value_name = "TIME", value_parser = start_time)]
     pub(crate) at: Option<UnixMillis>,
     /// Print the report as JSON
@@ -61,9 +70,9 @@ pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
             return Ok(ExitCode::from(EXIT_UNREADABLE));
         }
     };
-    let mut report = verifier.verify(&xml);
-    verifier.check_revocation(&mut report, now());
+    let report = verifier.verify(&xml, now());
     let report = if args.checks || !args.crl.is_empty() { report.with_checks() } else { report };
+    let report = if args.timestamp_trust.is_empty() { report } else { report.with_timestamps() };
     let text = if args.json {
         printable::json(&serde_json::to_string_pretty(&report)?) + "\n"
     } else {
@@ -80,13 +89,23 @@ pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(if report.valid { 0 } else { EXIT_INVALID }))
 }
 
-fn verifier(args: &VerifyArgs) -> anyhow::Result<Verifier> {
-    let verifier = Verifier::new(VerifyOptions { anchors: load_anchors(&args.trust)?, at: args.at }, &[]);
-    for path in args.crl.iter().flat_map(|path| crl_files(path)) {
-        let context = || format!("cannot use a CRL of {}", path.display());
-        for der in read_crls(&path)? {
-            verifier.add_crl(Crl::parse(&der).with_context(context)?, now()).with_context(context)?;
-        }
+fn verifier(args: &VerifyArgs) -> Result<Verifier, LoadError> {
+    let warn = |unused: Vec<String>| unused.iter().for_each(|remark| Console::new(false).warn(remark));
+    let (mut anchors, mut timestamp_anchors) =
+        (load_anchors(&args.trust)?, load_timestamp_anchors(&args.timestamp_trust)?);
+    warn([anchors.unused(), timestamp_anchors.unused()].concat());
+    let options = VerifyOptions {
+        anchors: anchors.take_usable(),
+        policies: args.policy.clone(),
+        timestamp_anchors: timestamp_anchors.take_usable(),
+        allow_test_policy: false,
+        at: args.at,
+    };
+    let verifier = Verifier::new(options, &[]);
+    for path in &args.crl {
+        let found = load_crls(path, Profile::RelyingParty)?;
+        let added = found.refine(|one| verifier.add_crl(&one.crl, now()).map_err(|error| chain(&error)));
+        warn(added.required(&path.to_string_lossy())?.unused());
     }
     Ok(verifier)
 }

@@ -16,4 +16,5 @@ pub mod keys;
 pub mod signed_data;
 pub mod terminal;
 pub mod time;
+pub mod trust;
 pub mod verify;

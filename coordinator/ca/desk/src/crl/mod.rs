@@ -7,4 +7,5 @@ mod sources;
 pub use request::{UnreadableCrl, crl_command, crl_set, one_crl};
 pub use round::{Round, fetch_round, stale_crls};
 pub use sources::read_sources;
-pub use warifu_client::crl::{FetchError, FetchedCrl, Web, fetch_crls};
+pub use warifu_client::crl::{FetchError, Web};
+pub use warifu_client::trust::FetchedCrl;

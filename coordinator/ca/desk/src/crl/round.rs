@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use warifu_api::{ApiClient, ApiError};
 use warifu_client::clock::now;
-use warifu_client::crl::{FetchError, FetchedCrl, Web, fetch_crls, host_of};
-use warifu_pki::Crl;
+use warifu_client::crl::{FetchError, Web, fetch_crls, host_of};
+use warifu_client::trust::{FetchedCrl, Loaded, describe};
+use warifu_pki::{Crl, Profile};
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
 use warifu_protocol::{Policy, UnixMillis};
 
@@ -22,7 +23,10 @@ pub struct Round<'a> {
     pub new: Vec<(&'a str, FetchedCrl)>,
     /// The names of CRLs that are active already.
     pub active: Vec<(&'a str, String)>,
+    /// Sources that failed, and the unusable parts of the others.
     pub failed: Vec<(&'a str, FetchError)>,
+    /// Remarks on files and objects that are not CRLs.
+    pub skipped: Vec<String>,
 }
 
 /// Fetches all sources, and compares their CRLs with those of the cluster.
@@ -31,14 +35,18 @@ pub async fn fetch_round<'a>(sites: &Sites, sources: &'a [String], web: &Web) ->
     let (mut round, mut seen, mut old) = (Round::default(), BTreeSet::new(), Vec::new());
     let hosts = Hosts::default();
     let mut fetched = futures::stream::iter(sources)
-        .map(async |source| (source.as_str(), hosts.unless_hanging(source, fetch_crls(source, web)).await))
+        .map(async |source| {
+            (source.as_str(), hosts.unless_hanging(source, fetch_crls(source, web, Profile::Current)).await)
+        })
         .buffered(FETCHES_MAX);
     while let Some((source, crls)) = fetched.next().await {
-        let crls = crls.unwrap_or_else(|error| {
+        let mut crls = crls.unwrap_or_else(|error| {
             round.failed.push((source, error));
-            Vec::new()
+            Loaded::default()
         });
-        for one in crls {
+        round.failed.extend(crls.unusable.drain(..).map(|error| (source, error.into())));
+        round.skipped.extend(describe(&crls.skipped));
+        for one in crls.take_usable() {
             if listed.contains(&identity(&one.crl)) { &mut old } else { &mut round.new }.push((source, one));
         }
     }

@@ -238,3 +238,30 @@ fn the_guide_and_the_description_name_every_refusal() {
         assert!(schemas[reference].is_object(), "{reference} is not described");
     }
 }
+
+#[test]
+fn a_delta_crl_only_revokes_and_a_damaged_crl_hides_no_other() {
+    let office = Office::new();
+    let ca = &office.hpki;
+    let subject = SubjectFields::new("JP", None, "Hanako Takahashi", "100").unwrap();
+    let check = |serial| {
+        let der = ca.certify(serial, rcgen::PublicKeyData::der_bytes(&*KEY), &subject, "Dentist", |_| {});
+        office.issuers.check(&warifu_pki::Certificate::parse(der.as_slice()).unwrap(), NOW, NOW).map(drop)
+    };
+    let delta = warifu_testkit::resign_crl(&ca.crl(2, NOW, &[7]), &ca.key, |list| {
+        let extensions = list.tbs_cert_list.crl_extensions.as_mut().unwrap();
+        // deltaCRLIndicator has the syntax of cRLNumber.
+        let mut indicator = extensions.iter().find(|one| one.extn_id.to_string() == "2.5.29.20").unwrap().clone();
+        (indicator.extn_id, indicator.critical) = ("2.5.29.27".parse().unwrap(), true);
+        extensions.push(indicator);
+    });
+    fs::write(office.path("more.crl"), [vec![0x30, 0], delta].concat()).unwrap();
+    assert!(matches!(&Vec::from_iter(office.issuers.unusable())[..], [one] if one.contains("more.crl")));
+    check(6).unwrap();
+    assert!(matches!(check(7), Err(Failure::Refused(refusal)) if refusal.reason == Reason::CertificateRevoked));
+    assert_eq!(office.issuers.warnings(NOW), [""; 0]);
+
+    fs::remove_file(office.path("hpki.crl")).unwrap();
+    assert!(matches!(check(6), Err(Failure::Unavailable(text)) if text.contains("no fresh CRL")));
+    assert_eq!(office.issuers.warnings(NOW).len(), 1);
+}

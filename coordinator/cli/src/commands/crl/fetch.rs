@@ -55,9 +55,10 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
     let upload = Upload { order, desk: order.current_desk().await?, issuers, directory: &args.dir, console };
     warn_of_powerful_keys(&upload.desk, order, console);
     let sites = upload.desk.sites()?;
-    let Round { mut new, active, failed } = fetch_round(sites, &sources, &web).await?;
+    let Round { mut new, active, failed, skipped } = fetch_round(sites, &sources, &web).await?;
+    skipped.iter().for_each(|remark| console.warn(remark));
 
-    let (mut first_error, sources_failed) = (None, failed.len());
+    let (mut first_error, sources_failed) = (None, BTreeSet::from_iter(failed.iter().map(|(source, _)| *source)).len());
     let mut report = |what: &str, error: CommandError| {
         console.print(format!("{what}: FAILED: {}", chain(&error)));
         first_error.get_or_insert(error);

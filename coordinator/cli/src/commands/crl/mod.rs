@@ -7,7 +7,9 @@ mod watch;
 use std::path::PathBuf;
 
 use warifu_client::files;
-use warifu_desk::crl::{crl_set, one_crl};
+use warifu_client::trust::load_crls;
+use warifu_desk::crl::{FetchError, crl_set, one_crl};
+use warifu_pki::Profile;
 
 use self::fetch::{SourceArgs, fetch};
 use self::list::{ListArgs, list};
@@ -25,7 +27,7 @@ pub(crate) enum CrlCommand {
         warifu crl update jpki.crl --genesis genesis.toml --approve-with op-1.key\n  \
         warifu crl update crls/ --genesis genesis.toml --approve-with op-1.key")]
     Update {
-        /// File with one or more CRLs (DER or PEM), or a directory of .crl and .crls files
+        /// File with one or more CRLs (DER or PEM), or a directory of such files
         #[arg(required = true, value_name = "FILE|DIR")]
         files: Vec<PathBuf>,
         /// Certificate of a CRL issuer that is not pinned itself but was issued by a pinned CA (repeatable)
@@ -66,7 +68,7 @@ pub(crate) enum CrlCommand {
 pub(crate) async fn run(command: CrlCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CrlCommand::Update { files, issuer, order } => {
-            let lists = files.iter().map(|path| files::read_crls(path)).collect::<Result<Vec<_>, _>>()?.concat();
+            let lists = read_crls(&files, console)?;
             let issuers = issuer.iter().map(|path| files::read_authority(path)).collect::<Result<Vec<_>, _>>()?;
             let desk = order.current_desk().await?;
             let request = match (&lists[..], &issuers[..]) {
@@ -80,4 +82,17 @@ pub(crate) async fn run(command: CrlCommand, console: Console) -> Result<(), Com
         CrlCommand::List(args) => list(&args, console).await?,
     }
     Ok(())
+}
+
+/// Reads the CRLs of an order. An unusable one is an error, because officers approve the files as a whole.
+pub(super) fn read_crls(paths: &[PathBuf], console: Console) -> Result<Vec<Vec<u8>>, FetchError> {
+    let mut all = Vec::new();
+    for path in paths {
+        let mut found = load_crls(path, Profile::Current)?;
+        let error = found.unusable.pop();
+        found.unused().iter().for_each(|remark| console.warn(remark));
+        error.map_or(Ok(()), Err)?;
+        all.extend(found.take_usable().into_iter().map(|one| one.der));
+    }
+    Ok(all)
 }

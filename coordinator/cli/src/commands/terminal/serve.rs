@@ -21,7 +21,7 @@ pub(crate) struct ServeArgs {
 pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError> {
     let config = AnyAgentConfig::load(&args.config)?;
     if args.check {
-        check(&config)?;
+        check(&config)?.iter().for_each(|warning| console.warn(warning));
         console.print("the configuration is valid");
         return Ok(());
     }

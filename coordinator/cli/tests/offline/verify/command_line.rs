@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use warifu_client::files::CERTIFICATES_BYTES_MAX;
-use warifu_client::verify::load_anchors;
+use warifu_testkit::DAY;
 
-use super::support::{Ca, check, signed_prescription};
+use super::support::{Ca, SIGNING_TIME, check, signed_prescription};
 
 fn must_run(file: &Path, trust: &[&Path]) -> Option<i32> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
@@ -43,33 +42,52 @@ fn exit_codes_tell_valid_invalid_and_unreadable_apart() {
 }
 
 #[test]
-fn trusted_files_must_hold_ca_certificates() {
-    let ca = Ca::new("Trial CA");
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("trust.pem");
-    let bundle =
-        [&ca.der, &Ca::new("Other").der].map(|der| pem::encode(&pem::Pem::new("CERTIFICATE", der.clone()))).concat();
-    let rows: [(Vec<u8>, Result<usize, &str>); 6] = [
-        (bundle.into_bytes(), Ok(2)),
-        (ca.der.clone(), Ok(1)),
-        (ca.doctor().certificate, Err("not a CA certificate")),
-        (pem::encode(&pem::Pem::new("PRIVATE KEY", vec![1, 2, 3])).into_bytes(), Err("holds a PEM PRIVATE KEY")),
-        (Vec::new(), Err("neither DER nor PEM")),
-        (vec![b'x'; CERTIFICATES_BYTES_MAX + 1], Err("more than")),
-    ];
-    for (content, expected) in rows {
-        std::fs::write(&path, content).unwrap();
-        match (load_anchors(std::slice::from_ref(&path)), expected) {
-            (Ok(anchors), Ok(count)) => assert_eq!(anchors.len(), count),
-            (Err(error), Err(reason)) => assert!(format!("{error:#}").contains(reason), "{error:#}"),
-            (found, expected) => panic!("{expected:?}: {found:?}"),
-        }
+fn the_command_uses_what_is_usable_and_names_the_rest() {
+    let (ca, directory) = (Ca::new("Trial CA"), tempfile::tempdir().unwrap());
+    let crl =
+        |ca: &Ca, number, days: u64, serials: &[u64]| ca.issuer.crl(number, SIGNING_TIME.minus(days * DAY), serials);
+    for (name, content) in [
+        ("signed.xml", signed_prescription(&ca.rsa_doctor(7, "試験 医師")).into_bytes()),
+        ("cas/ca.der", ca.der.clone()),
+        ("cas/list.der", crl(&ca, 1, 2, &[])),
+        ("crls/all.arl", [crl(&ca, 500, 2, &[]), vec![0x30, 0]].concat()),
+        ("crls/foreign.crl", crl(&Ca::new("Other"), 1, 2, &[])),
+        ("restored.crl", crl(&ca, 470, 1, &[7])),
+    ] {
+        let path = directory.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, content).unwrap();
     }
-    std::fs::remove_file(&path).unwrap();
-    // As a Mac leaves it on a stick.
-    std::fs::write(directory.path().join("._trust.pem"), "").unwrap();
-    let error = load_anchors(&[directory.path().to_path_buf()]).unwrap_err();
-    assert!(format!("{error:#}").contains("holds no .pem"), "{error:#}");
+    let own_policy = format!("--policy 1.2.392.1 --policy {}", ca.issuer.policy());
+    let rows: [(&str, i32, &[&str]); 10] = [
+        ("--crl crls", 0, &["revocation passed", "list.der` is not used", "object 2 of", "foreign.crl` is not used"]),
+        ("--crl crls --crl restored.crl", 1, &["revocation FAILED"]),
+        ("--crl crls/foreign.crl", 2, &["foreign.crl` is not used"]),
+        ("--crl crls --crl absent", 2, &["cannot read `absent`"]),
+        ("--trust crls", 2, &["`crls` has nothing usable"]),
+        ("--timestamp-trust crls", 2, &["`crls` has nothing usable"]),
+        ("--timestamp-trust cas --json", 0, &["\"timestamps\""]),
+        (&own_policy, 0, &[]),
+        ("--policy 1.2.392.1", 1, &["polic"]),
+        ("--policy production", 2, &["write its OID"]),
+    ];
+    for (options, code, parts) in rows {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        command.current_dir(directory.path()).args([
+            "verify",
+            "signed.xml",
+            "--trust",
+            "cas",
+            "--at",
+            "2026-04-01 10:00",
+        ]);
+        let output = command.args(options.split(' ')).output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(
+            output.status.code() == Some(code) && parts.iter().all(|part| said.contains(part)),
+            "{options}: {said}"
+        );
+    }
 }
 
 #[test]

@@ -50,7 +50,8 @@ impl Metrics {
                 "facility_ready",
                 "1 if a coordinator has confirmed that the facility's terminal can log holders in",
             ),
-            crl_problems: registry.gauge("crl_problems", "Sources in `[trust]` that have not given a fresh CRL"),
+            crl_problems: registry
+                .gauge("crl_problems", "Failing CRL sources in `[trust]`, and CAs that no fresh CRL covers"),
             roster_problems: registry.gauge("roster_problems", "Reasons why the roster may be outdated"),
             reload_failed: registry.gauge("reload_failed", "1 if the last reload failed"),
             requests: registry.counters(

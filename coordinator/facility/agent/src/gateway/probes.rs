@@ -21,7 +21,7 @@ async fn ready(State(gateway): State<Arc<Gateway>>) -> Response {
     let tenants = gateway.tenants();
     let facilities = tenants.facilities.keys().filter_map(|id| gateway.health.problem_of(id));
     let remarks = facilities.chain(tenants.common.trust.problems()).chain(tenants.common.roster.problems());
-    health::readiness(&gateway.reasons(), &Vec::from_iter(remarks))
+    health::readiness(&gateway.reasons(), &Vec::from_iter(remarks.chain(tenants.common.trust.remarks())))
 }
 
 async fn facility_ready(State(gateway): State<Arc<Gateway>>, Path(id): Path<Name>) -> Response {

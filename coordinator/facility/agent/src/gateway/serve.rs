@@ -77,7 +77,7 @@ struct Listener {
 pub fn check(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
     config.log.parse_filter().map_err(|error| inconsistent(format!("is refused: {error}")))?;
     tls_config(&config.https.certificate, &config.https.key, None)?;
-    let warnings = tenants::read(config, None)?.0.trust.offline_problems();
+    let warnings = tenants::read(config, None)?.0.trust.offline_warnings();
     let url = config.url.parse::<http::Uri>().unwrap_or_default();
     let other_host = url.host().filter(|host| !names_host(&config.https.certificate, host));
     let warn = |host| {

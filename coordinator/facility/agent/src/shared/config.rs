@@ -82,7 +82,16 @@ pub struct AgentConfig {
 pub struct TrustConfig {
     /// Files or directories with the CAs' certificates.
     pub anchors: Vec<PathBuf>,
-    /// URLs, files or directories with their CRLs.
+    /// The OIDs of the certificate policies that are accepted under `anchors`. Default: any but HPKI's test policy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub policies: Vec<String>,
+    /// If true, prescriptions from HPKI's test cards are dispensed where no policy is given.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_test_policy: bool,
+    /// Files or directories with the certificates of timestamp CAs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub timestamp_anchors: Vec<PathBuf>,
+    /// URLs, files or directories with the CAs' CRLs.
     pub crls: Vec<String>,
     /// The HTTP proxy that leads to those URLs, or `none`. Default: the environment's.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,7 +104,7 @@ pub(crate) fn is_url(source: &str) -> bool {
 
 impl TrustConfig {
     pub(crate) fn resolve_paths(&mut self, directory: &Path) {
-        self.anchors.iter_mut().for_each(|path| *path = directory.join(&path));
+        self.anchors.iter_mut().chain(&mut self.timestamp_anchors).for_each(|path| *path = directory.join(&path));
         for source in self.crls.iter_mut().filter(|source| !is_url(source)) {
             *source = directory.join(&source).display().to_string();
         }

@@ -1,6 +1,6 @@
 //! The CAs whose prescriptions are accepted, and the upkeep of their CRLs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,12 +9,13 @@ use futures::StreamExt as _;
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 use warifu_client::clock::now;
-use warifu_client::crl::{FetchError, FetchedCrl, Web, fetch_crls, parse_crls};
+use warifu_client::crl::{FetchError, Web, fetch_crls};
 use warifu_client::error::chain;
-use warifu_client::files::{self, MODE_SECRET};
-use warifu_client::terminal::trust_anchors;
-use warifu_client::verify::{Verifier, VerifyOptions, load_anchors};
-use warifu_pki::{Certificate, Crl, TrustAnchor};
+use warifu_client::trust::{
+    FetchedCrl, LoadError, Loaded, describe, load_anchors, load_crls, load_timestamp_anchors, parse_policy, store_crls,
+};
+use warifu_client::verify::{CrlRefused, Verifier, VerifyOptions};
+use warifu_pki::{Crl, Profile, TrustAnchor};
 use warifu_protocol::{AnchorKind, RosterChain, Sha256, UnixMillis};
 
 use crate::shared::config::{TrustConfig, inconsistent, is_url, proxy_of};
@@ -31,19 +32,23 @@ const FETCHES_MAX: usize = 8;
 #[derive(Debug)]
 pub(crate) struct Trust {
     roster: Arc<Roster>,
-    /// The CAs of the setting.
-    anchors: Vec<Certificate>,
+    options: VerifyOptions,
+    /// Remarks on the CAs of the setting.
+    remarks: Vec<String>,
     authorities: Mutex<Arc<Authorities>>,
     web: Web,
-    /// Keeps the latest CRLs, so that a restart forgets no revocation.
+    /// The place of the stored CRLs.
     directory: PathBuf,
     sources: Mutex<BTreeMap<String, Source>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Source {
     due: UnixMillis,
     problem: Option<String>,
+    skipped: Vec<String>,
+    /// The hashes of its CRLs that need not be stored again.
+    stored: BTreeSet<Sha256>,
 }
 
 /// The trusted CAs under one roster chain.
@@ -56,16 +61,15 @@ pub(crate) struct Authorities {
 }
 
 impl Authorities {
-    fn new(chain: &RosterChain, others: &[Certificate], earlier: Option<&Self>) -> Arc<Self> {
+    fn new(chain: &RosterChain, options: &VerifyOptions, earlier: Option<&Self>) -> Arc<Self> {
         let pinned = &chain.cluster().anchors;
-        let mut verifier = Verifier::new(VerifyOptions { anchors: others.to_vec(), at: None }, pinned);
+        let mut verifier = Verifier::new(options.clone(), pinned);
         if let Some(earlier) = earlier {
             verifier = verifier.succeeding(&earlier.verifier);
         }
         // A CA that only newer nodes can read must not take the others out of service.
-        let signing = pinned.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
-        let signing = signing.flat_map(|anchor| trust_anchors(std::slice::from_ref(anchor)).unwrap_or_default());
-        Arc::new(Self { chain: chain.hash(), signing: signing.collect(), verifier })
+        let signing = TrustAnchor::usable(pinned.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning));
+        Arc::new(Self { chain: chain.hash(), signing, verifier })
     }
 }
 
@@ -77,34 +81,33 @@ impl Trust {
         state: &Path,
         earlier: Option<&Self>,
     ) -> Result<Self, AgentError> {
-        let TrustConfig { anchors, crls, proxy } = config.cloned().unwrap_or_default();
-        let anchors = load_anchors(&anchors)
-            .map_err(|error| inconsistent(format!("has invalid `anchors` in [trust]: {error:#}")))?;
-        let authorities = Authorities::new(&roster.chain(), &anchors, earlier.map(Self::authorities).as_deref());
+        let (options, remarks) = read_options(config)?;
+        let TrustConfig { crls, proxy, .. } = config.cloned().unwrap_or_default();
+        let authorities = Authorities::new(&roster.chain(), &options, earlier.map(Self::authorities).as_deref());
         let directory = state.join("crls");
-        let stored = files::files_in(&directory, &["crl"]).unwrap_or_default();
-        for der in
-            stored.iter().filter(|_| !crls.is_empty()).flat_map(|file| files::read_crls(file).unwrap_or_default())
-        {
+        if !crls.is_empty() {
             // A copy that is damaged, or whose CA is no longer trusted, proves nothing.
-            let _ = Crl::parse(&der).map(|crl| authorities.verifier.add_crl(crl, now()));
+            for stored in load_crls(&directory, Profile::RelyingParty).unwrap_or_default().usable() {
+                let _ = authorities.verifier.add_crl(&stored.crl, now());
+            }
         }
         let source = |name: String| {
             let known = earlier.and_then(|earlier| Some(earlier.sources.lock().get(&name)?.problem.clone()));
             let problem = known.unwrap_or_else(|| Some(format!("{name} has not been fetched yet")));
-            (name, Source { due: UnixMillis(0), problem })
+            (name, Source { problem, ..Source::default() })
         };
         let (web, sources) = (Web::new(proxy_of(proxy.as_deref())?, &[])?, crls.into_iter().map(source).collect());
         let trust = Self {
             roster,
-            anchors,
+            options,
+            remarks,
             authorities: Mutex::new(authorities),
             web,
             directory,
             sources: Mutex::new(sources),
         };
         for (name, source) in trust.sources.lock().iter_mut().filter(|(name, _)| !is_url(name)) {
-            source.problem = trust.take(name, read_local(name), false).err();
+            *source = trust.take(name, read_local(name), None);
         }
         Ok(trust)
     }
@@ -114,35 +117,32 @@ impl Trust {
         let mut authorities = self.authorities.lock();
         let chain = self.roster.chain();
         if authorities.chain != chain.hash() {
-            *authorities = Authorities::new(&chain, &self.anchors, Some(&authorities));
+            *authorities = Authorities::new(&chain, &self.options, Some(&authorities));
         }
         Arc::clone(&authorities)
     }
 
-    /// Returns a text for each source that has not given a fresh CRL, or else for each CA that no source covers.
+    /// Returns a text for each source that fails, wholly or in part, and for each CA that no fresh CRL covers.
     pub(crate) fn problems(&self) -> Vec<String> {
         let of_sources = Vec::from_iter(self.sources.lock().values().filter_map(|source| source.problem.clone()));
-        let lacks = |name| {
-            format!("`crls` in [trust] has no fresh CRL of `{name}`, so revocation is not checked below that CA")
-        };
-        if of_sources.is_empty() {
-            self.authorities().verifier.without_crl(now()).into_iter().map(lacks).collect()
-        } else {
-            of_sources
-        }
+        [of_sources, self.authorities().verifier.gaps(now())].concat()
     }
 
-    /// Returns those of the [`Self::problems`] that are known without a request. A URL may have any CA's CRL.
-    pub(crate) fn offline_problems(&self) -> Vec<String> {
-        if !self.sources.lock().keys().any(|name| is_url(name)) {
-            return self.problems();
-        }
-        self.sources
-            .lock()
-            .iter()
-            .filter(|(name, _)| !is_url(name))
-            .filter_map(|(_, file)| file.problem.clone())
-            .collect()
+    /// Returns what an administrator should know, but needs no alert for.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        self.remarks.iter().chain(self.sources.lock().values().flat_map(|source| &source.skipped)).cloned().collect()
+    }
+
+    /// Returns the problems and remarks that are known without a request. A URL may have any CA's CRL.
+    pub(crate) fn offline_warnings(&self) -> Vec<String> {
+        let has_url = self.sources.lock().keys().any(|name| is_url(name));
+        let problems = if has_url {
+            let sources = self.sources.lock();
+            sources.iter().filter(|(name, _)| !is_url(name)).filter_map(|(_, file)| file.problem.clone()).collect()
+        } else {
+            self.problems()
+        };
+        [problems, self.remarks()].concat()
     }
 
     /// Keeps the CRLs fresh, forever.
@@ -150,9 +150,9 @@ impl Trust {
         let mut logged = Vec::new();
         loop {
             self.refresh(true).await;
-            let problems = self.problems();
+            let problems = [self.problems(), self.remarks()].concat();
             for problem in problems.iter().filter(|problem| !logged.contains(*problem)) {
-                tracing::warn!(problem, "a CRL of [trust] cannot be renewed");
+                tracing::warn!(problem, "[trust] needs attention");
             }
             logged = problems;
             tokio::time::sleep(Duration::from_millis(RETRY_MILLIS)).await;
@@ -165,66 +165,181 @@ impl Trust {
             self.sources.lock().iter().filter(|(_, source)| source.due <= now()).map(|(name, _)| name.clone()),
         );
         let fetch = |name: String| async move {
-            let (fetched, pause) = if is_url(&name) {
-                (vec![fetch_crls(&name, &self.web).await], FETCH_MILLIS)
+            let fetched = if is_url(&name) {
+                fetch_crls(&name, &self.web, Profile::RelyingParty).await
             } else {
-                (block_in_place(|| read_local(&name)), 0)
+                block_in_place(|| read_local(&name))
             };
-            let taken = block_in_place(|| self.take(&name, fetched, stores));
-            let due = taken.as_ref().map_or(UnixMillis(0), |until| until.minus(FETCH_MILLIS).min(now().plus(pause)));
-            self.sources.lock().insert(name, Source { due, problem: taken.err() });
+            let stored = self.sources.lock().get(&name).filter(|_| stores).map(|source| source.stored.clone());
+            let source = block_in_place(|| self.take(&name, fetched, stored.as_ref()));
+            self.sources.lock().insert(name, source);
         };
         futures::stream::iter(due).for_each_concurrent(FETCHES_MAX, fetch).await;
     }
 
-    /// Uses a source's CRLs, stale ones too. Returns the time until which all of them are fresh.
-    fn take(&self, name: &str, all: Vec<Fetched>, stores: bool) -> Result<UnixMillis, String> {
-        let (mut latest, mut problem) = (BTreeMap::new(), all.iter().find_map(|one| Some(chain(one.as_ref().err()?))));
-        for FetchedCrl { der, crl } in all.into_iter().flatten().flatten() {
-            let (path, until) = (self.directory.join(format!("{}.crl", crl.series())), crl.next_update());
-            match self.authorities().verifier.add_crl(crl, now()) {
-                Ok(true) => drop(latest.insert(path, (der, until))),
-                Ok(false) => {}
-                Err(error) => problem = Some(format!("{name}: {error}")),
+    /// Uses a source's CRLs, stale ones too. With `stored`, it stores those that are not among them.
+    fn take(&self, name: &str, fetched: Fetched, stored: Option<&BTreeSet<Sha256>>) -> Source {
+        let (authorities, mut latest) = (self.authorities(), BTreeMap::new());
+        let add = |crl: &Crl| authorities.verifier.add_crl(crl, now());
+        let found = match fetched {
+            Ok(found) => found.refine(|one| {
+                if add(&one.crl).map_err(|error| chain(&error))?.is_latest {
+                    latest.insert(one.crl.series(), one.crl.next_update());
+                }
+                Ok(one)
+            }),
+            Err(error) => return Source { problem: Some(chain(&error)), ..Source::default() },
+        };
+        let mut source = Source { skipped: describe(&found.skipped), ..Source::default() };
+        let mut problems = describe(&found.unusable);
+        match latest.into_values().min() {
+            None if problems.is_empty() => problems.push(format!("the CRL of {name} is no newer than the one in use")),
+            Some(until) if until < now() => problems.push(format!("a CRL of {name} has been stale since {until}")),
+            Some(until) if is_url(name) => source.due = until.minus(FETCH_MILLIS).min(now().plus(FETCH_MILLIS)),
+            _ => {}
+        }
+        if let Some(stored) = stored {
+            let new = found.usable().filter(|one| !stored.contains(&one.crl.hash()));
+            match store_crls(&self.directory, new, |crl| !matches!(add(crl), Err(CrlRefused::Untrusted(_)))) {
+                Ok(()) => source.stored = found.usable().map(|one| one.crl.hash()).collect(),
+                Err(error) => {
+                    problems.push(chain(&error));
+                    source.due = UnixMillis(0);
+                }
             }
         }
-        for (path, (der, _)) in latest.iter().filter(|_| stores) {
-            if !std::fs::read(path).is_ok_and(|stored| stored == *der) {
-                let stored =
-                    files::make_directory(&self.directory).and_then(|()| files::replace(path, der, MODE_SECRET));
-                problem = problem.or_else(|| stored.err().map(|error| chain(&error)));
-            }
-        }
-        match (problem, latest.values().map(|(_, until)| *until).min()) {
-            (Some(problem), _) => Err(problem),
-            (None, None) => Err(format!("the CRL of {name} is no newer than the one in use")),
-            (None, Some(until)) if until < now() => Err(format!("a CRL of {name} has been stale since {until}")),
-            (None, Some(until)) => Ok(until),
-        }
+        Source { problem: (!problems.is_empty()).then(|| problems.join("; ")), ..source }
     }
 }
 
-type Fetched = Result<Vec<FetchedCrl>, FetchError>;
+type Fetched = Result<Loaded<FetchedCrl>, FetchError>;
 
-/// Reads each file of a directory on its own, so that a damaged one hides no revocation in the others.
-fn read_local(source: &str) -> Vec<Fetched> {
-    let read = |file: PathBuf| parse_crls(files::read_crls(&file)?, &file.display().to_string());
-    files::crls::crl_files(Path::new(source)).into_iter().map(read).collect()
+fn read_local(source: &str) -> Fetched {
+    Ok(load_crls(Path::new(source), Profile::RelyingParty)?)
+}
+
+/// Returns the CAs and policies of the setting, and the remarks on them.
+fn read_options(section: Option<&TrustConfig>) -> Result<(VerifyOptions, Vec<String>), AgentError> {
+    let config = section.cloned().unwrap_or_default();
+    let invalid = |key: &'static str| {
+        move |error: LoadError| inconsistent(format!("has invalid `{key}` in [trust]: {}", chain(&error)))
+    };
+    let mut anchors = load_anchors(&config.anchors).map_err(invalid("anchors"))?;
+    let mut timestamp_anchors =
+        load_timestamp_anchors(&config.timestamp_anchors).map_err(invalid("timestamp_anchors"))?;
+    let policies: Result<_, _> = config.policies.iter().map(|text| parse_policy(text)).collect();
+    let options = VerifyOptions {
+        anchors: anchors.take_usable(),
+        policies: policies.map_err(invalid("policies"))?,
+        timestamp_anchors: timestamp_anchors.take_usable(),
+        allow_test_policy: config.allow_test_policy,
+        at: None,
+    };
+    let mut remarks = [anchors.unused(), timestamp_anchors.unused()].concat();
+    if options.timestamp_anchors.is_empty() {
+        let also =
+            if section.is_some() { "" } else { ", and `anchors` too, because that section refuses unlisted CAs" };
+        remarks.push(format!(
+            "no timestamp CA is trusted, so a prescription is not dispensed once its certificate has expired or been \
+             revoked; a pharmacy should set `timestamp_anchors` in [trust]{also}"
+        ));
+    }
+    Ok((options, remarks))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use warifu_client::terminal::FollowedRoster;
-    use warifu_testkit::Officers;
+    use warifu_testkit::{Ca, HOUR, Officers};
 
     use super::*;
 
+    /// A directory with the certificates of a root and of a signing CA, whose serial number is 2.
+    struct Pharmacy {
+        directory: tempfile::TempDir,
+        root: Ca,
+    }
+
+    impl Pharmacy {
+        fn new() -> Self {
+            let root = Ca::at(AnchorKind::HpkiSigning, "Root", now());
+            let ca = root.under(2, "Signing", |_| {});
+            let pharmacy = Self { directory: tempfile::tempdir().unwrap(), root };
+            fs::create_dir(pharmacy.directory.path().join("lists")).unwrap();
+            pharmacy.put("cas", &[pharmacy.root.der.as_slice(), ca.der.as_slice()].concat());
+            pharmacy.put("lists/signing.crl", &ca.crl(1, now(), &[]));
+            pharmacy
+        }
+
+        fn put(&self, name: &str, content: &[u8]) {
+            fs::write(self.directory.path().join(name), content).unwrap();
+        }
+
+        fn open(&self, settings: &str) -> Result<Trust, AgentError> {
+            let mut config: TrustConfig = toml::from_str(settings).unwrap();
+            config.resolve_paths(self.directory.path());
+            let followed = FollowedRoster::open(Officers::default().found(|_| {}), None, None).unwrap();
+            Trust::open(Some(&config), Arc::new(Roster::new(followed)), self.directory.path(), None)
+        }
+    }
+
+    const LISTED: &str = "anchors = ['cas']\ncrls = ['lists']";
+
+    #[track_caller]
+    fn assert_lines(lines: &[String], parts: &[&str]) {
+        assert!(
+            lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part)),
+            "{lines:#?}"
+        );
+    }
+
     #[test]
     fn a_url_that_was_not_fetched_is_no_problem_offline() {
-        let source = |name: &str| (name.to_owned(), Source { due: UnixMillis(0), problem: Some(name.to_owned()) });
-        let followed = FollowedRoster::open(Officers::default().found(|_| {}), None, None).expect("opens");
-        let trust = Trust::open(None, Arc::new(Roster::new(followed)), Path::new("nowhere"), None).expect("opens");
-        *trust.sources.lock() = ["absent.crl", "http://ca.example/crl"].map(source).into();
-        assert_eq!(trust.offline_problems(), ["absent.crl"]);
+        let trust = Pharmacy::new().open("anchors = ['cas']\ncrls = ['absent.crl', 'http://ca.invalid/crl']").unwrap();
+        assert_lines(&trust.offline_warnings(), &["absent.crl", "no timestamp CA"]);
+    }
+
+    #[test]
+    fn each_setting_is_applied_or_named() {
+        let pharmacy = Pharmacy::new();
+        let trust =
+            pharmacy.open("timestamp_anchors = ['cas']\npolicies = ['1.2.392.1']\nallow_test_policy = true").unwrap();
+        assert_lines(&trust.offline_warnings(), &[]);
+        let options = trust.options;
+        assert_eq!((options.timestamp_anchors.len(), options.policies.len(), options.allow_test_policy), (2, 1, true));
+        for key in ["anchors", "timestamp_anchors", "policies"] {
+            assert_lines(&[chain(&pharmacy.open(&format!("{key} = ['lists']")).unwrap_err())], &[&format!("`{key}`")]);
+        }
+    }
+
+    #[test]
+    fn an_uncovered_ca_is_named_beside_a_failing_source_and_remarks_are_no_problems() {
+        let pharmacy = Pharmacy::new();
+        pharmacy.put("lists/readme.txt", b"");
+        pharmacy.put("lists/root.arl", &pharmacy.root.crl(1, now(), &[]));
+        let trust = pharmacy.open(LISTED).unwrap();
+        assert_lines(&trust.problems(), &[]);
+        assert_lines(&trust.remarks(), &["no timestamp CA", "readme.txt"]);
+
+        let for_itself = pharmacy.root.crl_with(1, now(), &[], |crl| {
+            let distribution_point = rcgen::CrlDistributionPoint { uris: vec!["http://ca.invalid/root".to_owned()] };
+            crl.issuing_distribution_point =
+                Some(rcgen::CrlIssuingDistributionPoint { distribution_point, scope: None });
+        });
+        pharmacy.put("lists/root.arl", &[for_itself, vec![0x30, 0]].concat());
+        assert_lines(&pharmacy.open(LISTED).unwrap().problems(), &["object 2 of", "Signing"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_restart_forgets_no_revocation_that_a_restored_ca_has_dropped() {
+        let pharmacy = Pharmacy::new();
+        for (number, hours, serials) in [(500, 3, &[2][..]), (470, 2, &[]), (471, 1, &[])] {
+            pharmacy.put("lists/root.crl", &pharmacy.root.crl(number, now().minus(hours * HOUR), serials));
+            let trust = pharmacy.open(LISTED).unwrap();
+            trust.refresh(true).await;
+            assert_lines(&trust.problems(), &["revoked"]);
+        }
     }
 }

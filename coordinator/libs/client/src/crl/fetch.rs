@@ -10,18 +10,11 @@ use http_body_util::{BodyExt as _, Empty};
 use tower::ServiceExt as _;
 use tower_http::follow_redirect::FollowRedirect;
 use tower_http::follow_redirect::policy::{Action, Attempt, Limited, PolicyExt as _, redirect_fn};
-use warifu_pki::{Crl, CrlError};
+use warifu_pki::Profile;
 use warifu_protocol::limits::CRL_BYTES_MAX;
 
 use super::web::Web;
-use crate::files::crls::crls_in;
-use crate::files::{self, FileError};
-
-/// A fetched CRL. It has only been parsed; every node verifies the CA's signature.
-pub struct FetchedCrl {
-    pub der: Vec<u8>,
-    pub crl: Crl,
-}
+use crate::trust::{FetchedCrl, LoadError, Loaded, crls_in, load_crls};
 
 /// An error in fetching CRLs.
 #[derive(Debug, thiserror::Error)]
@@ -30,7 +23,7 @@ pub enum FetchError {
     #[error("`{source_name}` is neither a file nor an http:// or https:// URL{}", about_ldap(source_name))]
     Address { source_name: String },
     #[error(transparent)]
-    File(#[from] FileError),
+    Load(#[from] LoadError),
     /// The server did not respond, or its response was truncated or too large.
     #[error(
         "cannot fetch {address}: {reason}{}",
@@ -70,43 +63,19 @@ pub enum FetchError {
     /// The source was not tried in this round.
     #[error("skipped, because earlier requests to {host} timed out; the next run tries it again")]
     HostSkipped { host: String },
-    /// The content is not a CRL.
-    #[error("the content of {source_name} is not a CRL: {reason}")]
-    NoCrl { source_name: String, reason: String },
-    /// The content is a CRL that cannot be parsed.
-    #[error("the CRL from {source_name} is refused")]
-    Crl {
-        source_name: String,
-        #[source]
-        source: CrlError,
-    },
 }
 
 /// Reads one or more CRLs, in DER or PEM, from a file, a directory or a URL. It follows redirects to any host, because
 /// a CRL is signed and its source need not be trusted.
-pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>, FetchError> {
+pub async fn fetch_crls(source_name: &str, web: &Web, profile: Profile) -> Result<Loaded<FetchedCrl>, FetchError> {
     let source_name = unquoted(source_name);
-    let crls = if source_name.contains("://") {
-        let address: Uri =
-            source_name.parse().map_err(|_| FetchError::Address { source_name: source_name.to_owned() })?;
-        if !matches!(address.scheme_str(), Some("http" | "https")) || address.host().is_none() {
-            return Err(FetchError::Address { source_name: source_name.to_owned() });
-        }
-        let bytes = get_by_any_route(&address, web).await?;
-        crls_in(&bytes).map_err(|reason| FetchError::NoCrl { source_name: source_name.to_owned(), reason })?
-    } else {
-        files::read_crls(Path::new(source_name))?
-    };
-    parse_crls(crls, source_name)
-}
-
-/// Parses the CRLs of a source.
-pub fn parse_crls(crls: Vec<Vec<u8>>, source_name: &str) -> Result<Vec<FetchedCrl>, FetchError> {
-    let read = |der: Vec<u8>| match Crl::parse(&der) {
-        Ok(crl) => Ok(FetchedCrl { der, crl }),
-        Err(source) => Err(FetchError::Crl { source_name: source_name.to_owned(), source }),
-    };
-    crls.into_iter().map(read).collect()
+    if !source_name.contains("://") {
+        return Ok(load_crls(Path::new(source_name), profile)?);
+    }
+    let is_http = |address: &Uri| matches!(address.scheme_str(), Some("http" | "https")) && address.host().is_some();
+    let address = source_name.parse::<Uri>().ok().filter(is_http);
+    let address = address.ok_or_else(|| FetchError::Address { source_name: source_name.to_owned() })?;
+    Ok(crls_in(&get_by_any_route(&address, web).await?, source_name, profile)?)
 }
 
 /// Returns the host and port of a source that is a URL.
@@ -190,7 +159,6 @@ const FILE_BYTES_MAX: usize = 2 * CRL_BYTES_MAX as usize;
 
 #[cfg(test)]
 mod tests {
-    use crate::files::crls::PEM_LABEL;
     use tokio::io::AsyncWriteExt as _;
     use tokio::net::TcpListener;
     use warifu_protocol::AnchorKind;
@@ -199,13 +167,15 @@ mod tests {
 
     use super::*;
 
-    /// Serves one response to one client.
+    /// Serves one response to one client, behind a web firewall.
     async fn must_serve(answer: Vec<u8>) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
         tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.expect("a caller");
-            let _ = Message::receive(&mut stream).await;
+            let head = Message::receive(&mut stream).await.expect("a whole request").head;
+            let is_welcome = head.contains("user-agent: warifu/") && head.contains("accept-encoding: identity");
+            let answer = if is_welcome { answer } else { response(403, b"") };
             let _ = stream.write_all(&answer).await;
         });
         format!("http://{address}/list.crl")
@@ -216,7 +186,7 @@ mod tests {
     }
 
     async fn fetch_crls(source: &str) -> Result<Vec<FetchedCrl>, FetchError> {
-        super::fetch_crls(source, &Web::default()).await
+        Ok(super::fetch_crls(source, &Web::default(), Profile::Current).await?.take_usable())
     }
 
     #[tokio::test]
@@ -233,15 +203,19 @@ mod tests {
             }
             requests.join("|")
         });
-        super::fetch_crls("http://ca.invalid/a.crl", &web).await.expect("a list");
+        super::fetch_crls("http://ca.invalid/a.crl", &web, Profile::Current).await.expect("a list");
         for source in ["http://ca.invalid/b.crl", "https://ca.invalid/c.crl"] {
-            let said = super::fetch_crls(source, &web).await.err().expect("refused").to_string();
+            let said = super::fetch_crls(source, &web, Profile::Current).await.expect_err("refused").to_string();
             assert!(said.contains("through the proxy http://127.0.0.1:") && !said.contains("secret"), "{said}");
         }
         let requests = requests.await.expect("three requests");
-        for part in
-            ["GET http://ca.invalid/a.crl ", "host: ca.invalid", "Basic ZGVzazpzZWNyZXQ=", "|CONNECT ca.invalid:443"]
-        {
+        for part in [
+            "GET http://ca.invalid/a.crl ",
+            "host: ca.invalid",
+            "user-agent: warifu/",
+            "Basic ZGVzazpzZWNyZXQ=",
+            "|CONNECT ca.invalid:443",
+        ] {
             assert!(requests.contains(part), "{part}: {requests}");
         }
     }
@@ -272,9 +246,9 @@ mod tests {
                 let _ = Message::read(&mut stream).and_then(|_| stream.write_all(&response(200, &list())));
             }
         });
-        let error = fetch_crls(&source).await.err().expect("no public CA knows it");
+        let error = fetch_crls(&source).await.expect_err("no public CA knows it");
         assert!(matches!(error, FetchError::Unreachable { is_untrusted: true, .. }), "{error}");
-        super::fetch_crls(&source, &Web::new(None, &[ca]).expect("a CA")).await.expect("a list");
+        super::fetch_crls(&source, &Web::new(None, &[ca]).expect("a CA"), Profile::Current).await.expect("a list");
     }
 
     fn list() -> Vec<u8> {
@@ -284,7 +258,7 @@ mod tests {
     #[tokio::test]
     async fn a_crl_comes_over_http_or_from_a_file_as_der_or_pem() {
         let der = list();
-        let text = pem::encode(&pem::Pem::new(PEM_LABEL, der.clone()));
+        let text = pem::encode(&pem::Pem::new("X509 CRL", der.clone()));
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("list.crl");
         std::fs::write(&path, &der).expect("writes");
@@ -323,7 +297,7 @@ mod tests {
                 "redirects to file:///etc/list.crl, which is not an http",
             ),
         ] {
-            let error = fetch_crls(&source).await.err().expect(said).to_string();
+            let error = fetch_crls(&source).await.expect_err(said).to_string();
             assert!(error.contains(said), "{error}");
         }
     }
@@ -337,7 +311,7 @@ mod tests {
             ("LDAP://ca.example/cn=list".to_owned(), |error| error.to_string().contains("LDAP is not supported")),
             ("ftp://ca.example/list.crl".to_owned(), |error| matches!(error, FetchError::Address { .. })),
             ("http://".to_owned(), |error| matches!(error, FetchError::Address { .. })),
-            ("/nowhere/list.crl".to_owned(), |error| matches!(error, FetchError::File(_))),
+            ("/nowhere/list.crl".to_owned(), |error| matches!(error, FetchError::Load(LoadError::File(_)))),
             (must_serve(response(404, b"")).await, |error| matches!(error, FetchError::Status { status: 404, .. })),
             (must_serve(response(302, b"")).await, |error| matches!(error, FetchError::Status { status: 302, .. })),
             (must_serve(response(200, b"<html>")).await, |error| error.to_string().contains("it is a web page")),

@@ -3,5 +3,5 @@
 mod fetch;
 mod web;
 
-pub use fetch::{FetchError, FetchedCrl, fetch_crls, host_of, parse_crls};
+pub use fetch::{FetchError, fetch_crls, host_of};
 pub use web::Web;

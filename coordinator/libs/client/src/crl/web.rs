@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::header::{HOST, PROXY_AUTHORIZATION};
+use http::header::{ACCEPT, ACCEPT_ENCODING, HOST, PROXY_AUTHORIZATION, USER_AGENT};
 use http::{HeaderValue, Request, Response};
 use http_body_util::Empty;
 use hyper::body::Incoming;
@@ -53,7 +53,11 @@ impl Web {
     }
 
     /// Sends one request; the caller follows redirects.
-    pub(super) async fn send(self, request: Request<Empty<Bytes>>) -> io::Result<Response<Incoming>> {
+    pub(super) async fn send(self, mut request: Request<Empty<Bytes>>) -> io::Result<Response<Incoming>> {
+        // Web firewalls refuse a request without the first two, and a server may compress unless it is told not to.
+        let agent = concat!("warifu/", env!("CARGO_PKG_VERSION"));
+        let headers = [(USER_AGENT, agent), (ACCEPT, "*/*"), (ACCEPT_ENCODING, "identity")];
+        request.headers_mut().extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
         // Proxies allow tunnels to the ports of TLS only.
         if let Some(via) = self.proxy.for_address(request.uri()).filter(|_| request.uri().scheme_str() == Some("http"))
         {

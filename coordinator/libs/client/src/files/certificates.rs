@@ -3,13 +3,9 @@
 
 use std::path::Path;
 
-use cms::cert::CertificateChoices;
-use cms::content_info::ContentInfo;
-use cms::signed_data::SignedData;
-use der::{Decode as _, Encode as _, Header, SliceReader};
 use warifu_pki::Certificate;
 
-use super::pem::{PemFault, blocks};
+use super::bundle::{self, Kind, Object};
 use super::{FileError, malformed, read};
 use crate::error::chain;
 
@@ -83,62 +79,20 @@ fn only(path: &Path, is_wanted: impl Fn(&Certificate) -> bool, whose: &str) -> R
 
 /// Returns the DER of each certificate, or a description of what the file holds instead.
 fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
-    if bytes.first() == Some(&super::DER_SEQUENCE) {
-        return from_der(bytes);
-    }
-    if bytes.starts_with(&JAVA_KEY_STORE) {
-        return Err("it is a Java key store; export the certificate from it with keytool -exportcert -rfc".to_owned());
-    }
-    let blocks = blocks(bytes).map_err(|fault| match fault {
-        PemFault::CutOff { label } => format!("its PEM block `{label}` has no END line"),
-        PemFault::Damaged { label } => format!("its PEM block `{label}` is damaged"),
-    })?;
-    let mut found = Vec::new();
-    for block in &blocks {
-        match block.label.as_str() {
-            "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" => found.extend(from_der(&block.der)?),
-            // OpenSSL appends its trust settings to the certificate.
-            "TRUSTED CERTIFICATE" => found.push(first_value(&block.der).to_vec()),
-            label if label.ends_with("CERTIFICATE") => found.push(block.der.to_vec()),
-            _ => {}
+    let (mut found, mut other) = (Vec::new(), None);
+    for object in bundle::split(bytes, Kind::Certificate) {
+        match object {
+            Object::Wanted(der) => found.push(der),
+            Object::Other(description) => other = other.or(Some(description)),
+            Object::Damaged(reason) => return Err(reason),
         }
     }
-    match (found.is_empty(), blocks.first()) {
-        (false, _) => Ok(found),
-        (true, Some(other)) => Err(format!("it holds a PEM {}", other.label)),
-        (true, None) => match super::pem::bare(bytes) {
-            Some(der) => from_der(&der),
-            None if super::pem::is_web_page(bytes) => Err("it is a web page".to_owned()),
-            None => Err("it is neither DER nor PEM nor PKCS#7".to_owned()),
-        },
-    }
-}
-
-/// A certificate, or those of a PKCS#7 file.
-pub fn from_der(der: &[u8]) -> Result<Vec<Vec<u8>>, String> {
-    let Ok(content) = ContentInfo::from_der(der) else { return Ok(vec![der.to_vec()]) };
-    let damaged = |_| "its PKCS#7 is damaged".to_owned();
-    let signed = content.content.to_der().and_then(|content| SignedData::from_der(&content)).map_err(damaged)?;
-    let choices = signed.certificates.map(|set| set.0.into_vec()).unwrap_or_default();
-    let certificate = |choice: &CertificateChoices| match choice {
-        CertificateChoices::Certificate(certificate) => certificate.to_der().ok(),
-        CertificateChoices::Other(_) => None,
-    };
-    let found: Vec<Vec<u8>> = choices.iter().filter_map(certificate).collect();
-    if found.is_empty() { Err("its PKCS#7 has no certificate".to_owned()) } else { Ok(found) }
-}
-
-/// The first DER value, without what follows it.
-fn first_value(der: &[u8]) -> &[u8] {
-    let header = SliceReader::new(der).and_then(|mut reader| Header::decode(&mut reader)).ok();
-    let length = header.and_then(|header| usize::try_from((header.encoded_len().ok()? + header.length).ok()?).ok());
-    length.and_then(|length| der.get(..length)).unwrap_or(der)
+    other.filter(|_| found.is_empty()).map_or(Ok(found), Err)
 }
 
 const WHAT: &str = "certificate";
 /// Largest file of certificates; a bundle of all HPKI CAs has a few ten KiB.
 pub const CERTIFICATES_BYTES_MAX: usize = 1024 * 1024;
-const JAVA_KEY_STORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 
 #[cfg(test)]
 mod tests {

@@ -14,18 +14,17 @@ use warifu_protocol::text;
 use zeroize::Zeroizing;
 
 pub mod ber;
+pub(crate) mod bundle;
 mod certificates;
-pub mod crls;
 mod journal;
 pub mod owner_only;
 pub mod pem;
 
-pub use certificates::from_der as certificates_in_der;
+pub use bundle::certificates_in_der;
 pub use certificates::{
     CERTIFICATES_BYTES_MAX, parse_certificates, read_as_pem, read_authority, read_certificates, read_certificates_der,
     read_holders_certificate,
 };
-pub use crls::read_crls;
 pub use journal::Journal;
 
 /// Mode of files that hold a secret.
@@ -284,15 +283,19 @@ pub fn move_to(path: &Path, to: &Path) -> Result<(), FileError> {
 /// Lists, sorted, the files of a directory that have one of these extensions, in any case. Hidden files are skipped:
 /// macOS puts a `._NAME` beside each file on other systems' disks.
 pub fn files_in(path: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, FileError> {
+    let mut found = entries_of(path)?;
+    found.retain(|file| endings.iter().any(|known| file.extension().unwrap_or_default().eq_ignore_ascii_case(known)));
+    Ok(found)
+}
+
+/// As [`files_in`], with any ending.
+pub(crate) fn entries_of(path: &Path) -> Result<Vec<PathBuf>, FileError> {
     let failed = |source| system("list the directory", path, source);
     let mut found = Vec::new();
     for entry in fs::read_dir(path).map_err(failed)? {
         let entry = entry.map_err(failed)?;
-        let (name, file) = (entry.file_name(), entry.path());
-        let ending = file.extension().unwrap_or_default();
-        if !name.as_encoded_bytes().starts_with(b".") && endings.iter().any(|known| ending.eq_ignore_ascii_case(known))
-        {
-            found.push(file);
+        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
+            found.push(entry.path());
         }
     }
     found.sort_unstable();

@@ -41,28 +41,36 @@ pub enum PemFault {
 
 /// Reads every block of a text. A text that is not PEM has none.
 pub fn blocks(text: &[u8]) -> Result<Vec<Block>, PemFault> {
-    let text = without_zeros(text);
-    let (mut blocks, mut rest) = (Vec::new(), text.as_slice());
-    while let Some((_, begun)) = split(rest, BEGIN) {
-        let Some((label, body)) = split(begun, DASHES).filter(|(label, _)| label.len() <= LABEL_BYTES_MAX) else {
-            rest = begun;
-            continue;
-        };
-        let label = String::from_utf8_lossy(label).into_owned();
-        let end = format!("-----END {label}-----");
-        let Some((body, after)) = split(body, end.as_bytes()) else { return Err(PemFault::CutOff { label }) };
-        let (encryption, body) = match split(body, b"DEK-Info:") {
-            Some((_, header)) => {
-                let (value, body) = header.split_at(header.iter().take_while(|byte| !b"\r\n".contains(byte)).count());
-                (Some(String::from_utf8_lossy(value).trim().to_owned()), body)
+    each_block(text).collect()
+}
+
+/// As [`blocks`], but goes on after a malformed block.
+pub(super) fn each_block(text: &[u8]) -> impl Iterator<Item = Result<Block, PemFault>> {
+    let (text, mut position) = (without_zeros(text), 0);
+    std::iter::from_fn(move || {
+        loop {
+            let (_, begun) = split(&text[position..], BEGIN)?;
+            let own = split(begun, BEGIN).map_or(begun, |(own, _)| own);
+            position = text.len() - begun.len() + own.len();
+            if let Some((label, body)) = split(own, DASHES).filter(|(label, _)| label.len() <= LABEL_BYTES_MAX) {
+                return Some(block(String::from_utf8_lossy(label).into_owned(), body));
             }
-            None => (None, body),
-        };
-        let der = decode(body).ok_or_else(|| PemFault::Damaged { label: label.clone() })?;
-        blocks.push(Block { label, der, encryption });
-        rest = after;
-    }
-    Ok(blocks)
+        }
+    })
+}
+
+fn block(label: String, body: &[u8]) -> Result<Block, PemFault> {
+    let end = format!("-----END {label}-----");
+    let Some((body, _)) = split(body, end.as_bytes()) else { return Err(PemFault::CutOff { label }) };
+    let (encryption, body) = match split(body, b"DEK-Info:") {
+        Some((_, header)) => {
+            let (value, body) = header.split_at(header.iter().take_while(|byte| !b"\r\n".contains(byte)).count());
+            (Some(String::from_utf8_lossy(value).trim().to_owned()), body)
+        }
+        None => (None, body),
+    };
+    let der = decode(body).ok_or_else(|| PemFault::Damaged { label: label.clone() })?;
+    Ok(Block { label, der, encryption })
 }
 
 /// Decodes base64 without BEGIN and END lines, as copied from a web page or a directory service. Returns `None` unless
