@@ -248,6 +248,7 @@ fn read_options(section: Option<&TrustConfig>) -> Result<(VerifyOptions, Vec<Str
 }
 
 #[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 mod tests {
     use std::fs;
 

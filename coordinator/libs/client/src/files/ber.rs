@@ -87,7 +87,7 @@ fn element<'a>(input: &'a [u8], depth: usize, walk: &mut Walk, der: &mut Vec<u8>
         write(*tag, content, der)?;
         return Some(after);
     }
-    let mut inner = buffer(content.len());
+    let start = der.len();
     loop {
         match length {
             Some(_) if content.is_empty() => break,
@@ -95,9 +95,11 @@ fn element<'a>(input: &'a [u8], depth: usize, walk: &mut Walk, der: &mut Vec<u8>
                 after = content.get(END.len()..)?;
                 break;
             }
-            _ => content = element(content, depth - 1, walk, &mut inner)?,
+            _ => content = element(content, depth - 1, walk, der)?,
         }
     }
+    let inner = Zeroizing::new(der[start..].to_vec());
+    der.truncate(start);
     if *tag == OCTET_STRING | CONSTRUCTED {
         write(OCTET_STRING, &join(&inner)?, der)?
     } else {
