@@ -10,6 +10,8 @@ mod audit;
 mod checks;
 mod client;
 mod crls;
+#[doc(hidden)]
+pub mod description;
 mod facts;
 mod generation;
 mod holders;

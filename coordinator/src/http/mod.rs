@@ -9,7 +9,6 @@ mod checks;
 mod clients;
 mod crls;
 mod dealings;
-mod description;
 mod directory;
 mod facts;
 mod generation;

@@ -8,12 +8,12 @@ use tower_http::catch_panic::CatchPanicLayer;
 use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
+use warifu_api::description::complete;
 use warifu_api::{Problem, ProblemCode, paths};
 use warifu_protocol::Fault;
 
 use super::app::App;
 use super::caller::{Anyone, Caller};
-use super::description::complete;
 use super::problem_response::ProblemResponse;
 use super::{
     audit, crls, dealings, directory, holders, imports, orders, reads, roster, sessions, sign, status, stops, trace,
@@ -117,6 +117,14 @@ mod tests {
     use warifu_api::API_VERSION_HEADER;
 
     use super::*;
+
+    #[test]
+    fn the_openapi_file_is_current() {
+        let mut description = described().into_openapi();
+        complete(&mut description);
+        expect_test::expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/api/openapi/coordinator.json")]
+            .assert_eq(&(description.to_pretty_json().expect("serializes") + "\n"));
+    }
 
     #[test]
     fn every_answer_is_described_and_every_call_may_ask_for_a_version() {

@@ -109,7 +109,7 @@ async fn parameters_are_taken_where_the_description_allows_them_and_nowhere_else
         assert_eq!(description.check(&documents, &json(&body)).is_ok(), is_allowed, "{count}");
     }
     let text = String::from_utf8(fixture.caller("watch").get(paths::OPENAPI).await.body).unwrap();
-    assert!(!text.contains("\"int32\"") && !text.contains("\"int64\""), "no number here has a sign");
+    assert!(!text.contains("\"uint"), "generators take an integer of an unknown format for 32 bits");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -61,7 +61,7 @@ const FOUND_ENOUGH: usize = 50;
 struct ApiDoc;
 
 pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
-    OpenApiRouter::with_openapi(ApiDoc::openapi())
+    let mut router = OpenApiRouter::with_openapi(ApiDoc::openapi())
         .routes(routes!(submit))
         .routes(routes!(standing))
         .routes(routes!(credential_of))
@@ -73,7 +73,9 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
         .routes(routes!(licences))
         .routes(routes!(decide))
         .routes(routes!(key_terms))
-        .routes(routes!(erasures))
+        .routes(routes!(erasures));
+    warifu_api::description::complete(router.get_openapi_mut());
+    router
 }
 
 pub(crate) fn router(registrar: Arc<Registrar>) -> Router {

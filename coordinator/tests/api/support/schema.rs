@@ -7,7 +7,7 @@ use regex::Regex;
 use serde_json::{Map, Value};
 
 /// What a schema may say that has no part in whether a value fits.
-const REMARKS: [&str; 3] = ["default", "description", "format"];
+const REMARKS: [&str; 4] = ["default", "description", "discriminator", "format"];
 
 /// The published description, and which of its properties and alternatives values have had.
 pub struct Description {
@@ -72,20 +72,13 @@ impl Description {
         Ok(())
     }
 
-    /// The words of which a value may be, or by which an alternative is known: an `enum`, or the alternatives of a
-    /// `oneOf`.
+    /// The names of an enum's variants: its strings, and the keys of its objects.
     pub fn words(&self, schema: &str) -> BTreeSet<String> {
         let schema = self.at(schema);
-        let strings = |values: &Value| -> Vec<String> {
-            values.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-        };
-        match schema.get("oneOf").and_then(Value::as_array) {
-            None => strings(&schema["enum"]).into_iter().collect(),
-            Some(alternatives) => alternatives
-                .iter()
-                .flat_map(|one| strings(if one.get("enum").is_some() { &one["enum"] } else { &one["required"] }))
-                .collect(),
-        }
+        let strings = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned);
+        let keys = schema["properties"].as_object().into_iter().flat_map(Map::keys).cloned();
+        let parts = schema["oneOf"].as_array().into_iter().flatten().filter_map(|one| one["$ref"].as_str());
+        strings.chain(keys).chain(parts.flat_map(|part| self.words(part.trim_start_matches('#')))).collect()
     }
 
     /// Properties and alternatives that no value has had.
@@ -144,6 +137,8 @@ impl Description {
                 ("maxItems", most) => {
                     value.as_array().is_none_or(|values| values.len() as u64 <= most.as_u64().unwrap_or(0))
                 }
+                ("minProperties", least) => value.as_object().map(|fields| fields.len() as u64) >= least.as_u64(),
+                ("maxProperties", most) => value.as_object().map(|fields| fields.len() as u64) <= most.as_u64(),
                 ("pattern", Value::String(pattern)) => {
                     let pattern = Regex::new(pattern).expect("a pattern");
                     value.as_str().is_none_or(|text| pattern.is_match(text))

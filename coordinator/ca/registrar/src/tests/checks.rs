@@ -227,6 +227,12 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
 }
 
 #[test]
+fn the_openapi_file_is_current() {
+    expect_test::expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/../../api/openapi/registrar.json")]
+        .assert_eq(&(crate::http::described().into_openapi().to_pretty_json().unwrap() + "\n"));
+}
+
+#[test]
 fn the_guide_and_the_description_name_every_refusal() {
     let description = crate::http::described().into_openapi().to_json().unwrap();
     for code in Reason::ALL.iter().map(|reason| reason.code()) {

@@ -23,7 +23,9 @@ pub(crate) fn route(url: &str, at_gateway: bool) -> MethodRouter {
 
 /// Adds the parts that all operations share to the derived description.
 fn describe(url: &str, at_gateway: bool) -> Value {
-    let mut description = serde_json::to_value(Operations::openapi()).expect("a description serializes to JSON");
+    let mut derived = Operations::openapi();
+    warifu_api::description::adjust_schemas(&mut derived);
+    let mut description = serde_json::to_value(derived).expect("a description serializes to JSON");
     description["info"] = json!({
         "title": if at_gateway { "Warifu gateway" } else { "Warifu agent" },
         "version": env!("CARGO_PKG_VERSION"),
@@ -43,12 +45,15 @@ fn describe(url: &str, at_gateway: bool) -> Value {
     let mut version = json!({
         "name": warifu_api::API_VERSION_HEADER,
         "in": "header",
-        "description": "With `4`, the response also has `warnings`, and `renew` or `checks`.",
+        "description": "From `4`, the response also has `warnings` and `renew`.",
         "schema": { "type": "string" },
     });
-    for path in ["/v1/sign", "/v1/sign-batch", "/v1/verify"] {
+    for path in ["/v1/sign", "/v1/sign-batch"] {
         description["paths"][path]["post"]["parameters"] = json!([version]);
     }
+    version["description"] =
+        json!("From `4`, each signature also has `checks` and `warnings`; from `5`, `timestamps`.");
+    description["paths"]["/v1/verify"]["post"]["parameters"] = json!([version]);
     version["description"] = json!("With `5`, the status also has `roster`.");
     for path in ["/v1/status", "/v1/diagnostics"] {
         description["paths"][path]["get"]["parameters"] = json!([version]);
@@ -105,6 +110,21 @@ fn refine(schemas: &mut Value) {
     document["else"]["else"] = json!({ "properties": { "prescription": absent } });
     let csv = BASE64.encode(sample::prescription_data());
     document["examples"] = json!([{ "holder": "dr-1", "id": "visit-0001-1", "csv": csv }]);
+    schemas["SigningOutcome"] = outcome(&schemas["SignedResponse"], &schemas["ErrorBody"]);
+}
+
+/// Describes an outcome as one object. It has no field for a discriminator, and under `oneOf` a client that ignores
+/// unknown fields would find that both alternatives match.
+fn outcome(signed: &Value, failed: &Value) -> Value {
+    let properties = [signed, failed].into_iter().filter_map(|schema| schema["properties"].as_object().cloned());
+    json!({
+        "type": "object",
+        "description": "The outcome of one document in a batch: an `ErrorBody` if it has `code`, and else a `SignedResponse`.",
+        "properties": properties.flatten().collect::<Value>(),
+        "if": { "required": ["code"] },
+        "then": { "required": failed["required"] },
+        "else": { "required": signed["required"] },
+    })
 }
 
 /// Returns the statuses of an operation's errors, apart from those of the access control.
@@ -138,6 +158,14 @@ mod tests {
 
     use super::*;
     use crate::shared::error_body::{Code, ErrorBody};
+
+    #[test]
+    fn the_openapi_files_are_current() {
+        for (name, url) in [("agent", "http://127.0.0.1:18750"), ("gateway", "https://gateway.example")] {
+            expect_test::expect_file![format!("{}/../../api/openapi/{name}.json", env!("CARGO_MANIFEST_DIR"))]
+                .assert_eq(&format!("{:#}\n", describe(url, name == "gateway")));
+        }
+    }
 
     #[test]
     fn every_error_code_has_a_described_status() {
