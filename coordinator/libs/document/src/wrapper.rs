@@ -75,18 +75,21 @@ fn written(attributes: &[(String, &str)]) -> String {
     attributes.iter().map(|(name, value)| format!(" {name}=\"{}\"", escaped(value))).collect()
 }
 
-/// Returns the prescription's content without its comments, which are not allowed in what the pharmacist signs. A
-/// comment inside the doctor's data stays, so that the record is refused as the prescription is.
+/// Returns the prescription's content without its comments, which are not allowed in what the pharmacist signs.
+///
+/// A comment stays, and gets the record refused, if it splits the doctor's data or her signature may cover it.
 fn content_of(document: &XmlDocument<'_>, prescription: NodeId) -> String {
     let (tree, text) = (document.tree(), document.text());
     let data = document.element_at(SignaturePlace::Prescription.signed_path());
-    let data = data.map_or(0..0, |node| document.range_of(node));
+    let signature = document.signature_at(SignaturePlace::Prescription).ok().flatten();
+    let signature = signature.filter(|&node| text[document.range_of(node)].contains("#WithComments"));
+    let kept = Vec::from_iter(data.into_iter().chain(signature).map(|node| document.range_of(node)));
     let mut start = tree.first_child(prescription).map_or(0, |node| document.range_of(node).start);
     let end = tree.last_child(prescription).map_or(0, |node| document.range_of(node).end);
     let is_comment = |node: &NodeId| matches!(tree.node_kind(*node), Some(NodeKind::Comment(_)));
     let comments = tree.descendants(prescription).into_iter().filter(is_comment).map(|node| document.range_of(node));
     let mut content = String::new();
-    for comment in comments.filter(|comment| !data.contains(&comment.start)) {
+    for comment in comments.filter(|comment| !kept.iter().any(|range| range.contains(&comment.start))) {
         content += &text[start..comment.start];
         start = comment.end;
     }

@@ -151,6 +151,9 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     files::write_new(out, signed.xml.as_bytes(), MODE_PUBLIC)?;
     // Settled only after the document is saved, so that a failed write can be retried.
     file.settle(&prepared.request)?;
+    for concern in XmlDocument::parse(draft.xml.as_bytes()).iter().flat_map(Concern::before_signing) {
+        console.warn(concern.texts()[2]);
+    }
     let certificate = &signed.certificate;
     let data = Signed {
         document: out,

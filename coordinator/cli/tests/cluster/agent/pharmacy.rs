@@ -129,6 +129,7 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
         for (from, to, codes) in [
             ("試験　医師", "別人　太郎", ["signer-differs", "document-refused"]),
             ("0000001,13", "0000001,14", ["facility-differs", "document-refused"]),
+            ("\n1,1,", "\n1,,", ["", ""]),
             ("\n5,", "\n6,", ["", "not-compared"]),
             ("", "", ["", ""]),
         ] {
@@ -137,11 +138,27 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
                 hospital.codes(&json!({ "holder": "dr-1", "id": warifu_trial::cluster::document_id(), "csv": csv }))?;
             ensure!(found == codes[usize::from(is_strict)], "{to}: {found}");
         }
+        another_prescription_or_patient(hospital, is_strict)?;
     }
     let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
     hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
     hospital.must_judge(&of_another, "not_checked prescription-unverified")?;
     Ok(String::from_utf8(signed(&hospital.sign("ehr", "dr-1", "own")?)?)?)
+}
+
+fn another_prescription_or_patient(hospital: &Hospital, is_strict: bool) -> anyhow::Result<()> {
+    let id = warifu_trial::cluster::document_id;
+    let xml = BASE64.encode(sample::new_prescription().replace("<Version ", "<Version id='Dispensing' "));
+    ensure_eq!(hospital.codes(&json!({ "holder": "dr-1", "id": id(), "xml": xml }))?, "not-dispensable");
+    for (from, to, warning) in [("rx-1", "rx-2", "prescription-differs"), ("患者", "別人", "patient-differs")] {
+        let found = hospital.codes(&json!({
+            "holder": "ph", "kind": "dispensing", "id": id(), "accept_unverified_prescription": true,
+            "csv": BASE64.encode(sample::dispensing_data_on(now(), "rx-1").replace(from, to)),
+            "prescription": BASE64.encode(sample::prescription("rx-1")),
+        }))?;
+        ensure_contains!(found, if is_strict { "document-refused" } else { warning });
+    }
+    Ok(())
 }
 
 fn dispensing(prescription: &str) -> anyhow::Result<Value> {

@@ -65,7 +65,8 @@ fn a_dispensing_of_a_prescription_that_does_not_hold_is_refused_with_the_cause()
         ),
         (
             "one namespace less",
-            of(&ca.doctor().sign(&declaring(&sample::new_prescription(), XSD), DocumentKind::Prescription)),
+            of(&ca.doctor().sign(&declaring(&sample::new_prescription(), XSD), DocumentKind::Prescription))
+                .replace(XSD, ""),
             Some("the elements around it do not declare xmlns:xsd, which they did when it was signed"),
         ),
         (

@@ -19,7 +19,7 @@ const INCLUSIVE_11: &str = "http://www.w3.org/2006/12/xml-c14n11";
 
 /// The choices in which implementations differ.
 #[derive(Clone)]
-struct Form {
+pub(super) struct Form {
     /// Prefix of XML Signature, with its colon; empty for a default namespace.
     prefix: &'static str,
     signed_info: (&'static str, &'static str),
@@ -57,7 +57,7 @@ const LIST: &str =
 const SHA384: &str = "http://www.w3.org/2001/04/xmldsig-more#sha384";
 const SHA512: &str = "http://www.w3.org/2001/04/xmlenc#sha512";
 
-fn forms(ca: &Ca) -> Vec<(&'static str, Form)> {
+pub(super) fn forms(ca: &Ca) -> Vec<(&'static str, Form)> {
     let like = LIKE_THE_SERVICE;
     let comments = |name: &str| -> &'static str {
         Box::leak(format!("{}#WithComments", name.trim_end_matches('#')).into_boxed_str())
@@ -134,7 +134,7 @@ fn digest(method: &str, bytes: &[u8]) -> String {
 }
 
 /// Signs the prescription in this form: parts are filled in from the inside out.
-fn sign(signer: &Signer, unsigned: &str, form: &Form) -> String {
+pub(super) fn sign(signer: &Signer, unsigned: &str, form: &Form) -> String {
     let Form { prefix: p, blank, unsigned: behind, signing_time, digest: method, .. } = form;
     let declare = if p.is_empty() { "xmlns".to_owned() } else { format!("xmlns:{}", p.trim_end_matches(':')) };
     let algorithm = |name: &str, (algorithm, parameter): (&str, &str)| {

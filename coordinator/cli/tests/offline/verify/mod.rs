@@ -13,3 +13,4 @@ mod sample;
 pub(crate) mod support;
 mod tampering;
 mod timestamps;
+mod wrapping;

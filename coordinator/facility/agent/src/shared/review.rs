@@ -43,18 +43,23 @@ impl Agent {
     fn review_prescription(&self, draft: &Draft, name: Option<&str>) -> Review {
         // Signing refuses a malformed document, and names its fault.
         let Ok(document) = XmlDocument::parse(draft.xml.as_bytes()) else { return Review::default() };
-        let Prescriber { facilities, names, .. } = Prescriber::at(&document, SignaturePlace::Prescription);
+        let prescriber = Prescriber::at(&document, SignaturePlace::Prescription);
+        let Prescriber { facilities, names, .. } = &prescriber;
         let code = Some(self.config.facility.as_str())
             .filter(|id| id.len() == 10 && id.bytes().all(|byte| byte.is_ascii_digit()));
         let is_compared = code.is_some() && name.is_some() && !facilities.is_empty() && !names.is_empty();
         let found = [
             (Concern::SignerDiffers, name.is_some_and(|own| !names.iter().all(|name| is_same_name(own, name)))),
-            (Concern::FacilityDiffers, code.is_some_and(|own| facilities.iter().any(|code| code != own))),
+            (Concern::FacilityDiffers, code.is_some_and(|own| prescriber.names_other_facility(own))),
             (Concern::NotCompared, self.config.refuse_mismatch && !is_compared),
         ];
         self.refuse_mismatch(
             Code::DocumentRefused,
-            found.into_iter().filter_map(|(one, is_so)| is_so.then_some(one)).collect(),
+            found
+                .into_iter()
+                .filter_map(|(one, is_so)| is_so.then_some(one))
+                .chain(Concern::before_signing(&document))
+                .collect(),
         )
     }
 
@@ -68,11 +73,17 @@ impl Agent {
         };
         // Signing refuses what is no dispensing record, and names its fault.
         review.refusal.take_if(|_| draft.accept_unverified_prescription || report.kind != Some(draft.kind));
-        review
+        // Accepting the prescription does not excuse a mistake in the pharmacy's own data.
+        let own = XmlDocument::parse(draft.xml.as_bytes()).map(|document| Concern::before_signing(&document));
+        let own = self.refuse_mismatch(Code::DocumentRefused, own.unwrap_or_default());
+        Review { concerns: [review.concerns, own.concerns].concat(), refusal: review.refusal.or(own.refusal) }
     }
 
     fn refuse_mismatch(&self, code: Code, concerns: Vec<Concern>) -> Review {
-        let mismatch = concerns.iter().find(|one| matches!(one, Concern::SignerDiffers | Concern::FacilityDiffers));
+        use Concern::{FacilityDiffers, PatientDiffers, PrescriptionDiffers, SignerDiffers};
+        let mismatch = concerns
+            .iter()
+            .find(|one| matches!(one, SignerDiffers | FacilityDiffers | PrescriptionDiffers | PatientDiffers));
         let refuse = |concern: &Concern| refusal(code, *concern, "the setting `refuse_mismatch` is on".to_owned());
         Review { refusal: mismatch.filter(|_| self.config.refuse_mismatch).map(refuse), concerns }
     }

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_document::{Mismatch, XmlDocument, is_dispensable};
+use warifu_protocol::DocumentKind;
 
 /// The result of one check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, ToSchema)]
@@ -49,7 +51,10 @@ pub enum Concern {
     Unverified,
     SignerDiffers,
     FacilityDiffers,
+    PrescriptionDiffers,
+    PatientDiffers,
     NotCompared,
+    NotDispensable,
     TestPolicy,
     ExpiredUnproven,
     RevokedUnproven,
@@ -59,6 +64,20 @@ pub enum Concern {
 }
 
 impl Concern {
+    /// Returns the concerns that an unsigned document raises, whoever signs it.
+    #[must_use]
+    pub fn before_signing(document: &XmlDocument<'_>) -> Vec<Self> {
+        if document.expect_kind(DocumentKind::Prescription).is_ok() {
+            return Vec::from_iter((!is_dispensable(document)).then_some(Self::NotDispensable));
+        }
+        let Mismatch { prescription, patient } = Mismatch::of(document);
+        prescription
+            .then_some(Self::PrescriptionDiffers)
+            .into_iter()
+            .chain(patient.then_some(Self::PatientDiffers))
+            .collect()
+    }
+
     /// Returns the code, and the message in Japanese and in English.
     #[must_use]
     pub const fn texts(self) -> [&'static str; 3] {
@@ -125,6 +144,21 @@ impl Concern {
                 "facility-differs",
                 "処方箋の医療機関コード（レコード1）が、この施設のものと異なります。",
                 "The facility in the prescription (record 1) is not this facility.",
+            ],
+            Self::PrescriptionDiffers => [
+                "prescription-differs",
+                "調剤情報の処方箋ID（レコード7）が、含まれる処方箋のものと異なります。",
+                "The prescription id in the dispensing data (record 7) is not that of the enclosed prescription.",
+            ],
+            Self::PatientDiffers => [
+                "patient-differs",
+                "調剤情報の患者の氏名または生年月日（レコード1）が、処方箋のものと異なります。",
+                "The patient's name or date of birth in the dispensing data (record 1) is not that in the prescription.",
+            ],
+            Self::NotDispensable => [
+                "not-dispensable",
+                "この処方箋のXMLでは、薬局が有効な調剤情報を作れないおそれがあります。独自に加えた要素や属性を除くよう、システムの提供元に依頼してください。",
+                "A pharmacy may be unable to make a valid dispensing record of this XML. Ask the software's vendor to remove the elements and attributes that it adds.",
             ],
             Self::NotCompared => [
                 "not-compared",

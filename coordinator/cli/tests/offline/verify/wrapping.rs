@@ -1,0 +1,147 @@
+//! A signed and timestamped prescription stays valid inside the dispensing record that is made around it.
+
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+use proptest::test_runner::RngSeed;
+use warifu_client::verify::{Concern, VerifyOptions, verify};
+use warifu_document::signature::{Unsigned, check_prescription_inside};
+use warifu_document::{Prescriber, SignaturePlace, XmlDocument, dispensing_of_data, sample, to_utf8};
+use warifu_protocol::DocumentKind;
+use warifu_testkit::{public_sample, trial_key_pair};
+use warifu_trial::pki::TimestampSigner;
+
+use super::forms::{forms, sign};
+use super::support::{Ca, PRESCRIPTION_ID, SIGNING_TIME, Signer};
+use crate::support::independent::jdk_verdicts;
+
+/// Files in `tests/serializers`, byte for byte as .NET 10 and Java 17 wrote them.
+const SERIALIZED: [&str; 7] = [
+    // XmlSerializer into an XmlWriter with Windows line ends, into a StringWriter, and with no declared namespaces.
+    "dotnet-xmlserializer.xml",
+    "dotnet-stringwriter.xml",
+    "dotnet-generated-prefix.xml",
+    "dotnet-xdocument.xml",
+    // JAXB into a file, into an XMLStreamWriter that repairs namespaces, and into a DOM that a Transformer writes.
+    "java-jaxb.xml",
+    "java-stax.xml",
+    "java-transformer.xml",
+];
+
+fn parse(xml: &str) -> XmlDocument<'_> {
+    XmlDocument::parse(xml.as_bytes()).unwrap()
+}
+
+/// Returns the unsigned record, in which the doctor's timestamp must cover the same bytes as before.
+fn must_wrap(prescription: &str) -> String {
+    let data = sample::dispensing_data_on(SIGNING_TIME, PRESCRIPTION_ID);
+    let record = dispensing_of_data(data.as_bytes(), prescription).unwrap();
+    let stamped = |xml, place| {
+        let document = parse(xml);
+        let mut unsigned = Unsigned::of(&document, document.signature_at(place).unwrap().unwrap()).unwrap();
+        String::from_utf8(unsigned.timestamps.remove(0).unwrap().stamped).unwrap()
+    };
+    let before = stamped(prescription, SignaturePlace::Prescription);
+    assert_eq!(stamped(&record, SignaturePlace::ReferencedPrescription), before);
+    record
+}
+
+/// Registers, stamps and dispenses a signed prescription, and returns the signed record.
+fn must_dispense(signed: &str, pharmacist: &Signer) -> String {
+    let registered = sample::register(signed, &PRESCRIPTION_ID.parse().unwrap()).unwrap();
+    // Only the stamped bytes matter here, so any certificate will do.
+    let service = TimestampSigner { key: trial_key_pair(1), certificate: pharmacist.certificate.clone() };
+    let record = must_wrap(&service.stamp(&registered, SIGNING_TIME).unwrap());
+    assert_eq!(Concern::before_signing(&parse(&record)), []);
+    let record = pharmacist.sign(&record, DocumentKind::Dispensing);
+    let report = verify(record.as_bytes(), &VerifyOptions::default());
+    assert!(report.valid, "{report}\n{record}");
+    record
+}
+
+#[test]
+#[ignore = "needs the JDK"]
+fn the_xml_of_real_serializers_is_dispensed_and_the_jdk_agrees() {
+    let (ca, directory) = (Ca::new("Trial CA"), tempfile::tempdir().unwrap());
+    let (doctor, pharmacist) = (ca.rsa_doctor(1, "試験 医師"), ca.signer(trial_key_pair(1), &["Pharmacist"]));
+    for name in SERIALIZED {
+        let file = std::fs::read(format!("{}/tests/serializers/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let xml = to_utf8(&file).unwrap();
+        assert_eq!(Concern::before_signing(&parse(&xml)), [], "{name}");
+        let record = must_dispense(&doctor.sign(&xml, DocumentKind::Prescription), &pharmacist);
+        std::fs::write(directory.path().join(name), record).unwrap();
+    }
+    let expected = SERIALIZED.map(|name| format!("{name} valid 2\n")).concat();
+    assert_eq!(jdk_verdicts(directory.path(), &SERIALIZED), expected);
+}
+
+#[test]
+fn the_signatures_of_other_software_are_dispensed_unless_they_cover_a_comment() {
+    let ca = Ca::new("Trial CA");
+    let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
+    let xml = declaring(" xmlns:xs='urn:a' xml:lang='ja' xml:base='http://a.example/'", " xmlns:xsi='urn:b'");
+    for (name, form) in forms(&ca).into_iter().filter(|(name, _)| *name != "time-stamped") {
+        let signed = sign(&doctor, &xml, &form);
+        if signed.contains("<!-- kept -->") {
+            let record = sample::new_dispensing(&signed).unwrap();
+            let refusal = SignaturePlace::Dispensing.signed_element(&parse(&record)).expect_err(name);
+            assert!(refusal.to_string().contains("comment"), "{refusal}");
+        } else {
+            must_dispense(&signed, &pharmacist);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs WARIFU_SAMPLES"]
+fn the_public_samples_are_dated_and_compared() {
+    let own = must_wrap(&public_sample("prescription-004-signed-rsa.xml"));
+    check_prescription_inside(own.as_bytes(), &[]).unwrap();
+    let real = public_sample("dispensing-005-signed-rsa.xml");
+    for (xml, concerns) in [(own, vec![Concern::PrescriptionDiffers, Concern::PatientDiffers]), (real, vec![])] {
+        let issued = Prescriber::at(&parse(&xml), SignaturePlace::ReferencedPrescription).issued.unwrap();
+        assert_eq!(issued.format_in_japan("%F %T"), "2022-09-07 00:00:00");
+        assert_eq!(Concern::before_signing(&parse(&xml)), concerns);
+    }
+}
+
+/// Returns a prescription with only these attributes on its two outer elements.
+fn declaring(outer: &str, inner: &str) -> String {
+    let xml = sample::new_prescription();
+    format!("<Document{outer}><Prescription{inner}><!-- 処方 -->{}", xml.split_once("<Prescription>").unwrap().1)
+}
+
+fn attributes(id: &'static str) -> impl Strategy<Value = String> {
+    let namespaces = vec![
+        "http://www.w3.org/2001/XMLSchema-instance",
+        "http://www.w3.org/2001/XMLSchema",
+        "http://www.w3.org/2000/09/xmldsig#",
+        "urn:a?b&amp;c",
+    ];
+    let declarations =
+        prop::collection::btree_map(select(vec!["xsi", "xsd", "xs", "xa", "p1"]), select(namespaces), 0..4);
+    let others = vec![
+        " xmlns=''",
+        " xmlns:xml='http://www.w3.org/XML/1998/namespace'",
+        "\r\n\txml:space = \"preserve\"",
+        " xml:base='a/'",
+        " xml:lang='\"&lt;&amp;&#x3042;>'",
+        " vendor='a'",
+    ];
+    (declarations, subsequence(others, 0..4), select(vec!["id", "xml:id", "name"]))
+        .prop_map(move |(declarations, others, name)| {
+            let declarations = declarations.iter().map(|(prefix, namespace)| format!(" xmlns:{prefix}='{namespace}'"));
+            Vec::from_iter(declarations.chain(others.into_iter().map(str::to_owned)).chain([format!(" {name}='{id}'")]))
+        })
+        .prop_shuffle()
+        .prop_map(|attributes| attributes.concat())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn any_declarations_around_a_prescription_are_dispensed(outer in attributes("Document"), inner in attributes("inner")) {
+        let ca = Ca::new("Trial CA");
+        must_dispense(&ca.doctor().sign(&declaring(&outer, &inner), DocumentKind::Prescription), &ca.pharmacist());
+    }
+}
