@@ -4,7 +4,7 @@ use warifu_client::card::{CardError, ObjectKind, PinError};
 use warifu_client::connection::{ConnectionError, Setting};
 use warifu_client::keys::PassphraseError;
 use warifu_client::terminal::TerminalError;
-use warifu_client::verify::{Concern, Report, SignatureReport, TrustReport};
+use warifu_client::verify::{Concern, Report, TrustReport};
 use warifu_trial::card::TrialCardError;
 
 use super::Hint;
@@ -77,16 +77,18 @@ impl Hint for TrialCardError {
 
 impl Hint for Report {
     fn hint(&self) -> Option<&'static str> {
+        let has = |concern| self.signatures.iter().any(|signature| signature.has_concern(concern));
+        let has_ended = has(Concern::ExpiredUnproven) || has(Concern::RevokedUnproven);
         if self.signatures.iter().any(|signature| signature.trust == TrustReport::NotAsked) {
-            return Some("to check the certificate chain, pass the CA's certificate with `--trust`");
+            Some("to check the certificate chain, pass the CA's certificate with `--trust`")
+        } else if has(Concern::TimestampUnverified) {
+            Some("a timestamp counts only if it is intact, and you pass its CA's certificate with `--timestamp-trust`")
+        } else if has_ended {
+            Some("verify the national service's copy, which has a timestamp, or pass the time of receipt with `--at`")
+        } else {
+            has(Concern::RevocationNotChecked)
+                .then_some("to check revocation, pass a fresh CRL of each CA with `--crl`")
         }
-        if self.signatures.iter().any(|signature| signature.has_concern(Concern::RevocationNotChecked)) {
-            return Some("to check revocation, pass a fresh CRL of each CA with `--crl`");
-        }
-        self.signatures
-            .iter()
-            .any(SignatureReport::has_unsure_time)
-            .then_some("to check the certificate at another time, pass `--at`")
     }
 }
 

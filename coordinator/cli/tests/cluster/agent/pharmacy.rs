@@ -9,14 +9,14 @@ use warifu_client::files::files_in;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
-use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, ensure_lacks, eventually};
-use warifu_trial::pki::signing_validity;
+use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, ensure_lacks, eventually, set_validity};
+use warifu_trial::pki::{TimestampAuthority, signing_validity};
 
 use super::hospital::{Hospital, Served};
 use super::*;
 use crate::cluster::commands::{Desk, words};
 use crate::cluster::lies::relay::{Answer, Relay};
-use crate::offline::verify::support::{Ca, signed_prescription};
+use crate::offline::verify::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, set_policies, signed_prescription};
 
 const NEW_FIELDS: &str = "warifu-api-version: 4";
 
@@ -30,6 +30,8 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     hospital.log_in("ph", &pharmacist)?;
     let gateway = other_cas(&run, &hospital, gateway)?;
     let own = another_doctor_or_facility(&run, &hospital, &gateway).await?;
+    let timestamps = TimestampAuthority::new(now())?;
+    ended_doctors_and_test_cards(&hospital, &gateway, &timestamps)?;
     let is_busy = AtomicBool::new(true);
     relay.behave(move |request, forward| {
         let busy = Answer { status: 429, body: json!(Problem::new(429, "rate-limited", Fault::Request, "wait")) };
@@ -44,13 +46,17 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let doctor = run.holder("dr-2", "Medical Doctor").await?;
     let desk = Desk { run: &run };
     let mut session = doctor.log_in(&run.cluster, &desk.path("dr.session"), KeyKind::Ed25519, 5).await?;
-    let revoked = session.sign(sample::new_prescription(), DocumentKind::Prescription).await?;
-    for (number, since, verdict) in
-        [(2, now().plus(1000), "passed revoked-later"), (3, now().minus(HOUR), "failed prescription-unverified")]
-    {
+    let revoked = session.sign(sample::new_prescription_on(now()), DocumentKind::Prescription).await?;
+    let stamped = timestamps.stamp(&revoked.xml, now())?;
+    // Only the cluster has this CA's CRLs.
+    for (number, since, with_timestamp, without) in [
+        (2, now().plus(1000), "passed revoked-later", "not_checked prescription-unverified"),
+        (3, now().minus(HOUR), "failed prescription-unverified", "failed prescription-unverified"),
+    ] {
         let crl = run.cluster.hpki.crl(number, &[*revoked.certificate.serial()], since, now().plus(DAY))?;
         run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
-        eventually(async || hospital.must_judge(&revoked.xml, verdict)).await?;
+        eventually(async || hospital.must_judge(&stamped, with_timestamp)).await?;
+        eventually(async || hospital.must_judge(&revoked.xml, without)).await?;
     }
     pharmacist.log_in(&run.cluster, &desk.path("ph.session"), KeyKind::Ed25519, 5).await?;
     fs::write(desk.path("record"), sample::new_dispensing(&revoked.xml)?)?;
@@ -59,7 +65,7 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let line =
         format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
     desk.ends(1, &words(&line))?.err_has("is revoked")?;
-    fs::write(desk.path("record"), sample::new_dispensing(&dated_before_its_ca(&run)?)?)?;
+    fs::write(desk.path("record"), sample::new_dispensing(&not_valid_yet(&run)?)?)?;
     desk.ends(1, &words(&line))?.err_has("the dispensing is not signed")?;
     desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out_has("Accepted because")?;
 
@@ -72,9 +78,9 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
 }
 
 /// Returns a prescription whose certificate the pinned CA did sign, so that only the check of the chain fails.
-fn dated_before_its_ca(run: &Running) -> anyhow::Result<String> {
+fn not_valid_yet(run: &Running) -> anyhow::Result<String> {
     let mut doctor = Ca::new("Unused").rsa_doctor(1, "試験 医師");
-    doctor.signing_time = UnixMillis(now().minus(3 * DAY).0.next_multiple_of(1000));
+    doctor.signing_time = UnixMillis(now().plus(3 * DAY).0.next_multiple_of(1000));
     let validity = signing_validity(doctor.signing_time);
     doctor.certificate = run.cluster.hpki.issue_signing_certificate(&doctor.csr(), &["Medical Doctor"], validity)?;
     Ok(signed_prescription(&doctor))
@@ -112,10 +118,59 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     let gateway = hospital.start_gateway()?;
     hospital.must_judge(&good, "passed ")?;
     hospital.must_judge(&revoked, "failed prescription-unverified")?;
-    let mut accepted = dispensing(&revoked)?;
-    accepted["accept_unverified_prescription"] = true.into();
-    ensure_eq!(hospital.codes(&accepted)?, "revoked");
+    ensure_eq!(hospital.codes_if_accepted(&revoked)?, "revoked");
     Ok(gateway)
+}
+
+/// Leaves the gateway trusting the timestamp CA, and requiring the production policy of another CA.
+fn ended_doctors_and_test_cards(
+    hospital: &Hospital,
+    gateway: &Served,
+    timestamps: &TimestampAuthority,
+) -> anyhow::Result<()> {
+    let (ca, file) = (Ca::new("Third"), |name| hospital.directory.join(name));
+    let (signed_at, end) = (UnixMillis(now().minus(2 * HOUR).0.next_multiple_of(1000)), now().minus(HOUR));
+    let [expired, retired, test_card] = [
+        ca.rsa_doctor_with(1, "試験 医師", |params| set_validity(params, end.minus(DAY), end)),
+        ca.rsa_doctor(2, "試験 医師"),
+        ca.rsa_doctor_with(3, "試験 医師", |params| set_policies(params, &[TEST_POLICY])),
+    ]
+    .map(|mut doctor| {
+        doctor.signing_time = signed_at;
+        doctor.sign(&sample::new_prescription_on(signed_at), DocumentKind::Prescription)
+    });
+    let reason = Some(rcgen::RevocationReason::CessationOfOperation);
+    fs::write(file("third.crl"), ca.issuer.crl_with(1, end, &[2], |crl| crl.revoked_certs[0].reason_code = reason))?;
+    fs::write(file("third.der"), &ca.der)?;
+    fs::write(file("timestamps.der"), timestamps.certificate_der())?;
+
+    hospital.reload(gateway, |all| all["trust"] = json!({ "anchors": ["third.der"], "crls": ["third.crl"] }))?;
+    gateway.shows("/readyz", 200, "timestamp_anchors")?;
+    let in_time = timestamps.stamp(&retired, signed_at)?;
+    hospital.must_judge(&in_time, "not_checked prescription-unverified")?;
+    // A trial cluster allows test cards.
+    hospital.must_judge(&test_card, "passed test-policy")?;
+
+    hospital.reload(gateway, |all| {
+        all["trust"]["policies"] = json!([PRODUCTION_POLICY]);
+        all["trust"]["timestamp_anchors"] = json!(["timestamps.der"]);
+    })?;
+    for (prescription, warning) in
+        [(&test_card, "prescription-unverified"), (&expired, "expired-unproven"), (&retired, "revoked-unproven")]
+    {
+        hospital.must_judge(prescription, "not_checked prescription-unverified")?;
+        ensure_eq!(hospital.codes_if_accepted(prescription)?, warning);
+    }
+    hospital.must_judge(&in_time, "passed revoked-later")?;
+    hospital.must_judge(&timestamps.stamp(&retired, now())?, "failed prescription-unverified")?;
+    hospital.must_judge(&timestamps.stamp(&expired, signed_at)?, "not_checked revocation-not-checked")?;
+    hospital.must_judge(&timestamps.stamp(&expired, now())?, "not_checked prescription-unverified")?;
+    for (version, expected) in [(NEW_FIELDS, None), ("warifu-api-version: 5", Some("passed"))] {
+        let (_, report) =
+            hospital.call("ehr", "POST /v1/verify", &[version], &json!({ "xml": BASE64.encode(&in_time) }))?;
+        ensure_eq!(report["signatures"][0]["timestamps"]["signature"].as_str(), expected, "{report}");
+    }
+    Ok(())
 }
 
 /// Returns a prescription that fits its signer.
@@ -143,7 +198,8 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
     let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
     hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
     hospital.must_judge(&of_another, "not_checked prescription-unverified")?;
-    Ok(String::from_utf8(signed(&hospital.sign("ehr", "dr-1", "own")?)?)?)
+    let own = json!({ "holder": "dr-1", "id": "own", "csv": BASE64.encode(sample::prescription_data_on(now())) });
+    Ok(String::from_utf8(signed(&hospital.call("ehr", "POST /v1/sign", &[], &own)?)?)?)
 }
 
 fn another_prescription_or_patient(hospital: &Hospital, is_strict: bool) -> anyhow::Result<()> {
@@ -172,6 +228,12 @@ impl Hospital {
         let (_, answer) = self.call("ehr", "POST /v1/sign", &[NEW_FIELDS], document)?;
         let all = answer["warnings"].as_array().map_or_else(|| std::slice::from_ref(&answer), Vec::as_slice);
         Ok(all.iter().map(|one| one["code"].as_str().unwrap_or("?")).collect())
+    }
+
+    fn codes_if_accepted(&self, prescription: &str) -> anyhow::Result<String> {
+        let mut record = dispensing(prescription)?;
+        record["accept_unverified_prescription"] = true.into();
+        self.codes(&record)
     }
 
     /// Checks what `/v1/verify` says of revocation, followed by the codes of a dispensing record.

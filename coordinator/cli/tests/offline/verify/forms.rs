@@ -198,6 +198,14 @@ pub(super) fn sign(signer: &Signer, unsigned: &str, form: &Form) -> String {
     xml.replace("@value@", &value)
 }
 
+pub(super) fn signed_without_time(doctor: &Signer) -> String {
+    sign(doctor, &sample::prescription(PRESCRIPTION_ID), &Form { signing_time: "", ..LIKE_THE_SERVICE })
+}
+
+pub(super) fn signed_with_key_info(doctor: &Signer, ca: &[u8]) -> String {
+    sign(doctor, &sample::prescription(PRESCRIPTION_ID), &Form { before: vec![ca.to_vec()], ..LIKE_THE_SERVICE })
+}
+
 fn canonical(
     xml: &str,
     is_wanted: impl Fn(&XmlDocument<'_>, uppsala::NodeId) -> bool,
@@ -264,23 +272,14 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
     let doctor = Ca::new("Trial CA").doctor();
     let unsigned = sample::prescription(PRESCRIPTION_ID);
     let rows = [
-        (
-            "<xa:SigningTime>2026-04-01T09:00:00</xa:SigningTime>",
-            Some("2026-04-01T00:00:00Z"),
-            "2026-04-01T00:00:00Z",
-            "no time zone",
-        ),
-        ("", None, "2026-01-01T00:00:00Z", "states no signing time"),
+        ("<xa:SigningTime>2026-04-01T09:00:00</xa:SigningTime>", Some("2026-04-01T00:00:00Z"), "no time zone"),
+        ("", None, "states no signing time"),
     ];
-    for (signing_time, claimed, checked, note) in rows {
+    for (signing_time, claimed, note) in rows {
         let report = check(&sign(&doctor, &unsigned, &Form { signing_time, ..LIKE_THE_SERVICE }));
         let signature = &report.signatures[0];
         assert!(report.valid && signature.note.is_some_and(|found| found.contains(note)), "{report}");
-        assert!(signature.has_unsure_time());
-        assert_eq!(
-            (signature.claimed_signing_time.as_deref(), signature.checked_at.as_deref()),
-            (claimed, Some(checked))
-        );
+        assert_eq!(signature.claimed_signing_time.as_deref(), claimed);
         assert!(report.to_string().contains(note), "{report}");
     }
 }

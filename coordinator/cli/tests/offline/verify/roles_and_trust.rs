@@ -1,8 +1,10 @@
 //! Roles, validity periods and certificate chains.
 
-use warifu_client::verify::{Report, TrustReport, VerifyOptions, verify};
+use warifu_client::verify::Check::{Failed, NotChecked, Passed};
+use warifu_client::verify::{Checks, Report, TrustReport, VerifyOptions, verify};
 use warifu_protocol::{DocumentKind, UnixMillis};
 
+use super::case::{Case, DOCTOR};
 use super::support::{Ca, SIGNING_TIME, check, ed25519, problems, signed_dispensing, signed_prescription};
 
 const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
@@ -93,22 +95,22 @@ fn a_chain_to_a_trusted_ca_is_needed_when_one_is_given() {
 }
 
 #[test]
-fn an_intermediate_that_archiving_put_into_the_document_completes_the_chain() {
-    use base64::Engine as _;
-    let root = Ca::new("Trial Root");
-    let ca = root.subordinate("Trial CA");
-    let xml = signed_prescription(&ca.doctor());
-    let report = check_with(&xml, &[&root], None);
-    assert!(!report.valid && problems(&report).contains("does not chain"), "{report}");
-    let values = format!(
-        "<xa:UnsignedProperties><xa:UnsignedSignatureProperties><xa:CertificateValues><xa:EncapsulatedX509Certificate>{}\
-         </xa:EncapsulatedX509Certificate></xa:CertificateValues></xa:UnsignedSignatureProperties></xa:UnsignedProperties>\
-         </xa:QualifyingProperties>",
-        base64::engine::general_purpose::STANDARD.encode(&ca.der)
-    );
-    let archived = xml.replace("</xa:QualifyingProperties>", &values);
-    let report = check_with(&archived, &[&root], None);
-    assert!(report.valid, "{report}");
+fn each_fault_fails_its_own_check_and_another_doctors_name_is_a_warning() {
+    let ca = Ca::new("Other");
+    let good = Case::by(&ca.rsa_doctor(DOCTOR, "旧姓〔試験〕医師"));
+    let changed = Case::of(good.xml.replacen(":00:00", ":00:01", 1));
+    for (case, checks, warnings) in [
+        (changed, [Failed, NotChecked, NotChecked, NotChecked], ""),
+        (Ca::new("Other").prescription(), [Passed, Failed, Passed, NotChecked], ""),
+        (Case::by(&ca.pharmacist()), [Passed, NotChecked, Failed, NotChecked], ""),
+        (Case::by(&ca.rsa_doctor(DOCTOR, "別人 太郎")), [Passed; 4], "signer-differs"),
+        (good, [Passed; 4], ""),
+    ] {
+        let found = case.under(&ca).report().signatures.remove(0);
+        let Checks { signature, chain, role, revocation } = found.checks.unwrap();
+        assert_eq!([signature, chain, role, revocation], checks);
+        assert_eq!(String::from_iter(found.warnings.unwrap().into_iter().map(|warning| warning.code)), warnings);
+    }
 }
 
 #[test]

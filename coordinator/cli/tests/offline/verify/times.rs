@@ -1,0 +1,187 @@
+//! The time of judgement, and certificates that have expired or been revoked by then.
+
+use rcgen::RevocationReason::{
+    AffiliationChanged, CertificateHold, CessationOfOperation, KeyCompromise, PrivilegeWithdrawn, Superseded,
+    Unspecified,
+};
+use rcgen::RevokedCertParams;
+use warifu_testkit::{resign_crl, set_validity};
+
+use super::case::{
+    BAD_CHAIN, CLEAN, Case, DOCTOR, EXPIRED_UNPROVEN, NAME, NO_CRL, NOW, REVOKED, REVOKED_LATER, REVOKED_UNPROVEN,
+    entry, expiring, hour, must_judge,
+};
+use super::forms::signed_without_time;
+use super::support::{Ca, Signer};
+
+fn claiming(mut doctor: Signer, at: Option<i64>) -> Case {
+    let Some(at) = at else { return Case::of(signed_without_time(&doctor)) };
+    doctor.signing_time = hour(at);
+    Case::by(&doctor)
+}
+
+/// Checks the outcomes for a certificate that ends at some hour, from which `make` builds a case with a SigningTime.
+#[track_caller]
+fn must_judge_ends([fails, passes, unproven]: [&str; 3], make: impl Fn(i64, Option<i64>) -> Case) {
+    must_judge([
+        ("before the timestamp", make(5, Some(0)).stamped(6), fails),
+        ("before the SigningTime", make(-1, Some(0)), fails),
+        ("between the timestamp and the SigningTime", make(-1, Some(0)).stamped(-2), fails),
+        ("before the day of issue", make(-10, Some(-11)), fails),
+        ("between the timestamp and the day of issue", make(-10, Some(-11)).stamped(-11), fails),
+        ("after the timestamp", make(5, Some(0)).stamped(4), passes),
+        ("after the timestamp, without a SigningTime", make(5, None).stamped(4), passes),
+        ("after a timestamp at the start of the day of issue", make(5, None).stamped(-9), passes),
+        ("after a timestamp of the day before", make(5, None).stamped(-10), fails),
+        ("without any time", make(5, None), fails),
+        ("after the SigningTime", make(5, Some(0)), unproven),
+        ("early on the day of issue", make(-8, Some(-9)), unproven),
+    ]);
+    let untrusted = make(5, Some(0)).stamped(4).with(|case| case.options.timestamp_anchors.clear());
+    for case in [untrusted, make(5, Some(-11)).stamped(-10)] {
+        let report = case.report();
+        assert!(report.valid && report.before_dispensing(true).is_err(), "{report}");
+    }
+}
+
+#[test]
+fn only_a_timestamp_proves_that_a_doctor_signed_before_her_expiry() {
+    let ca = Ca::new("Signing");
+    must_judge_ends([BAD_CHAIN, NO_CRL, EXPIRED_UNPROVEN], |end, claimed| {
+        claiming(ca.rsa_doctor_with(DOCTOR, NAME, expiring(end)), claimed).under(&ca)
+    });
+}
+
+#[test]
+fn only_a_timestamp_proves_that_a_doctor_signed_before_her_revocation() {
+    let ca = Ca::new("Signing");
+    must_judge_ends([REVOKED, REVOKED_LATER, REVOKED_UNPROVEN], |end, claimed| {
+        let crl = ca.crl(&[entry(DOCTOR, end, CessationOfOperation)]);
+        claiming(ca.rsa_doctor(DOCTOR, NAME), claimed).trusting(&[&ca.der]).knowing([crl])
+    });
+}
+
+#[test]
+fn the_end_of_a_ca_counts_like_that_of_a_doctor() {
+    let [root, ca] = ["Root", "Signing"].map(Ca::new);
+    let case = |claimed| claiming(ca.rsa_doctor(DOCTOR, NAME), claimed).knowing([ca.crl(&[])]);
+    must_judge_ends([REVOKED, REVOKED_LATER, REVOKED_UNPROVEN], |end, claimed| {
+        case(claimed).trusting(&[&root.der, &root.link(1, &ca)]).knowing([root.crl(&[entry(1, end, Superseded)])])
+    });
+    must_judge_ends([BAD_CHAIN, NO_CRL, EXPIRED_UNPROVEN], |end, claimed| {
+        case(claimed).trusting(&[&root.link_with(1, &ca, expiring(end))]).under(&root)
+    });
+}
+
+#[test]
+fn a_timestamp_spares_only_what_every_entry_calls_routine_and_later() {
+    let ca = Ca::new("Signing");
+    let case = ca.prescription().stamped(1).trusting(&[&ca.der]);
+    let listed = |entries: &[RevokedCertParams]| case.knowing([ca.crl(entries)]);
+    let invalid = |at, since| RevokedCertParams {
+        invalidity_date: Some(entry(DOCTOR, since, None).revocation_time),
+        ..entry(DOCTOR, at, Superseded)
+    };
+    let (routine, stolen) = (|at| entry(DOCTOR, at, Superseded), || entry(DOCTOR, 6, KeyCompromise));
+    let expired = ca.prescription_with(expiring(9)).stamped(1).trusting(&[&ca.der]);
+    let unreadable = resign_crl(&ca.crl(&[invalid(5, 2)]), &ca.issuer.key, |crl| {
+        let extensions = crl.tbs_cert_list.revoked_certificates.as_mut().unwrap()[0].crl_entry_extensions.as_mut();
+        extensions.unwrap()[1].extn_value = der::asn1::OctetString::new([5, 0]).unwrap();
+    });
+    must_judge([
+        ("superseded", listed(&[routine(5)]), REVOKED_LATER),
+        ("in the second of the timestamp", listed(&[routine(1)]), REVOKED),
+        ("affiliation changed", listed(&[entry(DOCTOR, 5, AffiliationChanged)]), REVOKED_LATER),
+        ("no reason", listed(&[entry(DOCTOR, 5, None)]), REVOKED),
+        ("unspecified", listed(&[entry(DOCTOR, 5, Unspecified)]), REVOKED),
+        ("on hold", listed(&[entry(DOCTOR, 5, CertificateHold)]), REVOKED),
+        ("privilege withdrawn", listed(&[entry(DOCTOR, 5, PrivilegeWithdrawn)]), REVOKED),
+        ("compromised", listed(&[stolen()]), REVOKED),
+        ("compromised, and then expired", expired.knowing([ca.crl(&[stolen()])]), REVOKED),
+        ("listed twice", listed(&[routine(5), stolen()]), REVOKED),
+        ("listed twice, the compromise first", listed(&[stolen(), routine(5)]), REVOKED),
+        ("listed with two dates", listed(&[routine(5), routine(-1)]), REVOKED),
+        ("a reason in each CRL", listed(&[routine(5)]).knowing([ca.dated_crl(2, 10, &[stolen()])]), REVOKED),
+        ("a date in each CRL", listed(&[routine(5)]).knowing([ca.dated_crl(2, 10, &[routine(-1)])]), REVOKED),
+        ("invalid before the timestamp", listed(&[invalid(5, -1)]), REVOKED),
+        ("invalid since an unreadable date", case.knowing([unreadable]), REVOKED),
+        ("superseded while on hold", listed(&[routine(5), entry(DOCTOR, 4, CertificateHold)]), REVOKED),
+        ("invalid after the timestamp", listed(&[invalid(5, 2)]), REVOKED_LATER),
+        ("invalid only after the revocation", listed(&[invalid(-1, 5)]), REVOKED),
+    ]);
+}
+
+#[test]
+fn a_crl_must_be_fresh_now_or_at_the_given_time_and_not_at_the_timestamp() {
+    let ca = Ca::new("Signing");
+    let later = |case: Case| case.under(&ca).with(|case| case.now = 1000);
+    let (case, expired) = (later(ca.prescription()), later(ca.prescription_with(expiring(500))));
+    let ended = case.stamped(1).knowing([ca.dated_crl(2, NOW, &[entry(DOCTOR, 5, Superseded)])]);
+    must_judge([
+        ("stale", case.clone(), NO_CRL),
+        ("fresh at the timestamp", case.stamped(NOW), NO_CRL),
+        ("fresh at the given time", case.at(NOW), CLEAN),
+        ("fresh at the given time, after a timestamp", case.stamped(1).at(NOW), CLEAN),
+        ("stale at the given time", ca.prescription().under(&ca).at(1000), NO_CRL),
+        ("stale, with a later revocation", ended, "Passed NotChecked [revocation-not-checked revoked-later] dispensed"),
+        ("expired after the given time", expired.at(NOW), CLEAN),
+        ("a CRL from after her expiry", later(ca.prescription_with(expiring(5))).at(4), NO_CRL),
+        ("revoked after the given time", case.knowing([ca.crl(&[entry(DOCTOR, 5, Superseded)])]).at(4), REVOKED_LATER),
+        ("expired before the given time", expired.at(600), BAD_CHAIN),
+        ("expired between the timestamp and the given time", expired.stamped(1).at(600), NO_CRL),
+    ]);
+}
+
+#[test]
+fn the_time_of_judgement_is_never_the_signers() {
+    let ca = Ca::new("Signing");
+    let case = ca.prescription().under(&ca);
+    let wrong_list = case.stamped(1).with(|case| case.options.anchors.append(&mut case.options.timestamp_anchors));
+    let twice = |first, second| {
+        let (other, end) = (case.stamped(second).xml, "</xa:UnsignedSignatureProperties>");
+        let stamp = &other[other.find("<xa:SignatureTimeStamp").unwrap()..other.find(end).unwrap()];
+        case.stamped(first).with(|case| case.xml.insert_str(case.xml.find(end).unwrap(), stamp))
+    };
+    for (case, expected) in [
+        (twice(1, 3), "2026-04-01T03:00:00Z"),
+        (twice(3, 1), "2026-04-01T03:00:00Z"),
+        (case.at(2), "2026-04-01T02:00:00Z"),
+        (case.stamped(1), "2026-04-01T01:00:00Z"),
+        (case.stamped(1).at(2), "2026-04-01T01:00:00Z"),
+        (wrong_list, "2026-04-03T00:00:00Z"),
+        (case, "2026-04-03T00:00:00Z"),
+    ] {
+        assert_eq!(case.report().signatures[0].checked_at.as_deref(), Some(expected));
+    }
+    let starting = |at, claimed| {
+        let doctor = ca.rsa_doctor_with(DOCTOR, NAME, |params| set_validity(params, hour(at), hour(1000)));
+        claiming(doctor, claimed).under(&ca)
+    };
+    must_judge([
+        ("not valid yet", starting(NOW + 1, Some(NOW + 2)), BAD_CHAIN),
+        ("not valid yet, without a SigningTime", starting(NOW + 1, None), BAD_CHAIN),
+        ("not yet valid at the timestamp", starting(2, Some(3)).stamped(1), BAD_CHAIN),
+        ("not yet valid at the SigningTime", starting(2, Some(1)), BAD_CHAIN),
+    ]);
+}
+
+#[test]
+fn a_signing_time_that_does_not_fit_gets_its_own_warning() {
+    let ca = Ca::new("Signing");
+    let case = |at| claiming(ca.rsa_doctor(DOCTOR, NAME), at).under(&ca);
+    let later = |at| case(Some(at)).with(|case| case.now = 100);
+    let ahead = "Passed Passed [signing-time-ahead] dispensed";
+    let differs = "Passed Passed [issue-date-differs] dispensed";
+    must_judge([
+        ("none", case(None), CLEAN),
+        ("now", case(Some(NOW)), CLEAN),
+        ("after now", case(Some(NOW + 1)), ahead),
+        ("after the timestamp", case(Some(2)).stamped(1), ahead),
+        ("after the given time", later(NOW + 1).at(NOW), ahead),
+        ("on the day before", later(-10), differs),
+        ("at midnight in Japan", later(-9), CLEAN),
+        ("on the fourth day", later(86), CLEAN),
+        ("on the fifth day", later(87), differs),
+        ("years ahead", later(20_000), "Passed Passed [issue-date-differs signing-time-ahead] dispensed"),
+    ]);
+}
