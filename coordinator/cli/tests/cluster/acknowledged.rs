@@ -45,7 +45,8 @@ struct Victim {
 
 impl Victim {
     async fn at_work(run: &Running, holder: &Holder, algorithm: KeyAlgorithm, file: &str) -> anyhow::Result<Self> {
-        let (session, hammer) = hammered(run, holder, file).await?;
+        let session = log_in(run, holder, file).await?;
+        let hammer = hammer(run, holder, &session)?;
         let view = run.cluster.client(LocalCluster::CLIENT_CA, CALL)?.credential(holder.credential).await?;
         Ok(Self {
             algorithm,
@@ -113,17 +114,15 @@ impl Victim {
     }
 }
 
-/// Two platforms with one session, each at a coordinator of its own.
-async fn hammered(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<(Arc<SharedSession>, Hammer)> {
+async fn log_in(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<Arc<SharedSession>> {
     let session = holder.log_in(&run.cluster, &run.directory.path().join(file), KeyKind::Ed25519, SIGNATURES).await?;
-    let mut clients = Vec::new();
-    for place in 0..usize::from(COORDINATORS) {
-        clients.push(run.cluster.client_of(place, holder.client, CALL)?);
-    }
-    let anchors = session.anchors.clone();
-    let session = SharedSession::new(session);
-    let hammer = Hammer::start(&session, clients, &anchors);
-    Ok((session, hammer))
+    Ok(SharedSession::new(session))
+}
+
+/// Two platforms with one session, each at a coordinator of its own.
+fn hammer(run: &Running, holder: &Holder, session: &Arc<SharedSession>) -> anyhow::Result<Hammer> {
+    let clients = (0..usize::from(COORDINATORS)).map(|place| run.cluster.client_of(place, holder.client, CALL));
+    Ok(Hammer::start(session, clients.collect::<Result<_, _>>()?, &session.open().anchors))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -149,7 +148,7 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         Victim::at_work(&run, &closed, KeyAlgorithm::Ed25519, "closed.json").await?,
         Victim::at_work(&run, &with_nonces, KeyAlgorithm::Ed25519, "with-nonces.json").await?,
     ];
-    let (_session, going_on) = hammered(&run, &bystander, "bystander.json").await?;
+    let untouched = log_in(&run, &bystander, "bystander.json").await?;
     for victim in &victims {
         until("documents are signed", async || Ok(victim.hammer.signed() > 10)).await?;
     }
@@ -227,8 +226,9 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         ensure!(!lost.is_empty() && lost.iter().all(is_dead), "{said:?}");
         until("platforms are refused", async || Ok(victim.hammer.refused_since(done) > 5)).await?;
     }
-    let signed = going_on.signed();
-    until("others sign on", async || Ok(going_on.signed() > signed + 5)).await?;
+    let going_on = hammer(&run, &bystander, &untouched)?;
+    going_on.sign_on(6).await?;
+    going_on.end().await;
 
     // Back again, the node obeys too.
     partition.heal();
@@ -251,7 +251,6 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
             }
         }
     }
-    going_on.end().await;
     run.cluster.stop();
     Ok(())
 }

@@ -82,9 +82,10 @@ async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_err
         }
         Ok(Vec::from_iter(recorded.iter().map(|one| template(&one.request.route()))))
     };
-    // A CRL is refused after a later one.
-    let (crls, others): (Vec<_>, Vec<_>) = WORKFLOWS.iter().partition(|one| one.command.starts_with("crl"));
-    let all = stream::iter(others).map(&sample).buffer_unordered(AT_ONCE).chain(stream::iter(crls).then(&sample));
+    // A CRL is refused after a later one, and an order for a key keeps the nodes searching until the test ends.
+    let first_crl = WORKFLOWS.iter().position(|one| one.command.starts_with("crl")).context("a CRL's workflow")?;
+    let (others, last) = WORKFLOWS.split_at(first_crl);
+    let all = stream::iter(others).map(&sample).buffer_unordered(AT_ONCE).chain(stream::iter(last).then(&sample));
     let mut known = BTreeSet::from_iter(all.try_concat().await?);
     known.extend(OTHER_ROUTES.iter().flat_map(|(paths, _)| paths.iter().map(|path| template(path))));
     let description: Value = run.cluster.client(LocalCluster::CLIENT_CA, READY)?.get(paths::OPENAPI).await?;

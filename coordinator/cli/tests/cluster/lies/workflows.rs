@@ -84,13 +84,13 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(Certificate, &[], "credential revoke --list list.csv --reason Left --no-wait +0 +1", REVOKED),
         workflow(Certificate, &["credential revoke {holder} --no-wait --receipts r.json +0 +1"], "receipts update r.json", Shown("receipts verify r.json", "CANNOTSIGN")),
         workflow(Certificate, &["credential destroy {holder} --inbox +2"], "officer inbox approve {reference} --yes --no-wait @3", holder_has(r#""state":"destroyed""#)),
-        workflow(Nothing, &[], "credential enrol --csv list.csv --suite rsa-2048 --at-sites +2 +3", KEY_ORDERED),
-        workflow(Certificate, &[], "credential replace-key {holder} --no-wait +2 +3", KEY_ORDERED),
         workflow(Nothing, &[], NEW_TERMINAL, Shown("terminal list --json", "{terminal}")),
         workflow(Nothing, &[NEW_TERMINAL], "terminal retire {terminal} +0", Shown("terminal list --csv", "{holder},retired")),
         workflow(Nothing, &["facility enrol {number} --name {holder} +0"], "facility end {number} +0", Shown("facility list --csv", "{holder},ended")),
         workflow(Nothing, &[], "roster put-officer officer.toml --inbox +2", Shown("officer inbox show {reference}", "{holder}")),
         workflow(Nothing, &[CRL], "crl fetch cards.crl --dir crls +4", CRL_ACTIVE),
         workflow(Nothing, &[CRL, OTHER_CRL], "crl update cards.crl signing.crl +0", CRL_ACTIVE),
+        workflow(Nothing, &[], "credential enrol --csv list.csv --suite rsa-2048 --at-sites +2 +3", KEY_ORDERED),
+        workflow(Certificate, &[], "credential replace-key {holder} --no-wait +2 +3", KEY_ORDERED),
     ]
 };
