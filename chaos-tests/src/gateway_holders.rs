@@ -3,7 +3,7 @@
 //! Both gateways use the same cluster and sign in turn, so that what else the machine does falls on both. Every holder
 //! has an RSA-2048 key of their own. The larger gateway is then measured again while the documents of one holder hang on
 //! their way to the cluster, and the cluster refuses those of another. Last, a prescription is verified before and after
-//! the cluster and the gateway have loaded a large CRL.
+//! the cluster and the gateway have loaded a large CRL. The network could hide a slow verifier, so that is timed alone too.
 
 use std::fmt;
 use std::sync::Arc;
@@ -29,9 +29,10 @@ use warifu_api::ApiClient;
 use warifu_client::card::{Card, CardDescription, CardError, Pin, PinEntry, PinState};
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
+use warifu_client::verify::{Check, Verifier, VerifyOptions};
 use warifu_document::sample;
 use warifu_measure::{Latencies, Spread};
-use warifu_pki::CertificateSerial;
+use warifu_pki::{CertificateSerial, Crl};
 use warifu_protocol::{AuthenticatorKind, Blob, Name};
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{LocalCluster, TrialGateway};
@@ -88,6 +89,9 @@ pub struct Report {
     verifications: [Spread; 2],
     /// The second over the first, at the median.
     crl_ratio: f64,
+    /// The same two in the verifier alone, and their ratio.
+    offline: [Spread; 2],
+    offline_ratio: f64,
 }
 
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
@@ -112,8 +116,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell("signing beside slow and refused documents")?;
     let (disturbed, refused) = disturb(&many, &link, &doctors, options.documents).await?;
     PROGRESS.tell("verifying")?;
-    let verifications = verify(cluster, &one, &doctors[0].name, options.documents).await?;
-    let crl_ratio = verifications[1].p50_us / verifications[0].p50_us;
+    let [verifications, offline] = verify(cluster, &one, &doctors[0].name, options.documents).await?;
+    let [crl_ratio, offline_ratio] = [&verifications, &offline].map(|[empty, large]| large.p50_us / empty.p50_us);
     let (one, many) = (of_one.spread(), of_many.spread());
     let (ratio, disturbed_ratio) = (many.p50_us / one.p50_us, disturbed.p50_us / many.p50_us);
     Ok(Report {
@@ -126,6 +130,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         refused,
         verifications,
         crl_ratio,
+        offline,
+        offline_ratio,
     })
 }
 
@@ -163,8 +169,15 @@ async fn disturb(gateway: &Gateway, link: &Link, doctors: &[Doctor], documents: 
 }
 
 /// Times verifications with an empty CRL, and with a large one both at the cluster and in the gateway's `[trust]`.
-async fn verify(cluster: &LocalCluster, gateway: &Gateway, holder: &Name, rounds: u32) -> anyhow::Result<[Spread; 2]> {
-    let body = json!({ "xml": gateway.answer(holder, "first").await?.xml });
+/// Returns the times at the gateway, and those of the verifier alone.
+async fn verify(
+    cluster: &LocalCluster,
+    gateway: &Gateway,
+    holder: &Name,
+    rounds: u32,
+) -> anyhow::Result<[[Spread; 2]; 2]> {
+    let xml = gateway.answer(holder, "first").await?.xml;
+    let body = json!({ "xml": xml });
     let measure = async || {
         let mut times = Latencies::default();
         for _ in 0..rounds {
@@ -189,7 +202,27 @@ async fn verify(cluster: &LocalCluster, gateway: &Gateway, holder: &Name, rounds
     gateway.running.replace_tenants(GatewayConfig { trust, ..gateway.config.clone() })?;
     cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
     warifu_testkit::until("the gateway has the CRL", async || Ok(gateway.config.state.join("crls").exists())).await?;
-    Ok([before, measure().await?])
+    let empty = cluster.hpki.crl(1, &[], from, until)?;
+    Ok([[before, measure().await?], verify_offline(cluster, xml.as_slice(), [&empty, &crl], rounds)?])
+}
+
+/// Times two verifiers in turn, each with one of the CRLs.
+fn verify_offline(cluster: &LocalCluster, xml: &[u8], crls: [&[u8]; 2], rounds: u32) -> anyhow::Result<[Spread; 2]> {
+    let mut sides =
+        crls.map(|_| (Verifier::new(VerifyOptions::default(), &[cluster.hpki.anchor()]), Latencies::default()));
+    for ((verifier, _), crl) in sides.iter().zip(crls) {
+        verifier.add_crl(&Crl::parse(crl)?, now())?;
+    }
+    for _ in 0..rounds {
+        for (verifier, times) in &mut sides {
+            let started = Instant::now();
+            let report = verifier.verify(xml, now()).with_checks();
+            times.record(started.elapsed());
+            let checks = report.signatures.first().and_then(|signature| signature.checks);
+            ensure!(checks.is_some_and(|checks| checks.revocation == Check::Passed), "{report}");
+        }
+    }
+    Ok(sides.map(|(_, times)| times.spread()))
 }
 
 /// The way to the coordinator, on which large requests hang.
@@ -360,20 +393,23 @@ impl Card for CardInMemory {
 
 impl Outcome for Report {
     fn passes(&self) -> bool {
-        self.ratio.max(self.disturbed_ratio).max(self.crl_ratio) <= RATIO_MAX
+        self.ratio.max(self.disturbed_ratio).max(self.crl_ratio).max(self.offline_ratio) <= RATIO_MAX
             && self.disturbed.max_us < HELD_UP.as_secs_f64() * 1e6
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { holders, one, many, ratio, disturbed, disturbed_ratio, refused, verifications, crl_ratio } = self;
+        let Self { holders, one, many, ratio, disturbed, disturbed_ratio, refused, verifications, crl_ratio, .. } =
+            self;
         writeln!(f, "{} documents at each gateway, with RSA-2048 keys", one.count)?;
         writeln!(f, "  {:>4} holder logged in   {one}", 1)?;
         writeln!(f, "  {holders:>4} holders logged in  {many}")?;
         writeln!(f, "  beside a slow document and {refused} refused ones  {disturbed}")?;
         writeln!(f, "  a verification with an empty CRL  {}", verifications[0])?;
         writeln!(f, "  with CRLs of {CRL_ENTRIES} entries, {crl_ratio:.2} times as long  {}", verifications[1])?;
+        writeln!(f, "  the verifier alone with an empty CRL  {}", self.offline[0])?;
+        writeln!(f, "  with {CRL_ENTRIES} entries, {:.2} times as long  {}", self.offline_ratio, self.offline[1])?;
         let verdict = if self.passes() { "passed" } else { "FAILED" };
         write!(
             f,

@@ -5,6 +5,7 @@
 mod bad_input;
 mod case;
 mod command_line;
+mod differential;
 mod dispensing;
 mod forms;
 mod independent;
