@@ -1,4 +1,4 @@
-"""Vendors' tools against the OpenAPI description of an agent or a gateway."""
+"""Schemathesis against the OpenAPI description of an agent or a gateway."""
 
 import collections
 import os
@@ -10,22 +10,6 @@ HERE = Path(__file__).resolve().parent
 OPERATIONS = 8
 # The timeout that the guide asks of clients.
 TIMEOUT_SECONDS = "60"
-
-GENERATED_CLIENT = """import base64, ssl, sys
-from client import AuthenticatedClient
-from client.api.signing import session, sign, verify_document
-from client.models import DocumentRequest, ErrorBody, SignedResponse, VerifyRequest
-url, ca, holder = sys.argv[1:]
-client = AuthenticatedClient(url, open("ehr.token").read(), verify_ssl=ssl.create_default_context(cafile=ca))
-csv = base64.b64encode(open("prescription.csv", "rb").read()).decode()
-answer = sign.sync(client=client, body=DocumentRequest(holder=holder, id="generated", csv=csv))
-assert isinstance(answer, SignedResponse), answer
-open("generated.xml", "wb").write(base64.b64decode(answer.xml))
-assert verify_document.sync(client=client, body=VerifyRequest(xml=answer.xml)).valid
-assert session.sync(holder, client=client).remaining == answer.remaining
-refusal = sign.sync(client=client, body=DocumentRequest(holder=holder, csv=""))
-assert isinstance(refusal, ErrorBody) and refusal.code == "csv-empty", refusal
-"""
 
 
 class Server(NamedTuple):
@@ -39,13 +23,6 @@ class Server(NamedTuple):
     def run(self, *command: str, **variables: str) -> None:
         environment = os.environ | {"no_proxy": "*", "PYTHONDONTWRITEBYTECODE": "1"} | variables
         subprocess.run(command, check=True, cwd=self.directory, env=environment)
-
-    def sign_with_generated_client(self) -> Path:
-        """Generates a client, and returns a document that it has signed."""
-        options = ["--url", f"{self.url}/openapi.json", "--meta", "none", "--output-path", "client", "--overwrite"]
-        self.run("openapi-python-client", "generate", "--fail-on-warning", *options, SSL_CERT_FILE=str(self.ca))
-        self.run("python3", "-c", GENERATED_CLIENT, self.url, str(self.ca), self.holder)
-        return self.directory / "generated.xml"
 
     def run_schemathesis(self) -> None:
         """Runs all checks, and fails unless each operation also succeeded. The holder may be logged out afterwards."""

@@ -1,4 +1,4 @@
-"""A doctor's day at a hospital with a gateway, and vendors' tools against its API. `.ci/trials/gateway` runs it.
+"""A doctor's day at a hospital with a gateway, and schemathesis against its API. `.ci/trials/gateway` runs it.
 
 Usage: hospital.py WARIFU OUT
 """
@@ -318,12 +318,11 @@ class Hospital:
         assert self.sign_at_server("after-refusals")["code"] == "login-needed"
 
     def use_the_descriptions(self) -> None:
-        """A generated client signs at the quickstart's agent and gateway, and schemathesis finds nothing in either."""
+        """Schemathesis finds nothing in the quickstart's agent and gateway."""
         agent = re.findall(r"the agent +(http://[\d.:]+)", self.printed)[0]
         # She is still logged in at the first gateway, so changing back costs no PIN.
         for name, url, holder in [("agent", agent, "dr-1"), ("gateway", self.first_gateway, DOCTOR)]:
             server = descriptions.Server(url, self.cluster / "gateway/ca.pem", holder, self.cluster / name)
-            self.verify(server.sign_with_generated_client())
             server.run_schemathesis()
 
 

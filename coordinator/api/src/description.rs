@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
-use utoipa::openapi::schema::{AdditionalProperties, ArrayItems, Discriminator, OneOfBuilder, Schema, SchemaFormat};
+use utoipa::openapi::schema::{
+    AdditionalProperties, ArrayItems, Discriminator, OneOfBuilder, Schema, SchemaFormat, SchemaType,
+};
 use utoipa::openapi::{KnownFormat, Object, ObjectBuilder, OpenApi, Ref, RefOr, Type};
 use warifu_protocol::limits::{
     CEREMONY_CREDENTIALS_MAX, CRL_CHUNK_BYTES, CRL_SET_BYTES_MAX, CRLS_MAX, DEALING_KEYS_MAX, IMPORT_PACKET_BYTES_MAX,
@@ -193,8 +195,8 @@ fn say_all_plainly(schema: &mut Schema) {
             ArrayItems::RefOrSchema(items) => say_plainly(items),
             ArrayItems::False => {
                 array.prefix_items.iter_mut().for_each(say_all_plainly);
-                let members = array.prefix_items.iter().cloned().fold(OneOfBuilder::new(), OneOfBuilder::item);
-                array.items = ArrayItems::RefOrSchema(Box::new(RefOr::T(members.build().into())));
+                // The length rules out further items. A `oneOf` here would fail in Java, which reads 1 as a string too.
+                array.items = Object::with_type(SchemaType::AnyValue).into();
                 (array.min_items, array.max_items) = (Some(array.prefix_items.len()), Some(array.prefix_items.len()));
             }
         },

@@ -157,7 +157,7 @@ impl Description {
                     self.fits_properties(place, properties, value, met)?;
                     true
                 }
-                ("additionalProperties" | "propertyNames" | "prefixItems", _) => true,
+                ("additionalProperties" | "propertyNames", _) => true,
                 ("items", Value::Object(_)) => {
                     value
                         .as_array()
@@ -166,9 +166,8 @@ impl Description {
                         .try_for_each(|one| self.fits(&format!("{place}/items"), one, met))?;
                     true
                 }
-                ("items", Value::Bool(false)) => {
-                    let count = schema["prefixItems"].as_array().map_or(0, Vec::len);
-                    let values = value.as_array().filter(|values| values.len() == count);
+                ("prefixItems", Value::Array(members)) => {
+                    let values = value.as_array().filter(|values| values.len() == members.len());
                     let Some(values) = values else { return wrong("another number of values") };
                     for (index, one) in values.iter().enumerate() {
                         self.fits(&format!("{place}/prefixItems/{index}"), one, met)?;
