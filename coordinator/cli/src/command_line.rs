@@ -59,6 +59,9 @@ enum Command {
     /// Run a trial cluster on this machine, sign documents and simulate an outage
     #[cfg(feature = "embedded")]
     Quickstart(Box<crate::quickstart::QuickstartArgs>),
+    /// Run a trial clinic and pharmacy to develop software against
+    #[cfg(feature = "embedded")]
+    Sandbox(crate::sandbox::SandboxArgs),
     /// Turn one set-up file into a cluster's configuration files, checklists and genesis
     #[cfg(feature = "embedded")]
     Setup(Box<crate::commands::setup::SetupArgs>),
@@ -227,6 +230,8 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
                 let succeeded = crate::quickstart::run(*args).await?;
                 return Ok(if succeeded { Exit::Done } else { Exit::Refused });
             }
+            #[cfg(feature = "embedded")]
+            Command::Sandbox(args) => crate::sandbox::run(args).await?,
             #[cfg(feature = "embedded")]
             Command::Setup(args) => crate::commands::setup::run(*args).await?,
             Command::Console(args) => console::run(*args, Console::new(false)).await?,

@@ -190,6 +190,9 @@ pub(crate) enum CommandError {
     #[cfg(feature = "embedded")]
     #[error(transparent)]
     Quickstart(#[from] crate::quickstart::QuickstartError),
+    #[cfg(feature = "embedded")]
+    #[error(transparent)]
+    Sandbox(#[from] crate::sandbox::SandboxError),
 }
 
 /// The exit codes of `warifu`.

@@ -3,7 +3,7 @@
 use clap::Command;
 
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Commands for a trial", &["quickstart", "trial-ca"]),
+    ("Commands for a trial", &["quickstart", "sandbox", "trial-ca"]),
     ("Commands for holders, clinics and pharmacies", &["apply", "card", "terminal", "gateway", "verify"]),
     ("Commands for the CA's desk", &["console", "officer", "credential", "registrar", "facility", "session", "crl"]),
     (

@@ -7,10 +7,14 @@ mod commands;
 mod connection_file;
 mod console;
 mod error;
+#[cfg(feature = "embedded")]
+mod examples;
 mod help;
 mod hints;
 mod invitations;
 #[cfg(feature = "embedded")]
 mod quickstart;
+#[cfg(feature = "embedded")]
+mod sandbox;
 
 pub use command_line::{command, run_main};

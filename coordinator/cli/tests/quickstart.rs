@@ -294,6 +294,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     }
     assert_eq!(commands.len(), 14, "{said:#?}");
     try_the_guides_lines(&place.join("agent"), &said);
+    the_gateway_offers_the_pharmacist_a_login(&place.join("gateway"), &said);
     the_jdk_agrees(&place);
     interrupt(parent.child());
     let output = parent.output();
@@ -333,7 +334,25 @@ fn the_cloud_ehr_leads_to_a_login(command: &str) {
     assert!(foreign.starts_with("HTTP/1.0 403"), "{foreign}");
 }
 
-/// The guide for vendors says that its lines run as they stand in the agent's folder.
+fn the_gateway_offers_the_pharmacist_a_login(folder: &Path, said: &[String]) {
+    let url = said.iter().find_map(|line| line.strip_prefix("the gateway")).unwrap().trim();
+    let token = format!("Authorization: Bearer {}", fs::read_to_string(folder.join("pharmacy.token")).unwrap());
+    let mut curl = Command::new("curl");
+    curl.args([
+        "-sS",
+        "--noproxy",
+        "*",
+        "--cacert",
+        "ca.pem",
+        "-H",
+        &token,
+        &format!("{url}/v1/sessions/trial-pharmacist"),
+    ]);
+    let output = curl.current_dir(folder).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("login_url"), "{output:?}");
+}
+
+/// The lines of the guide for vendors also run as they stand in the agent's folder.
 fn try_the_guides_lines(folder: &Path, said: &[String]) {
     let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../facility/agent/README.md")).unwrap();
     let lines = guide.split("```python\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::interrupt::interrupted;
@@ -135,9 +136,10 @@ async fn keep_running(trial: &mut Trial, program: &Path, console: Console) -> Re
         trial.cluster.revive(READY_DEADLINE).await?;
     }
     let unsigned = trial.cluster.directory().join(keep::UNSIGNED_FILE);
-    files::write_new(&unsigned, sample::new_prescription().as_bytes(), MODE_PUBLIC)?;
+    files::write_new(&unsigned, sample::new_prescription_on(now()).as_bytes(), MODE_PUBLIC)?;
     let directory = trial.cluster.directory().join(gateway::DIRECTORY);
-    let gateway = TrialGateway::create(&trial.cluster, &directory).await?;
+    let mut gateway = TrialGateway::create(&trial.cluster, &directory).await?;
+    gateway.add_pharmacy(&trial.cluster).await?;
     let agent = start_agent(trial, gateway.at_agent()).await?;
     let _running = start_gateway(&gateway, &directory, agent.serving.address.port()).await?;
     let consoles = start_consoles(&trial.cluster, &trial.registry.desk).await?;

@@ -4,10 +4,11 @@ use std::path::Path;
 
 use warifu_trial::cluster::{LocalCluster, TrialGateway};
 
-use super::agent::{DOCTOR, TrialAgent};
-use super::gateway::{DIRECTORY, EXAMPLE_FILE};
+use super::agent::TrialAgent;
+use super::gateway::DIRECTORY;
 use super::scenario::{SIGNED_DIRECTORY, Trial};
 use super::shell::word;
+use crate::examples::{CLOUD_EHR_FILE, DOCTOR, PHARMACIST};
 
 /// Returns commands that can be pasted into a shell unchanged.
 pub(super) fn text(trial: &Trial, agent: &TrialAgent, gateway: &TrialGateway, program: &Path) -> String {
@@ -61,7 +62,7 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, gateway: &TrialGateway, pr
          -d \"{{\\\"holder\\\":\\\"{DOCTOR}\\\",\\\"id\\\":\\\"visit-1\\\",\\\"csv\\\":\\\"$(base64 < {data} | tr -d '\\n')\\\"}}\"\n  \
          {program} terminal sign {data} {signed_by_agent} --holder {DOCTOR} --agent {config}\n\
          Run a cloud EHR that signs through the gateway:\n  \
-         (cd {example} && python3 {EXAMPLE_FILE} {gateway_url} {origin} trial-doctor)\n\
+         (cd {example} && python3 {CLOUD_EHR_FILE} {gateway_url} {origin} trial-doctor)\n\
          Open {origin}/, press Sign, accept the gateway's trial certificate, and type the PIN in {pin}\n\
          Show the cluster's status:\n  {program} status {at_operations}\n  curl --noproxy '*' --cacert {ca} --cert {} --key {} {url}/v1/status\n\
          List the credentials:\n  {program} credential list {at_operations}\n\
@@ -75,6 +76,7 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, gateway: &TrialGateway, pr
          {program} audit prove {signed} --out {evidence} {as_auditor}\n  \
          {program} audit verify {evidence} --document {signed} --genesis {genesis}\n  \
          {program} audit report --from yesterday --to now --out {report} {as_auditor}\n\
+         The pharmacy's software names {PHARMACIST} at the agent, and trial-pharmacist at the gateway, with pharmacy.token\n\
          The pharmacist is credential {} at facility {}; everything lies in {}",
         clinic.0,
         clinic.1,

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use warifu_client::card::CardAlgorithm;
+use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, Embedding, sample, to_utf8};
 use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, RequestHash, SubjectFields};
-use warifu_threshold::rsa::{KeySize, SecretKey};
+use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 
@@ -71,10 +72,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
         .step(
             "start the processes",
             async {
-                // The nodes share this machine with whatever else its user runs.
-                for node in &cluster.genesis().body().nodes {
-                    cluster.configure_node(node.id, |config| config.background.normal_priority = true)?;
-                }
+                cluster.share_the_machine()?;
                 cluster.start()?;
                 cluster.wait_ready(READY_DEADLINE).await
             },
@@ -120,7 +118,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
     let (xml, file) = match &plan.document {
         // Nothing is made up in a person's own document.
         Some((_, xml)) => (xml.clone(), SignedFile::AsSigned(&path)),
-        None => (sample::new_prescription(), SignedFile::Registered(&path)),
+        None => (sample::new_prescription_on(now()), SignedFile::Registered(&path)),
     };
     let prescription = recorder
         .step(
@@ -189,7 +187,7 @@ async fn admit_dentist(
     let first_prescription = async {
         let file = cluster.directory().join("dentist").join("session.json");
         let mut session = dentist.log_in(cluster, &file, KeyKind::Ed25519, SPARE_SIGNATURES).await?;
-        let signed = session.sign(sample::new_prescription(), DocumentKind::Prescription).await?;
+        let signed = session.sign(sample::new_prescription_on(now()), DocumentKind::Prescription).await?;
         must_verify(cluster, &signed.xml, DocumentKind::Prescription)?;
         Ok::<_, QuickstartError>(signed.certificate)
     };
@@ -256,10 +254,6 @@ async fn enrol(
         holder: id.parse().expect("the holders' identifiers are names"),
         subject: SubjectFields::new("JP", None, name, number).expect("the holders' subjects are subjects"),
     };
-    let import = async |holder: &NewHolder| {
-        let made = tokio::task::spawn_blocking(|| SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng));
-        cluster.import(holder, made.await.expect("making a key does not panic")).await
-    };
     let (n, doctor) = (cluster.genesis().body().nodes.len(), holder("trial-doctor", "TRIAL Ishi", "TRIAL-0001"));
     let doctor = if cluster.desk(READY_DEADLINE).check_at_sites(KeySize::Rsa2048).is_ok() {
         let result = |_: &_| format!("RSA-2048, never whole: made by {n} nodes\nproof of origin verified");
@@ -267,11 +261,13 @@ async fn enrol(
         recorder.step("generate the doctor's key at the sites", cluster.generate(&doctor, &progress), result).await?
     } else {
         let result = |_: &_| "RSA-2048, once whole: these t and n\ncannot generate RSA keys".to_owned();
-        recorder.step("import the doctor's key", import(&doctor), result).await?
+        recorder.step("import the doctor's key", cluster.import_new_key(&doctor), result).await?
     };
     let pharmacist = holder("trial-pharmacist", "TRIAL Yakuzaishi", "TRIAL-0002");
     let pharmacist = recorder
-        .step("import the pharmacist's key", import(&pharmacist), |_| "RSA-2048, split into shares".to_owned())
+        .step("import the pharmacist's key", cluster.import_new_key(&pharmacist), |_| {
+            "RSA-2048, split into shares".to_owned()
+        })
         .await?;
     let frost = async {
         let made = cluster.enrol(&[holder("trial-frost", "TRIAL Frost", "TRIAL-0004")]).await?;

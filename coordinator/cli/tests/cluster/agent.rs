@@ -14,6 +14,7 @@ mod middleware;
 mod mistakes;
 mod pharmacy;
 mod roster;
+mod sandbox;
 mod tenants;
 mod truth;
 mod web;

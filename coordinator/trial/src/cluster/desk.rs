@@ -8,16 +8,18 @@ use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
+use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
 use warifu_desk::facts::Fallback;
 use warifu_desk::orders::{OrderError, RsaKeys, await_generated};
 use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
+use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
-    TerminalId,
+    TerminalId, UnixMillis,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
@@ -106,6 +108,12 @@ impl LocalCluster {
         Ok(credential)
     }
 
+    /// Makes an RSA-2048 key in this process, and imports it.
+    pub async fn import_new_key(&self, holder: &NewHolder) -> Result<CredentialId, LocalClusterError> {
+        let key = tokio::task::spawn_blocking(|| SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng));
+        self.import(holder, key.await.expect("generating a key does not panic")).await
+    }
+
     /// Has the nodes generate a holder's RSA-2048 key together, and waits until its proof of origin is verified.
     pub async fn generate(
         &self,
@@ -122,11 +130,22 @@ impl LocalCluster {
 
     /// Submits empty CRLs of both trial CAs. `number` must increase from call to call.
     pub async fn publish_crls(&self, number: u64) -> Result<(), LocalClusterError> {
+        self.publish_revocations(number, &[]).await.map(drop)
+    }
+
+    /// As [`Self::publish_crls`], with these signing certificates revoked at these times. Returns the HPKI CA's CRL.
+    pub async fn publish_revocations(
+        &self,
+        number: u64,
+        revoked: &[(CertificateSerial, UnixMillis)],
+    ) -> Result<Vec<u8>, LocalClusterError> {
         let (from, until) = list_times(now());
-        for list in [self.hpki.crl(number, &[], from, until)?, self.jpki.crl(number, &[], from, until)?] {
-            self.order(crl_command(&list, None)?, Some(&list)).await?;
+        let from = revoked.iter().fold(from, |from, (_, since)| from.max(*since));
+        let hpki = self.hpki.dated_crl(number, revoked, from, until)?;
+        for list in [&hpki, &self.jpki.crl(number, &[], from, until)?] {
+            self.order(crl_command(list, None)?, Some(list)).await?;
         }
-        Ok(())
+        Ok(hpki)
     }
 
     /// Enrols a facility and a terminal in it.
@@ -149,6 +168,13 @@ impl LocalCluster {
     ) -> Result<(), LocalClusterError> {
         self.order(OrderCommand::EnrolTerminal { terminal, facility: facility.clone(), key }, None).await?;
         Ok(())
+    }
+
+    /// Writes a new terminal key to `file`, and enrols it at an existing facility.
+    pub async fn new_terminal(&self, facility: &Name, file: &Path) -> Result<(), LocalClusterError> {
+        let terminal = TerminalKey::generate(KeyKind::Ed25519)?;
+        terminal.save(file)?;
+        self.enrol_terminal(facility, terminal.terminal, terminal.public()).await
     }
 
     /// Enrols holders in one ceremony and waits until every one of them has a key. Returns their credentials in the
@@ -183,9 +209,20 @@ impl LocalCluster {
     /// Has the nodes sign the credential's CSR, has the trial CA certify it with these hcRoles, and installs the
     /// certificate.
     pub async fn certify(&self, credential: CredentialId, roles: &[&str]) -> Result<(), LocalClusterError> {
+        self.certify_named(credential, roles, None).await
+    }
+
+    /// As [`Self::certify`], with the holder's name in Japanese if it is given.
+    pub async fn certify_named(
+        &self,
+        credential: CredentialId,
+        roles: &[&str],
+        name: Option<&str>,
+    ) -> Result<(), LocalClusterError> {
         let desk = self.desk(ORDER_DEADLINE);
         let csr = async { desk.sites()?.csr_of(credential).await }.await.map_err(OrderError::from)?.der;
-        let certificate = Blob(self.hpki.issue_signing_certificate(csr.as_slice(), roles, signing_validity(now()))?);
+        let certificate =
+            Blob(self.hpki.issue_named_certificate(csr.as_slice(), roles, name, signing_validity(now()))?);
         self.order(OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() }, None)
             .await?;
         Ok(())

@@ -1,6 +1,7 @@
 //! Errors of the local cluster.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -78,6 +79,11 @@ pub enum LocalClusterError {
         /// Last port tried.
         to: u16,
     },
+    #[error("cannot listen on {address}; stop the program that uses this port")]
+    PortTaken { address: SocketAddr, source: io::Error },
+    /// A daemon of an earlier start has not exited.
+    #[error("a process of an earlier start still writes to `{}`; stop it, and try again", log.display())]
+    StillRunning { log: PathBuf },
     /// A process cannot be started.
     #[error("cannot start `{}` as {process}", program.display())]
     Spawn {

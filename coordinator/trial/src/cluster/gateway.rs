@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use warifu_agent::GatewayEntry;
-use warifu_agent::gateway::{ApplicationConfig, FacilityConfig, GatewayConfig, HttpsConfig};
+use warifu_agent::gateway::{ApplicationConfig, ClientConfig, FacilityConfig, GatewayConfig, HttpsConfig};
 use warifu_client::files;
-use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_protocol::Name;
 
 use super::error::LocalClusterError;
 use super::local::LocalCluster;
@@ -32,9 +32,7 @@ impl TrialGateway {
             ["ca.pem", "https.pem", "https.key", "terminal.key"].map(|name| directory.join(name));
         create_https(&[listen.ip().to_string()], &ca_file, &certificate, &key)?;
         let agent = cluster.agent_config(directory, &terminal_key, Vec::new());
-        let terminal = TerminalKey::generate(KeyKind::Ed25519)?;
-        terminal.save(&terminal_key)?;
-        cluster.enrol_terminal(&agent.facility, terminal.terminal, terminal.public()).await?;
+        cluster.new_terminal(&agent.facility, &terminal_key).await?;
         let origin = format!("http://{pages}");
         let config = GatewayConfig {
             log: Default::default(),
@@ -67,16 +65,34 @@ impl TrialGateway {
         Ok(Self { config, ca_file, origin })
     }
 
+    /// Makes it a terminal of the pharmacy too, for a second application, `pharmacy`. The pharmacy must be enrolled.
+    pub async fn add_pharmacy(&mut self, cluster: &LocalCluster) -> Result<(), LocalClusterError> {
+        let (id, terminal_key) = (pharmacy(), self.ca_file.with_file_name("pharmacy-terminal.key"));
+        cluster.new_terminal(&id, &terminal_key).await?;
+        let files = cluster.identity(LocalCluster::CLIENT_PHARMACY).files.clone();
+        let client = Some(ClientConfig { certificate: files.certificate, key: files.key });
+        let GatewayConfig { facilities, applications, .. } = &mut self.config;
+        let name = "pharmacy".parse().expect("a name");
+        applications.push(ApplicationConfig { name, facilities: vec![id.clone()], ..applications[0].clone() });
+        facilities.push(FacilityConfig { id, terminal_key, client, ..facilities[0].clone() });
+        Ok(())
+    }
+
     /// Returns this gateway's entry for an agent's configuration.
     #[must_use]
     pub fn at_agent(&self) -> GatewayEntry {
+        let pharmacies = self.config.facilities.iter().filter(|facility| facility.id == pharmacy());
         GatewayEntry {
             url: self.config.url.clone(),
             ca: self.ca_file.clone(),
             facilities: self.config.facilities.iter().map(|facility| facility.id.clone()).collect(),
             label: Some("試験病院".to_owned()),
-            labels: std::collections::BTreeMap::new(),
+            labels: pharmacies.map(|facility| (facility.id.clone(), "試験薬局".to_owned())).collect(),
             proxy: None,
         }
     }
+}
+
+fn pharmacy() -> Name {
+    LocalCluster::PHARMACY.parse().expect("the facilities' names are names")
 }

@@ -72,8 +72,18 @@ impl Holder {
         Ok(holder)
     }
 
+    /// Opens what [`Self::equip`] has written.
+    pub fn open(
+        directory: &Path,
+        credential: CredentialId,
+        facility: Name,
+        client: &'static str,
+    ) -> Result<Self, LocalClusterError> {
+        Ok(Self::at(directory, credential, facility, client, TerminalKey::load(&directory.join(TERMINAL_FILE))?))
+    }
+
     /// Names the files of a holder that [`Self::equip`] has equipped, or is about to.
-    pub(super) fn at(
+    fn at(
         directory: &Path,
         credential: CredentialId,
         facility: Name,
@@ -145,6 +155,6 @@ impl OpenSession {
     }
 }
 
-pub(super) const TERMINAL_FILE: &str = "terminal.key";
+const TERMINAL_FILE: &str = "terminal.key";
 /// Longer than a coordinator tries.
 const CALL_DEADLINE: Duration = Duration::from_secs(15);

@@ -1,6 +1,7 @@
 //! The cluster and its processes.
 
 mod founding;
+mod reopening;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -147,6 +148,11 @@ impl LocalCluster {
         change(&mut config);
         files::remove(&path)?;
         write_toml(&path, &config)
+    }
+
+    /// Gives the nodes' background work a normal priority, so that the user's other programs cannot starve it.
+    pub fn share_the_machine(&self) -> Result<(), LocalClusterError> {
+        self.nodes.keys().try_for_each(|id| self.configure_node(*id, |config| config.background.normal_priority = true))
     }
 
     /// Kills the coordinator at this index (SIGKILL). Does nothing if it is not running.

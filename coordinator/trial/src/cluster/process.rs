@@ -1,7 +1,7 @@
 //! One daemon's process.
 
 use std::ffi::OsString;
-use std::fs::{File, OpenOptions};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read, Seek, SeekFrom};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -36,6 +36,8 @@ impl Process {
     ) -> Result<Self, LocalClusterError> {
         let spawn = || {
             let output = OpenOptions::new().create(true).append(true).open(log)?;
+            // The child inherits the lock, for `has_writer`. A file system without locks must not keep it from starting.
+            let _ = output.try_lock_shared();
             Command::new(program)
                 .args(arguments)
                 .envs(environment.iter().map(|(name, value)| (name, value)))
@@ -120,6 +122,11 @@ impl Drop for Process {
     }
 }
 
+/// Returns true while a process that was started with this log runs, even if its parent is gone.
+pub(super) fn has_writer(log: &Path) -> bool {
+    File::open(log).is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+}
+
 /// The end of a log, for an error.
 fn tail(path: &Path) -> String {
     let read = || -> std::io::Result<String> {
@@ -187,6 +194,7 @@ mod tests {
 
         let stubborn = must_start("/bin/sh", "exec sleep 1000", &log);
         let id = stubborn.id();
+        assert!(has_writer(&log));
         drop(stubborn);
         assert!(!Path::new(&format!("/proc/{id}")).exists(), "it was killed and is gone");
     }

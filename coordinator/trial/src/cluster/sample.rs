@@ -6,11 +6,9 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use warifu_agent::{AgentConfig, HolderConfig};
-use warifu_api::StatusAnswer;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
-use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::verify::{VerifyOptions, verify};
@@ -18,14 +16,14 @@ use warifu_document::sample;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, DocumentKind, Name, ObjectVersion, OrderCommand, SubjectFields};
 use warifu_setup::{ClientRole, GENESIS_FILE, Mode, SETUP_FILE, Setup, client_key};
-use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::clients::{ClientFiles, ClientIdentity};
 use super::desk::NewHolder;
 use super::error::LocalClusterError;
-use super::holder::{Holder, TERMINAL_FILE};
+use super::holder::Holder;
 use super::local::{LocalCluster, write_toml};
 use super::officers::{Officers, PASSPHRASE_FILE};
+use super::readiness::{POLL_DEADLINE, cannot_sign, lacks_nodes, wait_for};
 use super::setup::{HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, officer_file, open_officer};
 use crate::pki::{TrialHpki, TrialJpki};
 
@@ -40,9 +38,6 @@ const AGENT_FILE: &str = "agent.toml";
 const AGENT_TERMINAL_FILE: &str = "agent-terminal.key";
 /// The agent's default port.
 const AGENT_PORT: u16 = 18750;
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The timeout of one status request.
-const POLL_DEADLINE: Duration = Duration::from_secs(5);
 
 /// A signed and verified prescription.
 #[derive(Clone, Debug, Serialize)]
@@ -91,15 +86,14 @@ pub async fn sign_sample(
 
     progress("signing a prescription");
     let credential = files::read_json(&home.join(CREDENTIAL_FILE), "credential id", CREDENTIAL_BYTES_MAX)?;
-    let terminal = TerminalKey::load(&home.join(TERMINAL_FILE))?;
-    let doctor = Holder::at(&home, credential, facility, LocalCluster::CLIENT_CLINIC, terminal);
+    let doctor = Holder::open(&home, credential, facility, LocalCluster::CLIENT_CLINIC)?;
     let session_file = home.join(SESSION_FILE);
     if session_file.exists() {
         // An interrupted run left it. The login below ends its session.
         files::remove(&session_file)?;
     }
     let mut session = doctor.log_in(&cluster, &session_file, KeyKind::Ed25519, 1).await?;
-    let signed = session.sign(sample::new_prescription(), DocumentKind::Prescription).await?;
+    let signed = session.sign(sample::new_prescription_on(now()), DocumentKind::Prescription).await?;
     session.log_out().await?;
 
     let (prescription, trust) = (home.join("prescription.xml"), directory.join(HPKI_DIRECTORY).join("ca.crt"));
@@ -151,37 +145,6 @@ fn attach(directory: &Path, urls: &[String]) -> Result<(LocalCluster, Name), Loc
     Ok((cluster, facility.expect("a checked set-up file has no platform without facilities")))
 }
 
-/// Polls the status until `unmet` finds nothing in it.
-async fn wait_for(
-    cluster: &LocalCluster,
-    (end, deadline): (Instant, Duration),
-    unmet: impl Fn(&StatusAnswer) -> Option<String>,
-) -> Result<(), LocalClusterError> {
-    let client = cluster.client(LocalCluster::CLIENT_CA, POLL_DEADLINE)?;
-    loop {
-        let reason = match client.status().await {
-            Ok(status) => unmet(&status),
-            Err(error) if ErrorKind::of_api(&error) == ErrorKind::Unknown => Some(chain(&error)),
-            Err(error) => return Err(error.into()),
-        };
-        match reason {
-            None => return Ok(()),
-            Some(reason) if Instant::now() >= end => return Err(LocalClusterError::Unavailable { deadline, reason }),
-            Some(_) => tokio::time::sleep(POLL_INTERVAL).await,
-        }
-    }
-}
-
-fn lacks_nodes(status: &StatusAnswer, needed: usize) -> Option<String> {
-    let nodes = status.nodes.iter().filter_map(|report| report.status.as_ref());
-    let confirmed = nodes.filter(|node| node.confirmed && node.leader.is_some()).count();
-    (confirmed < needed).then(|| format!("{confirmed} nodes are confirmed, and {needed} are needed"))
-}
-
-fn cannot_sign(status: &StatusAnswer) -> Option<String> {
-    status.reasons.iter().chain(status.login_reasons.iter().flatten()).next().cloned()
-}
-
 /// Enrols a doctor with a card and two terminals. After an interruption it starts afresh, with another holder.
 async fn enrol(cluster: &LocalCluster, facility: &Name) -> Result<(), LocalClusterError> {
     let home = cluster.directory().join(UNFINISHED_DOCTOR);
@@ -201,8 +164,7 @@ async fn enrol(cluster: &LocalCluster, facility: &Name) -> Result<(), LocalClust
         holder: format!("trial-doctor-{number}").parse().expect("a name"),
         subject: SubjectFields::new("JP", None, "TRIAL Ishi", format!("TRIAL-{number}")).expect("a valid subject"),
     };
-    let key = tokio::task::spawn_blocking(|| SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng));
-    let credential = cluster.import(&holder, key.await.expect("generating a key does not panic")).await?;
+    let credential = cluster.import_new_key(&holder).await?;
     cluster.certify(credential, &["Medical Doctor"]).await?;
     let (client, algorithm) = (LocalCluster::CLIENT_CLINIC, CardAlgorithm::RsaSha256);
     let doctor = Holder::equip(cluster, &home, credential, facility.as_str(), client, algorithm, own)?;
@@ -210,7 +172,7 @@ async fn enrol(cluster: &LocalCluster, facility: &Name) -> Result<(), LocalClust
 
     agents.save(&home.join(AGENT_TERMINAL_FILE))?;
     write_toml(&home.join(AGENT_FILE), &agent_config(cluster, &doctor))?;
-    files::write_new(&home.join("prescription.csv"), sample::prescription_data().as_bytes(), MODE_PUBLIC)?;
+    files::write_new(&home.join("prescription.csv"), sample::prescription_data_on(now()).as_bytes(), MODE_PUBLIC)?;
     files::write_new(&home.join(CREDENTIAL_FILE), &files::json_bytes(&credential), MODE_PUBLIC)?;
     Ok(files::move_to(&home, &cluster.directory().join(DOCTOR))?)
 }

@@ -78,10 +78,22 @@ impl Authority {
         this_update: UnixMillis,
         next_update: UnixMillis,
     ) -> Result<Vec<u8>, TrialPkiError> {
+        let revoked = Vec::from_iter(revoked.iter().map(|serial| (*serial, this_update)));
+        self.dated_crl(point, number, &revoked, this_update, next_update)
+    }
+
+    pub(super) fn dated_crl(
+        &self,
+        point: Option<&str>,
+        number: u64,
+        revoked: &[(CertificateSerial, UnixMillis)],
+        this_update: UnixMillis,
+        next_update: UnixMillis,
+    ) -> Result<Vec<u8>, TrialPkiError> {
         let instant = |at: UnixMillis| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(at.as_secs());
-        let entry = |serial: &CertificateSerial| RevokedCertParams {
+        let entry = |(serial, since): &(CertificateSerial, UnixMillis)| RevokedCertParams {
             serial_number: SerialNumber::from_slice(serial.as_bytes()),
-            revocation_time: instant(this_update),
+            revocation_time: instant(*since),
             reason_code: Some(RevocationReason::CessationOfOperation),
             invalidity_date: None,
         };

@@ -33,12 +33,35 @@ impl TrialHpki {
         roles: &[&str],
         validity: Validity,
     ) -> Result<Vec<u8>, TrialPkiError> {
+        self.issue_named_certificate(csr, roles, None, validity)
+    }
+
+    /// As [`Self::issue_signing_certificate`], with the holder's name in Japanese if it is given.
+    pub fn issue_named_certificate(
+        &self,
+        csr: &[u8],
+        roles: &[&str],
+        name: Option<&str>,
+        validity: Validity,
+    ) -> Result<Vec<u8>, TrialPkiError> {
         let (subject, key) = verify_csr(csr).map_err(|source| TrialPkiError::Request { source })?;
         let key = SubjectKey::of_holder(&key)?;
         let mut params =
             profile::end_entity(Self::KIND, profile::holder(&subject)?, &random_serial()?, validity, &key)?;
         params.custom_extensions.push(profile::roles(roles)?);
+        params.custom_extensions.extend(name.map(profile::japanese_name).transpose()?);
         self.0.issue(&params, &key)
+    }
+
+    /// As [`Self::crl`], with the time of each revocation.
+    pub fn dated_crl(
+        &self,
+        number: u64,
+        revoked: &[(CertificateSerial, UnixMillis)],
+        this_update: UnixMillis,
+        next_update: UnixMillis,
+    ) -> Result<Vec<u8>, TrialPkiError> {
+        self.0.dated_crl(None, number, revoked, this_update, next_update)
     }
 }
 

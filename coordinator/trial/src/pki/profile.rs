@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use const_oid::ObjectIdentifier;
 use const_oid::db::rfc5280::{
-    ID_CE_CERTIFICATE_POLICIES, ID_CE_EXT_KEY_USAGE, ID_CE_SUBJECT_KEY_IDENTIFIER, ID_KP_TIME_STAMPING,
+    ID_CE_CERTIFICATE_POLICIES, ID_CE_EXT_KEY_USAGE, ID_CE_SUBJECT_ALT_NAME, ID_CE_SUBJECT_KEY_IDENTIFIER,
+    ID_KP_TIME_STAMPING,
 };
 use const_oid::db::rfc5912::ID_CE_SUBJECT_DIRECTORY_ATTRIBUTES;
 use der::Encode;
@@ -17,6 +18,7 @@ use warifu_pki::{CertificateSerial, encode_hc_roles};
 use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 use x509_cert::ext::pkix::CertificatePolicies;
 use x509_cert::ext::pkix::certpolicy::PolicyInformation;
+use x509_cert::ext::pkix::name::GeneralName;
 
 use super::error::TrialPkiError;
 
@@ -139,6 +141,12 @@ pub(super) fn point(address: &str) -> CrlDistributionPoint {
 pub(super) fn roles(roles: &[&str]) -> Result<CustomExtension, TrialPkiError> {
     let value = encode_hc_roles(roles).map_err(|source| TrialPkiError::Roles { source })?;
     Ok(extension(ID_CE_SUBJECT_DIRECTORY_ATTRIBUTES, false, value))
+}
+
+/// A holder's name in Japanese, which HPKI puts into subjectAltName.
+pub(super) fn japanese_name(name: &str) -> Result<CustomExtension, TrialPkiError> {
+    let names = vec![GeneralName::DirectoryName(format!("CN={name},C=JP").parse().map_err(encoding)?)];
+    Ok(extension(ID_CE_SUBJECT_ALT_NAME, false, names.to_der().map_err(encoding)?))
 }
 
 /// A holder's subject as HPKI writes it: everything that can be is a PrintableString.

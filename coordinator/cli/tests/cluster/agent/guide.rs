@@ -1,34 +1,145 @@
-//! The vendor guide's examples, run as they are printed.
+//! The examples of the vendors' guides, run in the sandbox as they are printed.
 
+use std::fs;
+
+use rustix::process::Signal;
+
+use super::sandbox::Sandbox;
+use super::web::Browser;
 use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs python3, java, node and curl"]
-async fn the_guides_examples_sign_past_a_proxy() -> anyhow::Result<()> {
-    run_the_guides_examples(&[
-        ("python", "sign.py", &["python3"]),
-        ("java", "Sign.java", &["java"]),
-        ("typescript", "sign.mjs", &["node"]),
-        ("sh", "sign.sh", &["sh"]),
-    ])
-    .await
+const WALKTHROUGH: &str = "sandbox.md";
+
+#[test]
+#[ignore = "needs python3, java with Gson, node, curl, jq and libfaketime"]
+fn the_guides_examples_run_in_a_sandbox_that_outlasts_a_crash_and_a_long_pause() -> anyhow::Result<()> {
+    let place = warifu_testkit::cluster_directory()?;
+    let mut first = Sandbox::start(place.path(), 0)?;
+    sign_past_a_proxy(
+        &first,
+        &[
+            ("python", "sign.py", &["python3"]),
+            ("java", "Sign.java", &["java", "-cp", "/usr/share/java/gson.jar"]),
+            ("typescript", "sign.mjs", &["node"]),
+            ("sh", "sign.sh", &["sh"]),
+        ],
+    )?;
+    follow_a_prescription(&first)?;
+    rehearse_the_revoked_doctor(&first)?;
+    rehearse_mistakes(&first)?;
+    log_the_pharmacist_in_at_the_gateway(&first)?;
+    ensure_contains!(first.refusal()?, "already running");
+
+    let identity = first.identity()?;
+    first.end(Signal::KILL)?;
+    let _ports = first.reserve_ports()?;
+    let mut later = Sandbox::start(place.path(), 40)?;
+    ensure_eq!(later.identity()?, identity);
+    follow_a_prescription(&later)?;
+    rehearse_the_revoked_doctor(&later)?;
+    ensure_eq!(later.end(Signal::INT)?, Some(0));
+
+    for server in ["/pharmacy/agent", "/coordinator/url"] {
+        let address = later.address(server)?;
+        let _taken = std::net::TcpListener::bind(address)?;
+        ensure_contains!(later.refusal()?, &format!("cannot listen on {address}; stop the program"));
+    }
+    Ok(())
 }
 
 /// Only from version 10 on does .NET run a file without a project around it.
-#[tokio::test(flavor = "multi_thread")]
+#[test]
 #[ignore = "needs .NET 10"]
-async fn the_guides_example_in_csharp_signs_past_a_proxy() -> anyhow::Result<()> {
-    run_the_guides_examples(&[("csharp", "Sign.cs", &["dotnet", "run", "-p:PublishAot=false"])]).await
+fn the_guides_example_in_csharp_signs_past_a_proxy() -> anyhow::Result<()> {
+    let place = warifu_testkit::cluster_directory()?;
+    let sandbox = Sandbox::start(place.path(), 0)?;
+    sign_past_a_proxy(&sandbox, &[("csharp", "Sign.cs", &["dotnet", "run", "-p:PublishAot=false"])])
 }
 
-/// Runs the examples of the vendor guide in these languages, each with its file and interpreter. Each has at most ten
+fn page(name: &str) -> anyhow::Result<String> {
+    Ok(fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../facility/agent").join(name))?)
+}
+
+/// Joins a page's blocks in one language, with the sandbox's addresses in the place of the usual ones.
+fn blocks(sandbox: &Sandbox, name: &str, language: &str) -> anyhow::Result<String> {
+    let mut text = page(name)?;
+    for (port, server) in [(18750, "/clinic/agent"), (18751, "/pharmacy/agent"), (18752, "/gateway/url")] {
+        text = text.replace(&format!("127.0.0.1:{port}"), &sandbox.address(server)?.to_string());
+    }
+    let code: String = text.split("```").filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect();
+    ensure!(!code.is_empty(), "{name} has no {language}");
+    Ok(code)
+}
+
+fn follow_a_prescription(sandbox: &Sandbox) -> anyhow::Result<()> {
+    let printed = sandbox.run("python3", &["-c", &blocks(sandbox, WALKTHROUGH, "python")?])?;
+    ensure_eq!(printed, blocks(sandbox, WALKTHROUGH, "text")?);
+    let printed = sandbox.run("sh", &["-ec", &blocks(sandbox, WALKTHROUGH, "sh")?])?;
+    ensure_contains!(printed, "revocation passed");
+    ensure_contains!(printed, "\"xml\":");
+    Ok(())
+}
+
+/// Checks each row of the guide's table.
+fn rehearse_the_revoked_doctor(sandbox: &Sandbox) -> anyhow::Result<()> {
+    let guide = page(WALKTHROUGH)?;
+    let rows = Vec::from_iter(guide.lines().filter(|line| line.starts_with("| `pharmacy/revoked")));
+    ensure_eq!(rows.len(), 3);
+    for row in rows {
+        let [_, file, _, revocation, _, code, _] = Vec::from_iter(row.split('`'))[..] else { anyhow::bail!("{row}") };
+        let xml = json!(BASE64.encode(fs::read(sandbox.directory.join(file))?));
+        let verdict = sandbox.call("pharmacy", "POST /v1/verify", &json!({ "xml": xml }))?;
+        ensure!(verdict["signatures"][0]["checks"]["revocation"] == revocation, "{file}: {verdict}");
+        ensure_eq!(codes(&dispense(sandbox, &xml)?), code, "{file}");
+    }
+    let login = sandbox.call("clinic", "POST /v1/sessions", &json!({ "holder": "dr-revoked" }))?;
+    ensure!(login["retry"] == "paper", "{login}");
+    Ok(())
+}
+
+fn rehearse_mistakes(sandbox: &Sandbox) -> anyhow::Result<()> {
+    let sign = |from: &str, to: &str| {
+        let csv = BASE64.encode(sandbox.read("/clinic/csv")?.replace(from, to));
+        sandbox.call("clinic", "POST /v1/sign", &json!({ "holder": "dr-1", "csv": csv }))
+    };
+    let of_another = sign("試験　医師", "別人　太郎")?;
+    ensure_eq!(codes(&of_another), "signer-differs");
+    ensure_eq!(codes(&dispense(sandbox, &of_another["xml"])?), "signer-differs");
+    ensure_eq!(codes(&sign(",0000001,", ",0000009,")?), "facility-differs");
+    sandbox.call("clinic", "DELETE /v1/sessions/dr-1", &Value::Null)?;
+    ensure_eq!(codes(&sign("", "")?), "login-needed");
+    Ok(())
+}
+
+fn log_the_pharmacist_in_at_the_gateway(sandbox: &Sandbox) -> anyhow::Result<()> {
+    let mut browser = Browser::new(Path::new(sandbox.printed("/gateway/ca")?), None)?;
+    let session = format!("{}/v1/sessions/ph-1", sandbox.printed("/gateway/url")?);
+    let token = format!("authorization: Bearer {}", sandbox.read("/pharmacy/gateway_token_file")?);
+    ensure_eq!(browser.send("DELETE", &session, &[&token], "")?.status, 204);
+    let refusal: Value = serde_json::from_str(&browser.send("GET", &session, &[&token], "")?.body)?;
+    let from = format!("referer: {}/", sandbox.printed("/gateway/origin")?);
+    let page = browser.open(refusal["login_url"].as_str().context("a URL")?, &[&from])?;
+    page.must_say("試験薬局")?;
+    let finish = browser.submit(&page, &sandbox.read("/pharmacy/pin_file")?)?.next()?;
+    browser.get(&finish)?.must_say("You are logged in.")
+}
+
+fn dispense(sandbox: &Sandbox, prescription: &Value) -> anyhow::Result<Value> {
+    let csv = BASE64.encode(sandbox.read("/pharmacy/csv")?);
+    let record = json!({ "holder": "ph-1", "kind": "dispensing", "csv": csv, "prescription": prescription });
+    sandbox.call("pharmacy", "POST /v1/sign", &record)
+}
+
+/// Returns the code of an error, or those of the warnings.
+fn codes(answer: &Value) -> String {
+    let all = answer["warnings"].as_array().into_iter().flatten().chain([answer]);
+    all.filter_map(|one| one["code"].as_str()).collect()
+}
+
+/// Runs the examples of the agent's guide in these languages, each with its file and interpreter. Each has at most ten
 /// lines, and all get the same document. After a refusal, each prints the reason and leaves no file.
-async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) -> anyhow::Result<()> {
-    let run = crate::cluster::running().await?;
-    let doctor = run.holder("dr-1", "Medical Doctor").await?;
-    let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
-    ensure!(agent.log_in("dr-1")?.0 == 200);
-    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../facility/agent/README.md"))?;
+fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> anyhow::Result<()> {
+    let csv = sandbox.read("/clinic/csv")?;
     let mut documents = std::collections::BTreeSet::new();
     // A proxy that hangs up, named in each language's way.
     let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
@@ -40,16 +151,12 @@ async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) ->
         ("JAVA_TOOL_OPTIONS", format!("-Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort={port} -Dhttp.nonProxyHosts=")),
     ];
     for (language, file, program) in languages.iter().copied() {
-        let lines = guide
-            .split(&format!("```{language}\n"))
-            .nth(1)
-            .and_then(|rest| rest.split("```").next())
-            .context(language)?;
+        let lines = blocks(sandbox, "README.md", language)?;
         ensure!(lines.lines().count() <= 10, "{language}");
-        let directory = run.directory.path().join(language);
-        std::fs::create_dir_all(&directory)?;
-        std::fs::write(directory.join(file), lines.replace("127.0.0.1:18750", &agent.address.to_string()))?;
-        std::fs::write(directory.join("ehr.token"), &agent.token)?;
+        let directory = sandbox.directory.join(language);
+        fs::create_dir_all(&directory)?;
+        fs::write(directory.join(file), lines)?;
+        fs::write(directory.join("ehr.token"), sandbox.read("/clinic/token_file")?)?;
         let run = || -> anyhow::Result<_> {
             let mut command = Command::new(program[0]);
             command.envs(proxy.clone()).env_remove("no_proxy").env_remove("NO_PROXY");
@@ -57,13 +164,13 @@ async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) ->
             let output = [ended.stdout, ended.stderr].concat();
             Ok((ended.status, String::from_utf8_lossy(&output).into_owned()))
         };
-        std::fs::write(directory.join("prescription.csv"), "")?;
+        fs::write(directory.join("prescription.csv"), "")?;
         let (_, output) = run()?;
         ensure!(output.contains("csv-empty") && !directory.join("signed.xml").exists(), "{language}: {output}");
-        std::fs::write(directory.join("prescription.csv"), sample::prescription_data())?;
+        fs::write(directory.join("prescription.csv"), &csv)?;
         let (status, output) = run()?;
         ensure!(status.success(), "{language}: {output}");
-        documents.insert(std::fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
+        documents.insert(fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }
     ensure_eq!(documents.len(), 1, "one document for all");
     ensure!(documents.iter().all(|document| document.starts_with(b"<?xml")), "one document for all");

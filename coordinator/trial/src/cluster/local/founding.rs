@@ -31,8 +31,8 @@ const OFFICERS: [(&str, &str); 5] = [
     ("auditor", "auditor"),
 ];
 /// The last officer of a strict cluster.
-const CRL_LOADER: (&str, &str) = ("crl-loader", "administrator");
-const CLIENTS: [(&str, ClientRole, &[&str]); 4] = [
+pub(super) const CRL_LOADER: (&str, &str) = ("crl-loader", "administrator");
+pub(super) const CLIENTS: [(&str, ClientRole, &[&str]); 4] = [
     (LocalCluster::CLIENT_CLINIC, ClientRole::Platform, &[LocalCluster::CLINIC]),
     (LocalCluster::CLIENT_PHARMACY, ClientRole::Platform, &[LocalCluster::PHARMACY]),
     (LocalCluster::CLIENT_CA, ClientRole::Ca, &[]),
