@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use warifu_pki::{Crl, Profile, RevocationReason};
+use warifu_pki::{Crl, Profile, RevocationEffect};
 
 use super::sources::{CRL_FILE_BYTES_MAX, FetchedCrl, load_crls};
 use crate::files::{self, FileError, MODE_SECRET};
@@ -48,8 +48,7 @@ fn worth_keeping(mut all: Vec<&FetchedCrl>) -> Vec<&[u8]> {
     let mut earlier = Vec::new();
     for one in others {
         let keeps_holds = one.crl.this_update() >= latest.crl.this_update() || !latest.crl.is_complete();
-        let lasting =
-            one.crl.revoked().filter(|entry| keeps_holds || entry.reason != Some(RevocationReason::CertificateHold));
+        let lasting = one.crl.revoked().filter(|entry| keeps_holds || entry.effect != RevocationEffect::Hold);
         let own = lasting.filter(|entry| known.insert(entry.serial, *entry) != Some(*entry));
         earlier.extend(own.map(|entry| entry.since).max().map(|newest| (newest, one.der.as_slice())));
     }
