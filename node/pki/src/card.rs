@@ -91,7 +91,7 @@ pub fn verify_card_signature(key: &CertificateKey, message: &[u8], signature: &[
                 return Err(CardSignatureError::Length { len: signature.len(), expected });
             }
             key.verify(SignatureAlgorithm::RsaPkcs1Sha256, message, signature).map_err(|error| match error {
-                SignatureError::Invalid { .. } => CardSignatureError::Invalid,
+                SignatureError::Invalid { .. } | SignatureError::Algorithm => CardSignatureError::Invalid,
                 SignatureError::WrongKeyKind { key, .. } => CardSignatureError::KeyKind { kind: key },
             })
         }
