@@ -90,7 +90,7 @@ fn rehearse_the_revoked_doctor(sandbox: &Sandbox) -> anyhow::Result<()> {
         let xml = json!(BASE64.encode(fs::read(sandbox.directory.join(file))?));
         let verdict = sandbox.call("pharmacy", "POST /v1/verify", &json!({ "xml": xml }))?;
         ensure!(verdict["signatures"][0]["checks"]["revocation"] == revocation, "{file}: {verdict}");
-        ensure_eq!(codes(&dispense(sandbox, &xml)?), code, "{file}");
+        ensure_eq!(codes(&dispense(sandbox, &xml)?), code);
     }
     let login = sandbox.call("clinic", "POST /v1/sessions", &json!({ "holder": "dr-revoked" }))?;
     ensure!(login["retry"] == "paper", "{login}");
