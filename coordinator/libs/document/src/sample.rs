@@ -41,7 +41,7 @@ pub fn new_prescription_on(at: UnixMillis) -> String {
 pub fn dispensing_data_on(at: UnixMillis, prescription_id: &str) -> String {
     format!(
         "CJ1,\n1,試験　患者,1,20000101,,,,,,,ｼｹﾝ ｶﾝｼﾞｬ\n5,{day},\n7,{prescription_id},\n\
-         11,割符試験薬局,13,4,0000002,100-0001,東京都試験区一丁目二番,,\n15,試験　薬剤師,,\n\
+         11,割符試験薬局,13,4,0000001,100-0001,東京都試験区一丁目二番,,\n15,試験　薬剤師,,\n\
          51,割符試験クリニック,13,1,0000001,\n55,試験　医師,内科,\n\
          201,1,試験用錠剤　５ｍｇ,3,錠,2,999999999,\n301,1,１日３回毎食後　服用,7,日分,1,3,,\n",
         day = at.format_in_japan("%Y%m%d"),

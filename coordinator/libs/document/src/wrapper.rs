@@ -29,9 +29,17 @@ pub fn is_dispensable(prescription: &XmlDocument<'_>) -> bool {
         && record.matches('<').count() <= MARKUP_MAX / 2
         && record.matches('=').count() <= ATTRIBUTES_MAX / 2
         && declarations.len() <= NAMESPACES_MAX / 2;
-    // Canonical XML forbids relative namespaces, and Java and libxml2 enforce that.
-    let is_canonical = declarations.iter().all(|(_, name)| name.is_empty() || name.find(':') > Some(0));
-    has_room && is_canonical && Embedding::new(record, DocumentKind::Dispensing).is_ok()
+    let has_plain_namespaces = declarations.iter().all(|(_, namespace)| is_plain(namespace));
+    // .NET's SignedXml leaves the root's `xml:` attributes out of the digest, so it rejects a correct signature.
+    let root = prescription.element_at(&["Document"]).map(|root| inherited(prescription, root)).unwrap_or_default();
+    let has_plain_root = !root.iter().any(|(name, _)| name.starts_with("xml:"));
+    has_room && has_plain_namespaces && has_plain_root && Embedding::new(record, DocumentKind::Dispensing).is_ok()
+}
+
+/// Returns true if verifiers agree on a namespace. libxml2 takes only absolute URIs, and escapes `&` in its own way.
+fn is_plain(namespace: &str) -> bool {
+    let is_usual = |character: char| character.is_ascii_alphanumeric() || "-._~:/?#@!$()*+,;=%".contains(character);
+    namespace.is_empty() || namespace.find(':') > Some(0) && namespace.chars().all(is_usual)
 }
 
 /// Returns a dispensing record with this element for its id, or none.
@@ -120,12 +128,15 @@ mod tests {
         let with = |added: &str| sample::new_prescription().replace("<Version ", &format!("{added}<Version "));
         let fits = |added: &str| is_dispensable(&XmlDocument::parse(with(added).as_bytes()).expect("a document"));
         assert!(fits("<!-- a note --><a xmlns='urn:a' id='a'/>"));
+        let with_language = with("").replace("<Document ", "<Document xml:lang='ja' ");
+        assert!(!is_dispensable(&XmlDocument::parse(with_language.as_bytes()).expect("a document")));
         let nested = (1..DEPTH_MAX as usize).rev().map(|depth| "<a>".repeat(depth) + &"</a>".repeat(depth));
         let mut readable = nested.filter(|added| XmlDocument::parse(with(added).as_bytes()).is_ok());
         for added in [
             "<a id='Dispensing'/>".to_owned(),
             "<a Id='DispensingSign'/>".to_owned(),
             "<a xmlns:b='relative'/>".to_owned(),
+            "<a xmlns:b='urn:処方'/>".to_owned(),
             readable.next().expect("some depth is allowed"),
             " ".repeat(DOCUMENT_BYTES_MAX / 2),
             "<a/>".repeat(MARKUP_MAX / 2),

@@ -78,7 +78,7 @@ pub struct FacilityConfig {
     /// Narrows `holders_by_card` to these identifiers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowed_holders: Option<Vec<Name>>,
-    /// If true, a prescription that names another doctor or facility than its signer's is refused.
+    /// If true, a document that names the wrong doctor, facility, prescription or patient is refused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refuse_mismatch: bool,
     /// The facility's own client certificate, which has its own limits at the coordinators.

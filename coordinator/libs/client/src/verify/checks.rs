@@ -157,8 +157,8 @@ impl Concern {
             ],
             Self::NotDispensable => [
                 "not-dispensable",
-                "この処方箋のXMLでは、薬局が有効な調剤情報を作れないおそれがあります。独自に加えた要素や属性を除くよう、システムの提供元に依頼してください。",
-                "A pharmacy may be unable to make a valid dispensing record of this XML. Ask the software's vendor to remove the elements and attributes that it adds.",
+                "この処方箋のXMLでは、薬局が有効な調剤情報を作れないおそれがあります。独自に加えた要素、名前空間、属性（xml:langなど）を除くよう、システムの提供元に依頼してください。",
+                "A pharmacy may be unable to make a valid dispensing record of this XML. Ask the software's vendor to remove its own elements, namespaces and attributes, such as xml:lang.",
             ],
             Self::NotCompared => [
                 "not-compared",
