@@ -14,7 +14,7 @@ schemathesis = importlib.import_module("schemathesis")
 HOLDER, FACILITY = os.environ["WARIFU_HOLDER"], "1310000001"
 CSV, UNSIGNED, SIGNED = (
     base64.b64encode(Path(file).read_bytes()).decode()
-    for file in ["prescription.csv", "../unsigned-prescription.xml", "generated.xml"]
+    for file in ["prescription.csv", "../unsigned-prescription.xml", "../signed/prescription.xml"]
 )
 NAME, BASE64 = r"[a-z0-9._-]{1,64}", r"([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?"
 
