@@ -143,7 +143,7 @@ fn adding_a_crl_says_if_it_is_the_latest_and_undoes_no_revocation() {
         ("forged", forged, None),
     ] {
         let added = verifier.add_crl(&parse_crl(&crl), hour(NOW));
-        assert_eq!(added.ok().map(|added| added.is_latest), expected, "{what}");
+        assert_eq!(added.ok(), expected, "{what}");
     }
     assert_eq!(case.outcome(&case.verifier().succeeding(&verifier)), REVOKED);
 }

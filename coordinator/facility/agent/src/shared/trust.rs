@@ -183,7 +183,7 @@ impl Trust {
         let add = |crl: &Crl| authorities.verifier.add_crl(crl, now());
         let found = match fetched {
             Ok(found) => found.refine(|one| {
-                if add(&one.crl).map_err(|error| chain(&error))?.is_latest {
+                if add(&one.crl).map_err(|error| chain(&error))? {
                     latest.insert(one.crl.series(), one.crl.next_update());
                 }
                 Ok(one)

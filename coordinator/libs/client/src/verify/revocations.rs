@@ -8,15 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_pki::{Certificate, CertificateSerial, Crl, CrlNumber, CrlScope, RevocationEffect};
 use warifu_protocol::{Sha256, SpkiHash, UnixMillis};
 
-/// The place of an added CRL in its series.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AddedCrl {
-    /// True if no CRL of the series has a later date.
-    pub is_latest: bool,
-    /// True if it replaces a CRL with a permanent revocation that it lacks, or states more mildly.
-    pub drops_revocations: bool,
-}
-
 /// The entries of all CRLs that were added, in whatever order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Revocations(BTreeMap<(SpkiHash, Sha256), Series>);
@@ -31,15 +22,15 @@ pub(super) struct Series {
     latest: (UnixMillis, CrlNumber, Sha256),
     /// thisUpdate and nextUpdate of the CRLs that may still be fresh.
     periods: BTreeSet<(UnixMillis, UnixMillis)>,
-    /// Permanent revocations, each with the date of the last CRL that stated it.
-    revoked: BTreeMap<CertificateSerial, (RevocationEffect, UnixMillis)>,
+    /// Permanent revocations, which no later CRL undoes.
+    revoked: BTreeMap<CertificateSerial, RevocationEffect>,
     /// Holds, each with the date of the last CRL that stated it.
     held: BTreeMap<CertificateSerial, UnixMillis>,
 }
 
 impl Revocations {
-    /// Adds a CRL whose signature was verified. Nobody will ask whether it was fresh before `at`.
-    pub(super) fn add(&mut self, crl: &Crl, signer: &Certificate, at: UnixMillis) -> AddedCrl {
+    /// Adds a verified CRL, and returns whether it is the latest of its series. It forgets what was fresh before `at`.
+    pub(super) fn add(&mut self, crl: &Crl, signer: &Certificate, at: UnixMillis) -> bool {
         let date = crl.this_update();
         let rank = (date, crl.number(), crl.hash());
         let series = self.0.entry((signer.spki_hash(), crl.series())).or_insert_with(|| Series {
@@ -51,25 +42,23 @@ impl Revocations {
             revoked: BTreeMap::new(),
             held: BTreeMap::new(),
         });
-        let drops_revocations = rank > series.latest
-            && series.revoked.iter().any(|(serial, (effect, stated))| {
-                *stated == series.latest.0 && crl.is_revoked(serial).is_none_or(|entry| entry.effect > *effect)
-            });
+        // Files are read again every minute, and verdicts wait meanwhile.
+        if series.latest == rank && series.periods.contains(&(date, crl.next_update())) {
+            return true;
+        }
         for entry in crl.revoked() {
             if entry.effect == RevocationEffect::Hold {
                 let stated = series.held.entry(entry.serial).or_insert(date);
                 *stated = date.max(*stated);
             } else {
-                let (effect, stated) = series.revoked.entry(entry.serial).or_insert((entry.effect, date));
-                if (entry.effect, *stated) < (*effect, date) {
-                    (*effect, *stated) = (entry.effect, date);
-                }
+                let effect = series.revoked.entry(entry.serial).or_insert(entry.effect);
+                *effect = effect.and(entry.effect);
             }
         }
         series.periods.retain(|(_, until)| *until >= at);
         series.periods.insert((date, crl.next_update()));
         series.latest = series.latest.max(rank);
-        AddedCrl { is_latest: series.latest == rank, drops_revocations }
+        series.latest == rank
     }
 
     pub(super) fn series(&self) -> impl Iterator<Item = &Series> + Clone {
@@ -86,7 +75,7 @@ impl Series {
     /// Returns the effect of the certificate's entries, without a hold that was last stated before `released`.
     pub(super) fn effect(&self, certificate: &Certificate, released: Option<UnixMillis>) -> Option<RevocationEffect> {
         let hold = self.held.get(certificate.serial()).filter(|stated| Some(**stated) >= released);
-        let permanent = self.revoked.get(certificate.serial()).map(|(effect, _)| *effect);
+        let permanent = self.revoked.get(certificate.serial()).copied();
         permanent.into_iter().chain(hold.map(|_| RevocationEffect::Hold)).reduce(RevocationEffect::and)
     }
 

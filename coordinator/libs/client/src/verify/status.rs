@@ -74,7 +74,7 @@ impl Sources<'_> {
     }
 
     fn revocation(&self, certificate: &Certificate) -> Option<RevocationEffect> {
-        let loaded = self.loaded.series().filter(|series| series.concerns(certificate));
+        let loaded = self.trusted_series().filter(|series| series.concerns(certificate));
         let enclosed = self.enclosed.crls.series().filter(|series| series.concerns(certificate));
         let of_crls = loaded.clone().chain(enclosed).filter_map(|series| {
             let of_same_key = loaded.clone().filter(|other| is_same_ca(&other.signer, &series.signer));
@@ -112,7 +112,7 @@ impl Sources<'_> {
     /// Returns the series whose silence counts for a CA's key: its own, and those of a linked key that is in force. A CA
     /// that has changed its key may sign one CRL for both (RFC 5280 section 6.3.3).
     fn speaking_for(&self, ca: &Certificate) -> impl Iterator<Item = &Series> {
-        self.loaded.series().filter(move |Series { signer, .. }| {
+        self.trusted_series().filter(move |Series { signer, .. }| {
             is_same_ca(signer, ca) || self.hierarchy.are_linked(ca, signer) && self.is_in_force(signer)
         })
     }
@@ -120,6 +120,11 @@ impl Sources<'_> {
     fn is_in_force(&self, ca: &Certificate) -> bool {
         let is_clean = |one: &Certificate| one.is_valid_at(self.at) && self.revocation(one).is_none();
         self.hierarchy.listed().any(|one| is_same_ca(one, ca) && is_clean(one)) && !self.is_compromised(ca)
+    }
+
+    /// Leaves out the CRLs of the other hierarchy, and of CAs that were trusted only earlier.
+    fn trusted_series(&self) -> impl Iterator<Item = &Series> + Clone {
+        self.loaded.series().filter(|series| self.hierarchy.listed().any(|ca| is_same_ca(ca, &series.signer)))
     }
 
     fn answers(&self, certificate: &Certificate) -> impl Iterator<Item = &SignerRevocation> {

@@ -14,7 +14,7 @@ use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, SpkiHash, UnixMi
 
 use super::hierarchy::{Hierarchy, is_same_ca};
 use super::report::{Report, SignatureReport};
-use super::revocations::{AddedCrl, Revocations};
+use super::revocations::Revocations;
 use super::signer::HPKI_TEST_POLICY;
 use super::status::{Answers, Enclosed, Sources};
 use super::times::{SKEW_MILLIS, Times};
@@ -106,8 +106,8 @@ impl Verifier {
         !self.stampers.is_empty()
     }
 
-    /// Verifies a CRL, and counts its entries beside those of all other CRLs.
-    pub fn add_crl(&self, crl: &Crl, now: UnixMillis) -> Result<AddedCrl, CrlRefused> {
+    /// Verifies a CRL, and counts its entries beside those of all others. Returns whether it is the latest of its series.
+    pub fn add_crl(&self, crl: &Crl, now: UnixMillis) -> Result<bool, CrlRefused> {
         let signer = self.signers.listed().chain(self.stampers.listed()).find(|ca| crl.verify(ca).is_ok());
         let signer = signer.ok_or_else(|| CrlRefused::Untrusted(crl.issuer().to_string()))?;
         if crl.this_update() > now.plus(SKEW_MILLIS) {
