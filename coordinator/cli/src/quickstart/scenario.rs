@@ -358,7 +358,7 @@ async fn sign(
 fn must_verify(cluster: &LocalCluster, xml: &str, kind: DocumentKind) -> Result<usize, QuickstartError> {
     let anchor =
         Certificate::parse(cluster.hpki.certificate_der()).expect("the trial CA's own certificate is readable");
-    let report = verify(xml.as_bytes(), &VerifyOptions { anchors: vec![anchor], at: None });
+    let report = verify(xml.as_bytes(), &VerifyOptions { anchors: vec![anchor], ..VerifyOptions::default() });
     if report.valid {
         return Ok(report.signatures.len());
     }

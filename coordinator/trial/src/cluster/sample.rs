@@ -98,7 +98,7 @@ pub async fn sign_sample(
 
     let (prescription, trust) = (home.join("prescription.xml"), directory.join(HPKI_DIRECTORY).join("ca.crt"));
     files::replace(&prescription, signed.xml.as_bytes(), MODE_PUBLIC)?;
-    let options = VerifyOptions { anchors: files::read_certificates(&trust)?, at: None };
+    let options = VerifyOptions { anchors: files::read_certificates(&trust)?, ..VerifyOptions::default() };
     if !verify(signed.xml.as_bytes(), &options).valid {
         return Err(LocalClusterError::Unverified { path: prescription });
     }
