@@ -119,6 +119,23 @@ fn every_bit_of_the_samples_tokens_counts() {
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES and a release run"]
+fn the_unsigned_bytes_of_a_samples_token_allow_only_another_name_of_its_algorithm() {
+    let xml = public_sample(SAMPLES[0].0);
+    let (stamp, others) = (timestamp(&xml), unsigned(&xml).certificates);
+    // The gaps are the statement, the certificate, its issuer's name, the signed attributes and the signature.
+    let positions = [0..62, 158..166, 1103..1118, 1219..1241, 1512..1531].into_iter().flatten();
+    let changes = positions.flat_map(|position: usize| (0..=u8::MAX).map(move |byte| (position, byte)));
+    let accepted = changes.filter(|&(position, byte)| {
+        let mut changed = stamp.token.clone();
+        changed[position] = byte;
+        changed != stamp.token && verify_token(&changed, &stamp.stamped, &others).is_ok()
+    });
+    // This turns sha512WithRSAEncryption into rsaEncryption, which OpenSSL writes.
+    assert_eq!(Vec::from_iter(accepted), [(1524, 1)]);
+}
+
+#[test]
+#[ignore = "needs WARIFU_SAMPLES and a release run"]
 fn the_rsa_sample_is_refused_after_a_change_to_any_signed_byte() {
     let xml = public_sample("prescription-004-signed-rsa.xml");
     for name in ["PrescriptionDocument", "xs:KeyInfo", "xa:SignedProperties", "xs:SignedInfo", "xs:SignatureValue"] {

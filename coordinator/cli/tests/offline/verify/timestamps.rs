@@ -270,11 +270,14 @@ fn openssl_and_the_trial_authority_accept_each_others_tokens() {
     let openssl = |line: &str| run(directory.path(), "openssl", line).unwrap();
     let stamp = |name: &str| warifu(&format!("trial-ca stamp {name} --dir ca --out stamped.xml"));
     let check = |arguments: &str| {
-        let report = warifu(&format!("verify --json --timestamp-trust ca/ca.crt {arguments}")).unwrap();
+        let report =
+            warifu(&format!("verify --json --trust hpki.cer --timestamp-trust ca/ca.crt {arguments}")).unwrap();
         serde_json::from_str::<serde_json::Value>(&report).unwrap()["signatures"][0]["timestamps"]["signature"].take()
     };
     fs::write(path("unsigned.xml"), sample::prescription(support::PRESCRIPTION_ID)).unwrap();
-    fs::write(path("signed.xml"), Pharmacy::new().signed).unwrap();
+    let Pharmacy { signed, signing_ca, .. } = Pharmacy::new();
+    fs::write(path("signed.xml"), signed).unwrap();
+    fs::write(path("hpki.cer"), signing_ca.der).unwrap();
     warifu("trial-ca new --kind timestamp --dir ca").unwrap();
     assert!(stamp("unsigned.xml").unwrap_err().contains("sign it"));
     stamp("signed.xml").unwrap();

@@ -1,4 +1,5 @@
 //! Tokens are written by hand here, so that they can take forms which the `cms` crate cannot write.
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RSA_PKCS1_SHA512, RsaKeyPair};
 use aws_lc_rs::{digest, rand};
