@@ -8,6 +8,7 @@ use warifu_protocol::{CredentialId, Name, SubjectFields};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, NewHolder};
 
 use super::directory::{self, Directory};
+use super::error::SandboxError;
 use crate::examples;
 
 pub(super) struct Person {
@@ -72,8 +73,8 @@ impl Person {
         Ok(holder)
     }
 
-    pub(super) fn open(&self, directory: &Directory, credential: CredentialId) -> Result<Holder, LocalClusterError> {
-        Holder::open(&self.home(directory), credential, self.facility(), self.client)
+    pub(super) fn open(&self, directory: &Directory, credential: CredentialId) -> Result<Holder, SandboxError> {
+        Ok(Holder::open(&self.home(directory), credential, self.facility(), self.client)?)
     }
 
     fn home(&self, directory: &Directory) -> PathBuf {
