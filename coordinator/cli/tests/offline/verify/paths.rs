@@ -98,8 +98,9 @@ fn a_ca_that_was_issued_again_outlives_a_routine_revocation_but_no_compromise() 
         ("a forged successor in the list", only_old.trusting(&[&forged]), REVOKED),
         ("a self-signed successor", only_old.carrying(&[&ca.der], &[]), REVOKED),
         ("the old one has expired", case.trusting(&[&expired, &new]).knowing([root.crl(&[])]), CLEAN),
-        ("compromised, and then expired", ending(&case.trusting(&[&expired, &new]), KeyCompromise), REVOKED),
     ]);
+    let report = ending(&case.trusting(&[&expired, &new]), KeyCompromise).report();
+    assert!(problems(&report).contains("is revoked"), "a compromise outlasts its certificate: {report}");
 }
 
 #[test]
@@ -162,16 +163,23 @@ fn the_constraints_of_each_certificate_hold() {
 
 #[test]
 fn the_signature_of_a_root_on_itself_may_use_sha_1() {
-    let [root, ca] = ["Root", "Signing"].map(Ca::new);
-    let old = resign(&root.der, &root.issuer.key, |certificate| {
-        // ecdsa-with-SHA1
-        certificate.signature_algorithm.oid = "1.2.840.10045.4.1".parse().unwrap();
-        certificate.tbs_certificate.signature.oid = certificate.signature_algorithm.oid;
-    });
-    let case = ca.prescription().trusting(&[&old, &root.link(1, &ca)]).knowing([ca.crl(&[])]);
+    let [root, new_key, ca] = ["Root", "Root", "Signing"].map(Ca::new);
+    let with_sha_1 = |der: &[u8]| {
+        resign(der, &root.issuer.key, |certificate| {
+            // ecdsa-with-SHA1
+            certificate.signature_algorithm.oid = "1.2.840.10045.4.1".parse().unwrap();
+            certificate.tbs_certificate.signature.oid = certificate.signature_algorithm.oid;
+        })
+    };
+    let case = ca.prescription().trusting(&[&with_sha_1(&root.der), &root.link(1, &ca)]).knowing([ca.crl(&[])]);
     must_judge([
         ("clean", case.knowing([root.crl(&[])]), CLEAN),
         ("revoked", case.knowing([root.crl(&[entry(1, 1, None)])]), REVOKED),
+        (
+            "a link to a new key",
+            new_key.prescription().carrying(&[&with_sha_1(&root.link(2, &new_key))], &[]).under(&root),
+            BAD_CHAIN,
+        ),
     ]);
 }
 
@@ -183,6 +191,11 @@ fn a_root_that_changed_its_key_serves_with_both_link_certificates() {
     must_judge([
         ("the old root", case.trusting(&[&old.der]), CLEAN),
         ("the new root", case.trusting(&[&new.der]), CLEAN),
+        (
+            "the old key revoked the new root's serial",
+            case.trusting(&[&new.link(9, &new)]).knowing([old.crl(&[entry(9, 1, None)])]),
+            CLEAN,
+        ),
         ("both", case.trusting(&[&old.der, &new.der]), CLEAN),
     ]);
 }

@@ -49,6 +49,7 @@ fn policies_hold_for_every_path_through_the_ca_that_they_came_with() {
     must_judge([
         ("none is given", listed.under(&root), CLEAN),
         ("the root has not granted it", listed.under(&root).requiring(OTHER_POLICY), BAD_CHAIN),
+        ("either of two pins", pinned.pinning(&link, PRODUCTION_POLICY), CLEAN),
         ("another CA's pinned policy", listed.pinning(&other.der, PRODUCTION_POLICY), CLEAN),
         ("another CA's listed policy", pinned.under(&other).requiring(PRODUCTION_POLICY), CLEAN),
     ]);

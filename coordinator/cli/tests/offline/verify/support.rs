@@ -41,15 +41,6 @@ impl Ca {
         Certificate::parse(&self.der).unwrap()
     }
 
-    /// A CA under this one.
-    pub(crate) fn subordinate(&self, name: &str) -> Self {
-        let issuer = self.issuer.under(1, name, |params| {
-            name_and_date(params, name);
-            set_policies(params, &[PRODUCTION_POLICY]);
-        });
-        Self { der: issuer.der.0.clone(), issuer }
-    }
-
     /// Certifies `key` for a holder with these licences.
     pub(crate) fn signer(&self, key: KeyPair, roles: &[&str]) -> Signer {
         self.signer_with(key, roles, &[KeyUsagePurpose::ContentCommitment])
