@@ -1,6 +1,7 @@
 //! Certificate policies, test cards, and dispensing for a doctor of an unknown CA.
 
 use super::case::{BAD_CHAIN, CLEAN, Case, DOCTOR, NAME, UNKNOWN_ISSUER, expiring, must_judge};
+use super::forms::signed_without_time;
 use super::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, set_policies};
 
 const OTHER_POLICY: &str = "1.2.392.100495.1.5.1.2.3.1";
@@ -85,6 +86,11 @@ fn an_unknown_issuer_excuses_no_other_fault() {
         ("a test card", test_card.clone(), "Failed NotChecked [] refused: test-policy"),
         ("an allowed test card", test_card.for_trials(), "Failed NotChecked [issuer-unknown test-policy] dispensed"),
         ("expired since", ca.prescription_with(expiring(1)), "Failed NotChecked [] refused: expired-unproven"),
+        (
+            "expired, without a SigningTime",
+            Case::of(signed_without_time(&ca.rsa_doctor_with(DOCTOR, NAME, expiring(1)))),
+            BAD_CHAIN,
+        ),
         ("expired before", ca.prescription_with(expiring(-1)), BAD_CHAIN),
         ("forged in a trusted CA's name", Case::by(&forged), BAD_CHAIN),
         (
