@@ -121,8 +121,8 @@ async fn log_in(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<Ar
 
 /// Two platforms with one session, each at a coordinator of its own.
 fn hammer(run: &Running, holder: &Holder, session: &Arc<SharedSession>) -> anyhow::Result<Hammer> {
-    let clients = (0..usize::from(COORDINATORS)).map(|place| run.cluster.client_of(place, holder.client, CALL));
-    Ok(Hammer::start(session, clients.collect::<Result<_, _>>()?, &session.open().anchors))
+    let clients = (0..usize::from(COORDINATORS)).map(|place| Ok(run.cluster.client_of(place, holder.client, CALL)?));
+    Ok(Hammer::start(session, clients.collect::<anyhow::Result<_>>()?, &session.open().anchors))
 }
 
 #[tokio::test(flavor = "multi_thread")]
