@@ -138,7 +138,7 @@ impl Certificate {
             not_before: instant(tbs.validity.not_before),
             not_after: instant(tbs.validity.not_after),
             key: CertificateKey::parse_spki(&spki).map_err(|source| CertificateError::Key { source })?,
-            extensions: Extensions::parse(tbs.extensions.as_deref().unwrap_or_default(), profile)
+            extensions: Extensions::parse(tbs.extensions.as_deref().unwrap_or_default(), &tbs.issuer, profile)
                 .map_err(|source| CertificateError::Extension { source })?,
             algorithm,
             signed: signed.body.to_vec(),

@@ -248,7 +248,7 @@ impl Crl {
         if body.algorithm != signed.algorithm {
             return Err(CrlError::AlgorithmMismatch);
         }
-        let list = ListExtensions::parse(body.extensions.as_deref().unwrap_or_default(), profile)?;
+        let list = ListExtensions::parse(body.extensions.as_deref().unwrap_or_default(), &body.issuer, profile)?;
         let issuer = DistinguishedName::from_name(&body.issuer, profile).map_err(malformed)?;
         let series = list.scope.series(&issuer, list.authority_key_id.as_deref().unwrap_or_default());
         let is_complete = list.part.is_empty();

@@ -66,7 +66,7 @@ pub(super) struct ListExtensions {
 }
 
 impl ListExtensions {
-    pub(super) fn parse(list: &[Extension], profile: Profile) -> Result<Self, CrlError> {
+    pub(super) fn parse(list: &[Extension], issuer: &Name, profile: Profile) -> Result<Self, CrlError> {
         let refused = |source| CrlError::Extension { source };
         extensions::check_unique(list).map_err(refused)?;
         let (mut authority_key_id, mut number, mut scope) = (None, None, CrlScope::default());
@@ -89,6 +89,7 @@ impl ListExtensions {
                     if let Some(reasons) = point.only_some_reasons.take_if(|_| is_lenient) {
                         part.extend(reasons.bits().to_be_bytes());
                     }
+                    extensions::resolve(&mut point.distribution_point, issuer, profile);
                     scope = CrlScope::new(&point)?;
                 }
                 rfc5280::ID_CE_DELTA_CRL_INDICATOR if is_lenient => part.extend(b"delta"),

@@ -6,8 +6,9 @@ use der::{Decode, Encode};
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::crl::CrlDistributionPoints;
 use x509_cert::ext::pkix::crl::dp::DistributionPoint;
-use x509_cert::ext::pkix::name::DistributionPointName;
+use x509_cert::ext::pkix::name::{DistributionPointName, GeneralName};
 use x509_cert::ext::pkix::{self, AuthorityKeyIdentifier, BasicConstraints, CertificatePolicies, SubjectKeyIdentifier};
+use x509_cert::name::Name;
 
 use super::profile::Profile;
 
@@ -98,7 +99,7 @@ pub(super) struct Extensions {
 
 impl Extensions {
     /// Reads the extensions of a certificate.
-    pub(super) fn parse(extensions: &[Extension], profile: Profile) -> Result<Self, ExtensionError> {
+    pub(super) fn parse(extensions: &[Extension], issuer: &Name, profile: Profile) -> Result<Self, ExtensionError> {
         check_unique(extensions)?;
         let mut parsed = Self::default();
         for extension in extensions {
@@ -127,7 +128,8 @@ impl Extensions {
                 }
                 rfc5280::ID_CE_AUTHORITY_KEY_IDENTIFIER => parsed.authority_key_id = authority_key_id(extension)?,
                 rfc5280::ID_CE_CRL_DISTRIBUTION_POINTS => {
-                    let points: CrlDistributionPoints = decode(extension)?;
+                    let mut points: CrlDistributionPoints = decode(extension)?;
+                    points.0.iter_mut().for_each(|point| resolve(&mut point.distribution_point, issuer, profile));
                     parsed.distribution_points =
                         complete_points(&points.0).map_err(|source| malformed(extension, source))?;
                 }
@@ -185,8 +187,16 @@ pub(super) fn malformed(extension: &Extension, source: der::Error) -> ExtensionE
     ExtensionError::Malformed { extension: extension.extn_id, source }
 }
 
-/// DER of the full names of a distribution point; a name relative to the issuer gives none, since nobody here publishes
-/// so.
+/// Turns a name that is relative to the issuer into a full name, if the profile accepts such names.
+pub(super) fn resolve(name: &mut Option<DistributionPointName>, issuer: &Name, profile: Profile) {
+    if let (Some(DistributionPointName::NameRelativeToCRLIssuer(relative)), Profile::RelyingParty) = (&name, profile) {
+        let mut full = issuer.clone();
+        full.0.push(relative.clone());
+        *name = Some(DistributionPointName::FullName(vec![GeneralName::DirectoryName(full)]));
+    }
+}
+
+/// DER of the full names of a distribution point; a name relative to the issuer gives none.
 pub(super) fn full_names(name: Option<&DistributionPointName>) -> der::Result<Vec<Vec<u8>>> {
     match name {
         Some(DistributionPointName::FullName(names)) => names.iter().map(Encode::to_der).collect(),

@@ -10,6 +10,8 @@ use std::ptr::null_mut;
 
 use aws_lc_sys as lc;
 
+const ANY_POLICY: &str = "2.5.29.32.0";
+
 /// The reason why a path is invalid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidPath {
@@ -32,9 +34,11 @@ pub fn validate(path: &[&[u8]], policies: &[String]) -> Result<(), InvalidPath> 
 /// that it borrows.
 fn run(path: &[&[u8]], policies: &[String]) -> Option<Result<(), InvalidPath>> {
     let path = path.iter().map(|der| certificate(der)).collect::<Option<Vec<_>>>()?;
-    let policies = policies.iter().map(|policy| oid(policy)).collect::<Option<Vec<_>>>()?;
+    // AWS-LC has no default for a path whose own CA requires an explicit policy.
+    let accepted = policies.iter().map(String::as_str).chain(policies.is_empty().then_some(ANY_POLICY));
+    let accepted = accepted.map(oid).collect::<Option<Vec<_>>>()?;
     let [target, intermediates @ .., anchor] = &path[..] else { return None };
-    let (intermediates, required) = (stack(intermediates)?, stack(&policies)?);
+    let (intermediates, required) = (stack(intermediates)?, stack(&accepted)?);
     // SAFETY: It takes no argument.
     let store = Owned::new(unsafe { lc::X509_STORE_new() }, lc::X509_STORE_free)?;
     // SAFETY: Both are live, and the store takes its own reference.
@@ -53,11 +57,11 @@ fn run(path: &[&[u8]], policies: &[String]) -> Option<Result<(), InvalidPath>> {
         | lc::X509_V_FLAG_CB_ISSUER_CHECK;
     if !policies.is_empty() {
         flags |= lc::X509_V_FLAG_EXPLICIT_POLICY;
-        // SAFETY: The context is initialized.
-        let parameters = unsafe { lc::X509_STORE_CTX_get0_param(context) };
-        // SAFETY: The context owns the parameters. The stack holds OIDs, which are copied.
-        succeeded(unsafe { lc::X509_VERIFY_PARAM_set1_policies(parameters, required.pointer.cast()) })?;
     }
+    // SAFETY: The context is initialized.
+    let parameters = unsafe { lc::X509_STORE_CTX_get0_param(context) };
+    // SAFETY: The context owns the parameters. The stack holds OIDs, which are copied.
+    succeeded(unsafe { lc::X509_VERIFY_PARAM_set1_policies(parameters, required.pointer.cast()) })?;
     // SAFETY: The context is initialized.
     unsafe { lc::X509_STORE_CTX_set_flags(context, flags.try_into().ok()?) };
     // SAFETY: The context is initialized, and the callback cannot unwind.

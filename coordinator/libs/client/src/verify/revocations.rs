@@ -69,7 +69,8 @@ impl Revocations {
 impl Series {
     /// Returns true if the certificate is in scope, whichever key of its issuer's name signs the series.
     pub(super) fn concerns(&self, certificate: &Certificate) -> bool {
-        self.signer.subject() == certificate.issuer() && self.scope.covers(certificate).is_ok()
+        // A certificate is read without its distribution points for some reasons only.
+        self.signer.subject() == certificate.issuer() && (!self.is_complete || self.scope.covers(certificate).is_ok())
     }
 
     /// Returns the effect of the certificate's entries, without a hold that was last stated before `released`.

@@ -64,7 +64,9 @@ pub(super) struct Known {
 /// The reason why a CRL is not used.
 #[derive(Debug, thiserror::Error)]
 pub enum CrlRefused {
-    #[error("no trusted CA has signed this CRL; if it is genuine, add the certificate of `{0}` to the trusted ones")]
+    #[error(
+        "no trusted CA has signed this CRL; if it is genuine, add the certificate of `{0}` to the trusted ones, with the key usage cRLSign"
+    )]
     Untrusted(String),
     #[error("this CRL is dated {0}, which is in the future; check the clock")]
     Early(UnixMillis),
