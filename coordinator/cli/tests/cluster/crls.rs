@@ -68,7 +68,7 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     ensure!(again.out.contains("is already active"), "{}", again.out);
     *published.lock() = Some(b"<html>".to_vec());
     let refused = desk.ends(1, &fetch)?;
-    ensure!(refused.err.contains("not a CRL: it is a web page"), "{} {}", refused.out, refused.err);
+    ensure!(refused.err.contains("is not used: it is a web page"), "{} {}", refused.out, refused.err);
     *published.lock() = None;
     let failed = Ended::of(&mut desk.command(&fetch))?;
     ensure!(failed.code != Some(0) && failed.err.contains("503"), "{:?} {}", failed.code, failed.err);
@@ -76,12 +76,14 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     let older = desk.ends(1, &fetch)?;
     ensure!(older.err.contains("older") || older.err.contains("newer"), "{}", older.err);
 
-    // One that no CA of the cluster signed, and a good one after it.
+    // One that no CA of the cluster signed, and a good one behind a damaged one.
     let foreign = warifu_trial::pki::TrialJpki::new(now)?.crl(9, &[], now.minus(60_000), now.plus(DAY_MILLIS))?;
     std::fs::write(desk.path("foreign.crl"), foreign)?;
-    std::fs::write(desk.path("good.crl"), list(3)?)?;
+    std::fs::write(desk.path("good.crl"), [vec![0x30, 0], list(3)?].concat())?;
+    desk.ends(1, &[&["crl", "update", "good.crl"], approval.as_slice()].concat())?.err_has("object 1 of")?;
     let refused = desk.ends(1, &[&["crl", "fetch", "foreign.crl", "good.crl"], approval.as_slice()].concat())?;
     ensure!(has("3")?, "a list that is refused does not keep the next one out: {}{}", refused.out, refused.err);
+    refused.out_has("FAILED: object 1 of `good.crl`")?;
 
     let nobody = desk.ends(2, &["crl", "watch", &source])?;
     ensure!(nobody.err.contains("--approve-with"), "{}", nobody.err);

@@ -58,7 +58,7 @@ fn the_command_uses_what_is_usable_and_names_the_rest() {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, content).unwrap();
     }
-    let own_policy = format!("--policy 1.2.392.1 --policy {}", ca.issuer.policy());
+    let own_policy = format!("--policy 1.2.392.1 --policy {}", warifu_client::verify::HPKI_PRODUCTION_POLICY);
     let rows: [(&str, i32, &[&str]); 10] = [
         ("--crl crls", 0, &["revocation passed", "list.der` is not used", "object 2 of", "foreign.crl` is not used"]),
         ("--crl crls --crl restored.crl", 1, &["revocation FAILED"]),
@@ -101,7 +101,8 @@ fn the_text_says_who_what_when_and_what_is_uncovered() {
         "CN=Taro Shiken",
         "[Medical Doctor]",
         "Ed25519",
-        "2026-04-01T00:00:00Z (claimed by the signer; no timestamp was verified)",
+        "2026-04-01T00:00:00Z (claimed by the signer)",
+        "no timestamp was verified",
         "trust      not checked, since no trusted CA certificate was given",
         "Not covered by any valid signature:",
         "/Document/Prescription/PrescriptionManagement",
@@ -126,7 +127,9 @@ fn the_program_prints_one_json_verdict_and_nothing_else() {
             Command::new(env!("CARGO_BIN_EXE_warifu")).arg("verify").arg(&file).arg("--json").output().unwrap();
         assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr).as_ref()), (Some(code), ""));
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert_eq!(printed, serde_json::to_value(check(&xml)).unwrap());
+        let mut expected = serde_json::to_value(check(&xml)).unwrap();
+        expected["signatures"][0]["checked_at"] = printed["signatures"][0]["checked_at"].clone();
+        assert_eq!(printed, expected);
         assert_eq!(printed["valid"], code == 0);
     }
 }
