@@ -18,8 +18,8 @@ use super::support::{Ca, problems};
 
 #[test]
 fn every_link_up_to_the_topmost_listed_ca_is_checked() {
-    // The middle is a policy CA, or the root's new key.
-    for middle in ["Middle", "Root"] {
+    // The middle is a policy CA, or the root's new key, for which the old key's CRL speaks too.
+    for (middle, without_its_crl) in [("Middle", NO_CRL), ("Root", CLEAN)] {
         let [root, middle, ca] = ["Root", middle, "Signing"].map(Ca::new);
         let (upper, lower) = (root.link(1, &middle), middle.link(2, &ca));
         let below = ca.prescription().trusting(&[&lower]).knowing([ca.crl(&[])]);
@@ -35,7 +35,7 @@ fn every_link_up_to_the_topmost_listed_ca_is_checked() {
             ("each file twice", known.under(&root).under(&root).trusting(&[&upper, &lower]), CLEAN),
             ("no CRL of the root", known.clone(), NO_CRL),
             ("a stale CRL of the root", known.knowing([root.dated_crl(1, -100, &[])]), NO_CRL),
-            ("no CRL of the middle", listed.knowing([root.crl(&[])]), NO_CRL),
+            ("no CRL of the middle", listed.knowing([root.crl(&[])]), without_its_crl),
             ("the middle is revoked", known.knowing([root.crl(&[entry(1, 1, CaCompromise)])]), REVOKED),
             ("the signing CA is revoked", listed.knowing([middle.crl(&[entry(2, 1, CaCompromise)])]), REVOKED),
             ("her serial number at another CA", known.knowing([root.crl(&[entry(DOCTOR, 1, None)])]), CLEAN),
