@@ -1,6 +1,6 @@
 """Turns a signed mail of PKITS into a signed prescription with the same path.
 
-The end entity needs a doctor's role and key usage, so its CA's published key certifies it again. Every other byte of
+The end entity needs a doctor's extensions, so its CA's published key certifies it again. Every other byte of
 the certificates and CRLs stays as NIST made it.
 """
 
@@ -13,6 +13,7 @@ from pathlib import Path
 
 TIME = "2026-04-01T09:00:00+09:00"
 OCTETS, OID, UTF8, SEQUENCE, SET, CONTEXT = 0x04, 0x06, 0x0C, 0x30, 0x31, 0xA0
+BASIC_CONSTRAINTS = bytes.fromhex("0603551d13")
 # Positions in a TBSCertificate.
 SERIAL, ISSUER, PUBLIC_KEY = 1, 3, 6
 
@@ -113,6 +114,9 @@ class Converter:
     def reissue(self, holder: bytes, cas: list[bytes]) -> bytes:
         *unchanged, extensions = fields(holder)
         by_oid = {children(one)[0]: one for one in children(content(extensions)) + doctors_extensions()}
+        # A CA cannot sign a prescription, which would hide the verdict on its path. Only a CRL's scope depends on it.
+        if "onlyContains" not in self.names[holder]:
+            by_oid.pop(BASIC_CONSTRAINTS, None)
         signed = encode(SEQUENCE, *unchanged, encode(CONTEXT + 3, encode(SEQUENCE, *by_oid.values())))
         _, algorithm, signature = children(holder)
         # A signature that no CA made stays, and so stays wrong.

@@ -33,7 +33,7 @@ WITH_POLICY = {
 
 
 def verdict(warifu: str, test: Converted, policy: int | None) -> tuple[str, str]:
-    """Returns the worst of the four checks, and the command's explanation."""
+    """Returns `passed`, `not_checked` or `failed`, and the command's explanation."""
     with tempfile.TemporaryDirectory() as directory:
         Path(directory, "signed.xml").write_text(test.prescription)
         for kind, files in (("crt", test.cas), ("crl", test.crls)):
@@ -46,10 +46,9 @@ def verdict(warifu: str, test: Converted, policy: int | None) -> tuple[str, str]
     if ended.returncode not in (0, 1):
         return f"exit code {ended.returncode}", ended.stderr
     [signature] = json.loads(ended.stdout)["signatures"]
-    worst = min(signature["checks"].values(), key=["failed", "not_checked", "passed"].index)
-    if (worst == "failed") != bool(ended.returncode):
-        worst += f" with exit code {ended.returncode}"
-    return worst, f"{signature['problem'] or signature['note']} {ended.stderr}".strip()
+    is_clean = set(signature["checks"].values()) == {"passed"}
+    found = "failed" if ended.returncode else "passed" if is_clean else "not_checked"
+    return found, f"{signature['problem'] or signature['note']} {ended.stderr}".strip()
 
 
 def main(warifu: str, data: Path, scratch: Path) -> int:
