@@ -2,6 +2,9 @@
 //!
 //! It checks signatures, names, basic constraints, key usage, name constraints, critical extensions and policies. The
 //! caller judges validity periods and revocation, because a signature can outlive its certificate.
+//!
+//! AWS-LC is already built for TLS. `pkix-path` 0.3 refuses a root's link certificate, and `certval` 0.2 is a release
+//! candidate that needs a second generation of the RustCrypto crates.
 
 #![expect(unsafe_code, reason = "this crate is the binding")]
 

@@ -62,13 +62,15 @@ impl<'a> Judgement<'a> {
 
     /// Returns true if the other path has a CA certificate that was revoked routinely, and this one has its successor.
     fn replaces(&self, other: &Self) -> bool {
-        let is_in_force = |new: &Status<'_>| {
-            self.flaws.iter().all(|(flaw, one)| *flaw == Flaw::Uncovered || one.hash() != new.certificate.hash())
+        let is_successor = |new: &Status<'_>| {
+            self.flaws.iter().all(|(flaw, one)| {
+                matches!(flaw, Flaw::Uncovered | Flaw::ExpiredUnproven) || one.hash() != new.certificate.hash()
+            })
         };
         let mut ended = other.path.iter().filter(|old| matches!(old.revocation, Some(RevocationEffect::Ended(_))));
         ended.any(|Status { certificate: old, .. }| {
             self.path.iter().any(|new| {
-                is_same_ca(new.certificate, old) && new.certificate.issuer() == old.issuer() && is_in_force(new)
+                is_same_ca(new.certificate, old) && new.certificate.issuer() == old.issuer() && is_successor(new)
             })
         })
     }
