@@ -25,6 +25,8 @@ const UNFINISHED_FILE: &str = ".unfinished";
 const RECORD_FILE: &str = "cluster/sandbox.json";
 /// A record has under 200 bytes.
 const RECORD_BYTES_MAX: usize = 4096;
+/// Linux allows a socket's path 107 bytes, so a longer directory is refused.
+const PATH_BYTES_MAX: usize = 107 - "/cluster/node-1/data/admin.sock".len();
 
 /// The facts of the first start that no configuration file has.
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,6 +48,9 @@ impl Directory {
     pub(super) fn lock(path: &Path) -> Result<Self, SandboxError> {
         files::make_directory(path)?;
         let path = files::absolute(path)?;
+        if path.as_os_str().len() > PATH_BYTES_MAX {
+            return Err(SandboxError::LongPath { path, limit: PATH_BYTES_MAX });
+        }
         if !files::is_empty_directory(&path)? && ![LOCK_FILE, RECORD_FILE].iter().any(|own| path.join(own).exists()) {
             return Err(SandboxError::Foreign { path });
         }
@@ -88,6 +93,14 @@ impl Directory {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_too_long_for_a_socket_is_refused() -> anyhow::Result<()> {
+        let place = tempfile::tempdir()?;
+        let deep = place.path().join("x".repeat(PATH_BYTES_MAX));
+        assert!(matches!(Directory::lock(&deep), Err(SandboxError::LongPath { .. })));
+        Ok(())
+    }
 
     #[test]
     fn a_foreign_directory_is_refused_and_left_alone() -> anyhow::Result<()> {

@@ -14,6 +14,8 @@ use warifu_trial::pki::TrialPkiError;
 pub(crate) enum SandboxError {
     #[error("`{}` holds other files and no sandbox; name a new or empty directory with `--dir`", path.display())]
     Foreign { path: PathBuf },
+    #[error("`{}` is too long for the nodes' sockets; name a path of at most {limit} bytes with `--dir`", path.display())]
+    LongPath { path: PathBuf, limit: usize },
     #[error("a sandbox is already running in `{}`; use it, stop it, or name another directory with `--dir`", path.display())]
     Running { path: PathBuf },
     #[error("cannot listen on {address}; stop the program that uses this port, or add `--free-ports`")]

@@ -38,7 +38,6 @@ impl Services {
         let (record, settings, day) = (directory.record()?, Settings::load(directory)?, day_in_japan());
         cluster.revive(READY_DEADLINE).await?;
         renew_crls(&cluster, directory).await?;
-        cluster.wait_signing(READY_DEADLINE).await?;
         let services = Self {
             doctor: DOCTOR.open(directory, record.doctor)?,
             pharmacist: PHARMACIST.open(directory, record.pharmacist)?,
@@ -70,7 +69,7 @@ impl Services {
         Ok(())
     }
 
-    /// Renews the CRLs and the samples each day. It returns only if a daemon has exited or a file cannot be written.
+    /// Renews the CRLs, samples and logins each day. It returns only if a daemon has exited or a file is unusable.
     pub(super) async fn keep_up(&mut self, directory: &Directory, console: Console) -> Result<(), SandboxError> {
         loop {
             // One long sleep would not count the time for which a laptop is suspended.
@@ -80,7 +79,10 @@ impl Services {
             if today != self.day {
                 write_inputs(directory)?;
                 match renew_crls(&self.cluster, directory).await {
-                    Ok(()) => self.day = today,
+                    Ok(()) => {
+                        self.day = today;
+                        self.log_in(console).await?;
+                    }
                     Err(error) => console.warn(format!("the CRLs are not renewed yet: {}", chain(&error))),
                 }
             }
@@ -97,6 +99,7 @@ impl Services {
 async fn renew_crls(cluster: &LocalCluster, directory: &Directory) -> Result<(), SandboxError> {
     let revoked = files::read_holders_certificate(&directory.join(REVOKED_CERTIFICATE))?;
     let crl = cluster.publish_revocations(now().0, &[(*revoked.serial(), directory.record()?.revoked_at)]).await?;
+    cluster.wait_signing(READY_DEADLINE).await?;
     Ok(files::replace(&directory.join(PHARMACY).join("hpki.crl"), &crl, MODE_PUBLIC)?)
 }
 
