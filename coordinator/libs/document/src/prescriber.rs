@@ -14,6 +14,8 @@ pub struct Prescriber {
     pub names: Vec<String>,
     /// The start, in Japan, of the latest day of issue. It is `None` if no record 51 holds a date.
     pub issued: Option<UnixMillis>,
+    /// True if a record 51 holds something else, which a person might still read as a date.
+    pub has_unreadable_day: bool,
 }
 
 impl Prescriber {
@@ -28,6 +30,7 @@ impl Prescriber {
         Self {
             facilities: records.numbered(1).map(facility).collect(),
             names: names.collect(),
+            has_unreadable_day: records.numbered(51).any(|[day]| date(day).is_none()),
             issued: latest.map(|day| UnixMillis::from_japan(day.into()).unwrap_or(UnixMillis(0))),
         }
     }
@@ -67,8 +70,10 @@ mod tests {
     #[test]
     fn a_record_counts_wherever_it_stands_and_no_cut_causes_a_panic() {
         let data = "SJ1\n1,1,8000010,09,病院\n11,1,患者,ｶﾝｼﾞｬ\n5,,ｲｼｬ,医者　三郎\r\n51,1\n5,,,別人".as_bytes();
-        let Prescriber { facilities, names, issued } = of_data(data);
-        assert!(facilities == ["0918000010"] && names == ["医者　三郎", "別人"] && issued.is_none());
+        let Prescriber { facilities, names, issued, has_unreadable_day } = of_data(data);
+        assert!(
+            facilities == ["0918000010"] && names == ["医者　三郎", "別人"] && issued.is_none() && has_unreadable_day
+        );
         for end in 0..data.len() {
             assert!(!of_data(&data[..end]).names.concat().contains("患者"));
         }

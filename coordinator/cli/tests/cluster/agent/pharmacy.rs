@@ -193,7 +193,7 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
                 hospital.codes(&json!({ "holder": "dr-1", "id": warifu_trial::cluster::document_id(), "csv": csv }))?;
             ensure!(found == codes[usize::from(is_strict)], "{to}: {found}");
         }
-        another_prescription_or_patient(hospital, is_strict)?;
+        another_prescription_or_patient(hospital)?;
     }
     let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
     hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
@@ -202,7 +202,7 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
     Ok(String::from_utf8(signed(&hospital.call("ehr", "POST /v1/sign", &[], &own)?)?)?)
 }
 
-fn another_prescription_or_patient(hospital: &Hospital, is_strict: bool) -> anyhow::Result<()> {
+fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
     let id = warifu_trial::cluster::document_id;
     let xml = BASE64.encode(sample::new_prescription().replace("<Version ", "<Version id='Dispensing' "));
     ensure_eq!(hospital.codes(&json!({ "holder": "dr-1", "id": id(), "xml": xml }))?, "not-dispensable");
@@ -212,7 +212,7 @@ fn another_prescription_or_patient(hospital: &Hospital, is_strict: bool) -> anyh
             "csv": BASE64.encode(sample::dispensing_data_on(now(), "rx-1").replace(from, to)),
             "prescription": BASE64.encode(sample::prescription("rx-1")),
         }))?;
-        ensure_contains!(found, if is_strict { "document-refused" } else { warning });
+        ensure_contains!(found, warning);
     }
     Ok(())
 }

@@ -58,7 +58,7 @@ fn the_command_uses_what_is_usable_and_names_the_rest() {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, content).unwrap();
     }
-    let own_policy = format!("--policy 1.2.392.1 --policy {}", warifu_client::verify::HPKI_PRODUCTION_POLICY);
+    let own_policy = format!("--policy 1.2.392.1 --policy {}", super::support::PRODUCTION_POLICY);
     let rows: [(&str, i32, &[&str]); 10] = [
         ("--crl crls", 0, &["revocation passed", "list.der` is not used", "object 2 of", "foreign.crl` is not used"]),
         ("--crl crls --crl restored.crl", 1, &["revocation FAILED"]),

@@ -5,12 +5,12 @@ use rcgen::RevocationReason::{
     AffiliationChanged, CaCompromise, CertificateHold, CessationOfOperation, KeyCompromise, Superseded,
 };
 use rcgen::{BasicConstraints, CustomExtension, GeneralSubtree, IsCa, KeyUsagePurpose, NameConstraints};
-use warifu_testkit::resign;
+use warifu_testkit::{resign, set_validity};
 use x509_cert::ext::pkix::AuthorityKeyIdentifier;
 use x509_cert::ext::pkix::name::GeneralName;
 
 use super::case::{
-    BAD_CHAIN, CLEAN, Case, DOCTOR, EXPIRED_UNPROVEN, NAME, NO_CRL, REVOKED, UNKNOWN_ISSUER, entry, expiring,
+    BAD_CHAIN, CLEAN, Case, DOCTOR, EXPIRED_UNPROVEN, NAME, NO_CRL, REVOKED, UNKNOWN_ISSUER, entry, expiring, hour,
     must_judge, point,
 };
 use super::forms::signed_with_key_info;
@@ -94,6 +94,11 @@ fn a_ca_that_was_issued_again_outlives_a_routine_revocation_but_no_compromise() 
             only_old.trusting(&[&root.link_with(2, &ca, expiring(5))]),
             EXPIRED_UNPROVEN,
         ),
+        (
+            "a predecessor",
+            only_old.carrying(&[&root.link_with(2, &ca, |params| set_validity(params, hour(-9000), hour(5)))], &[]),
+            REVOKED,
+        ),
         ("a forged successor", only_old.carrying(&[&forged], &[]), REVOKED),
         ("a forged successor in the list", only_old.trusting(&[&forged]), REVOKED),
         ("a self-signed successor", only_old.carrying(&[&ca.der], &[]), REVOKED),
@@ -110,7 +115,14 @@ fn one_clean_path_suffices_unless_its_key_is_compromised() {
     let two = one.trusting(&[&second.der, &second.link(1, &ca)]);
     let ended = |reason| first.crl(&[entry(1, -20, reason)]);
     let stranger = one.carrying(&[&second.der, &second.link(1, &ca)], &[&second.crl(&[entry(1, -20, CaCompromise)])]);
+    let mut forged = first.link(5, &ca);
+    *forged.last_mut().unwrap() ^= 1;
     must_judge([
+        (
+            "a forgery has a revoked serial",
+            one.carrying(&[&forged], &[]).knowing([first.crl(&[entry(5, 1, KeyCompromise)])]),
+            CLEAN,
+        ),
         ("both lack a CRL", two.clone(), NO_CRL),
         ("one lacks a CRL", two.knowing([second.crl(&[])]), CLEAN),
         ("one is revoked", two.knowing([ended(Superseded), second.crl(&[])]), CLEAN),
@@ -134,6 +146,14 @@ fn a_certificate_in_the_document_completes_a_path_but_is_no_anchor() {
         ("a revoked intermediate", complete.knowing([root.crl(&[entry(1, 1, None)])]), REVOKED),
         ("an intermediate that is no CA", case.carrying(&[&no_ca], &[]).under(&root), BAD_CHAIN),
     ]);
+    let report = case.carrying(&[&no_ca], &[]).under(&root).report();
+    assert!(problems(&report).contains("it is not a CA certificate"), "refused before AWS-LC reads it: {report}");
+
+    let verifier = complete.knowing([root.crl(&[])]).verifier();
+    complete.outcome(&verifier);
+    let gaps = verifier.gaps(hour(complete.now));
+    assert!(gaps.iter().any(|gap| gap.contains("Signing") && gap.contains("only from documents")), "{gaps:?}");
+    assert_eq!(case.under(&Ca::new("Other")).verifier().succeeding(&verifier).gaps(hour(case.now)).len(), 1);
 }
 
 #[test]
@@ -239,5 +259,16 @@ fn a_crl_speaks_only_for_the_certificates_in_its_scope() {
         ("both CRLs of the root", right.knowing([root.crl_for("root", &[])]), CLEAN),
         ("listed out of scope", right.knowing([ca.crl_for("nurses", &[DOCTOR])]), CLEAN),
         ("listed in one of two", case.knowing([ca.crl(&[]), ca.crl_for("doctors", &[DOCTOR])]), REVOKED),
+    ]);
+}
+
+#[test]
+fn a_linked_keys_crl_covers_only_a_certificate_that_names_it() {
+    let [old, new] = ["Signing", "Signing"].map(Ca::new);
+    let case = old.prescription_with(|params| params.crl_distribution_points = vec![point("doctors")]);
+    let case = case.trusting(&[&old.der, &old.link(1, &new)]);
+    must_judge([
+        ("named", case.knowing([new.crl_for("doctors", &[])]), CLEAN),
+        ("not named", case.knowing([new.crl(&[])]), NO_CRL),
     ]);
 }

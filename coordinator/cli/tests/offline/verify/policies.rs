@@ -101,3 +101,10 @@ fn an_unknown_issuer_excuses_no_other_fault() {
     ];
     must_judge(rows.map(|(what, case, expected)| (what, case.pinning(&own.der, PRODUCTION_POLICY), expected)));
 }
+
+#[test]
+fn a_missing_crl_hides_no_test_card_from_a_client_that_reads_only_the_note() {
+    let ca = Ca::new("Signing");
+    let report = card(&ca, &[TEST_POLICY]).trusting(&[&ca.der]).report();
+    assert_eq!(report.signatures[0].note, Some("The certificate is for tests only."));
+}

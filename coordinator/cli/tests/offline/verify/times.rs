@@ -1,10 +1,14 @@
 //! The time of judgement, and certificates that have expired or been revoked by then.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use rcgen::RevocationReason::{
     AffiliationChanged, CertificateHold, CessationOfOperation, KeyCompromise, PrivilegeWithdrawn, Superseded,
     Unspecified,
 };
 use rcgen::RevokedCertParams;
+use warifu_document::sample;
+use warifu_protocol::DocumentKind;
 use warifu_testkit::{resign_crl, set_validity};
 
 use super::case::{
@@ -184,4 +188,14 @@ fn a_signing_time_that_does_not_fit_gets_its_own_warning() {
         ("on the fifth day", later(87), differs),
         ("years ahead", later(20_000), "Passed Passed [issue-date-differs signing-time-ahead] dispensed"),
     ]);
+}
+
+#[test]
+fn no_timestamp_spares_a_prescription_whose_day_of_issue_is_unreadable() {
+    let (ca, data) = (Ca::new("Signing"), sample::prescription_data());
+    let postdated = BASE64.encode(data.replace("51,20260401", "51,令和9年6月1日"));
+    let xml = sample::new_prescription().replace(&BASE64.encode(data), &postdated);
+    let case = Case::of(ca.rsa_doctor(DOCTOR, NAME).sign(&xml, DocumentKind::Prescription)).stamped(1);
+    let case = case.trusting(&[&ca.der]).knowing([ca.crl(&[entry(DOCTOR, 5, Superseded)])]);
+    must_judge([("an era", case, "Passed NotChecked [issue-date-differs revoked-unproven] refused: revoked-unproven")]);
 }

@@ -69,7 +69,7 @@ pub struct AgentConfig {
     /// Folders whose files are signed.
     #[serde(default)]
     pub folders: Vec<FolderConfig>,
-    /// If true, a document that names the wrong doctor, facility, prescription or patient is refused.
+    /// If true, a prescription that names another doctor or facility than its signer's is refused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refuse_mismatch: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]

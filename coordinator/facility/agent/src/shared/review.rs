@@ -73,17 +73,13 @@ impl Agent {
         };
         // Signing refuses what is no dispensing record, and names its fault.
         review.refusal.take_if(|_| draft.accept_unverified_prescription || report.kind != Some(draft.kind));
-        // Accepting the prescription does not excuse a mistake in the pharmacy's own data.
         let own = XmlDocument::parse(draft.xml.as_bytes()).map(|document| Concern::before_signing(&document));
-        let own = self.refuse_mismatch(Code::DocumentRefused, own.unwrap_or_default());
-        Review { concerns: [review.concerns, own.concerns].concat(), refusal: review.refusal.or(own.refusal) }
+        review.concerns.extend(own.unwrap_or_default());
+        review
     }
 
     fn refuse_mismatch(&self, code: Code, concerns: Vec<Concern>) -> Review {
-        use Concern::{FacilityDiffers, PatientDiffers, PrescriptionDiffers, SignerDiffers};
-        let mismatch = concerns
-            .iter()
-            .find(|one| matches!(one, SignerDiffers | FacilityDiffers | PrescriptionDiffers | PatientDiffers));
+        let mismatch = concerns.iter().find(|one| matches!(one, Concern::SignerDiffers | Concern::FacilityDiffers));
         let refuse = |concern: &Concern| refusal(code, *concern, "the setting `refuse_mismatch` is on".to_owned());
         Review { refusal: mismatch.filter(|_| self.config.refuse_mismatch).map(refuse), concerns }
     }

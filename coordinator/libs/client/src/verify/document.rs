@@ -109,6 +109,7 @@ fn verify_signature(
         DocumentKind::Dispensing => Prescriber::default(),
     };
     (times.claimed, times.issued) = (findings.signing_time.and_then(SigningTime::claimed), prescriber.issued);
+    times.has_unreadable_day = prescriber.has_unreadable_day;
     report.algorithm = findings.algorithm;
     report.signer = findings.certificate.as_ref().map(SignerReport::of);
     report.claimed_signing_time = times.claimed.map(|claimed| instant(claimed).to_string());

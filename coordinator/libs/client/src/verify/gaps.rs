@@ -19,40 +19,48 @@ impl Verifier {
         let (known, times) = (self.known.lock(), Times::new(now, self.at));
         let (nothing, no_answers) = (Enclosed::default(), Answers::new());
         let sources = known.sources(&self.signers, &nothing, &no_answers, times);
-        let valid = self.signers.listed().filter(|ca| ca.is_valid_at(sources.at));
-        let gap_of = |ca: &Certificate| {
-            let mut paths = Vec::new();
-            for certificate in valid.clone().filter(|other| is_same_ca(other, ca)) {
-                paths.extend(self.signers.paths(certificate, &[]).unwrap_or_default());
+        let mut gaps = BTreeSet::new();
+        for ca in self.signers.listed().filter(|ca| ca.is_valid_at(sources.at)) {
+            let example = known.uncovered.get(&ca.spki_hash()).map(|path| &path[0]);
+            gaps.extend(self.gaps_of(ca, example, sources, times));
+        }
+        for cas in known.uncovered.values().map(|path| &path[1..]) {
+            if !self.signers.lists(&cas[0]) && !self.is_pinned(cas) && self.signers.paths(&cas[0], cas).is_ok() {
+                gaps.insert(format!(
+                    "`{}` is known only from documents, so revocation is not checked; add its certificate and CRL",
+                    cas[0].subject()
+                ));
             }
-            if paths.is_empty() {
-                return self
-                    .signers
-                    .paths(ca, &[])
-                    .err()
-                    .map(|error| format!("`{}` is not usable: {error}", ca.subject()))
-                    .into_iter()
-                    .collect();
+        }
+        gaps.into_iter().collect()
+    }
+
+    fn gaps_of(
+        &self,
+        ca: &Certificate,
+        example: Option<&Certificate>,
+        sources: Sources<'_>,
+        times: Times,
+    ) -> Vec<String> {
+        let own = self.signers.listed().filter(|other| is_same_ca(other, ca) && other.is_valid_at(sources.at));
+        let paths = Vec::from_iter(own.flat_map(|one| self.signers.paths(one, &[]).unwrap_or_default()));
+        if paths.is_empty() {
+            let refusal = self.signers.paths(ca, &[]).err();
+            return Vec::from_iter(refusal.map(|error| format!("`{}` is not usable: {error}", ca.subject())));
+        }
+        let statuses = paths.iter().map(|path| {
+            let mut statuses = sources.of_path(path);
+            for (position, status) in statuses.iter_mut().enumerate() {
+                status.is_covered |= self.is_pinned(&path[position + 1..]);
             }
-            let is_pinned = paths.iter().any(|path| self.is_pinned(path));
-            let judgement = Judgement::of_paths(
-                paths.iter().map(|path| {
-                    let mut statuses = sources.of_path(path);
-                    for (position, status) in statuses.iter_mut().enumerate() {
-                        status.is_covered |= self.is_pinned(&path[position + 1..]);
-                    }
-                    statuses
-                }),
-                times,
-            );
-            let mut gaps = Vec::from_iter(judgement.flaws.iter().map(|(flaw, certificate)| match flaw {
-                Flaw::Uncovered => flaw.describe(certificate) + &advice(certificate),
-                _ => flaw.describe(certificate),
-            }));
-            gaps.extend(self.gap_below(ca, known.uncovered.get(&ca.spki_hash()), sources).filter(|_| !is_pinned));
-            gaps
-        };
-        BTreeSet::from_iter(valid.clone().flat_map(gap_of)).into_iter().collect()
+            statuses
+        });
+        let above = Judgement::of_paths(statuses, times).flaws.into_iter().map(|(flaw, certificate)| match flaw {
+            Flaw::Uncovered => flaw.describe(certificate) + &advice(certificate),
+            _ => flaw.describe(certificate),
+        });
+        let is_pinned = paths.iter().any(|path| self.is_pinned(path));
+        above.chain(self.gap_below(ca, example, sources).filter(|_| !is_pinned)).collect()
     }
 
     /// Only a certificate tells which of its CA's CRLs it needs, so `example` is one that a verdict found uncovered.

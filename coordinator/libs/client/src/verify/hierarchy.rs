@@ -64,6 +64,11 @@ impl Hierarchy {
         self.listed.values()
     }
 
+    /// Returns true if any certificate of this CA is listed.
+    pub(super) fn lists(&self, ca: &Certificate) -> bool {
+        self.listed().any(|other| is_same_ca(other, ca))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.listed.is_empty()
     }
@@ -102,6 +107,10 @@ impl Hierarchy {
                 }
                 // AWS-LC's C code therefore decodes only what a trusted CA has vouched for.
                 match last.verify_signature(issuer.key()) {
+                    Ok(()) if !issuer.is_ca() && !self.anchors.contains(&issuer.hash()) => {
+                        refusal =
+                            refusal.or_else(|| Some(NoPath::invalid(issuer, "it is not a CA certificate".to_owned())));
+                    }
                     Ok(()) => open.push([&path[..], &[issuer]].concat()),
                     Err(error) => refusal = refusal.or_else(|| Some(NoPath::invalid(last, error.to_string()))),
                 }
@@ -139,6 +148,6 @@ pub(super) fn is_same_ca(one: &Certificate, other: &Certificate) -> bool {
     one.spki_hash() == other.spki_hash() && one.subject() == other.subject()
 }
 
-fn is_issued_by(certificate: &Certificate, issuer: &Certificate) -> bool {
+pub(super) fn is_issued_by(certificate: &Certificate, issuer: &Certificate) -> bool {
     names_issuer(certificate, issuer) && certificate.verify_signature(issuer.key()).is_ok()
 }

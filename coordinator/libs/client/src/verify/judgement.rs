@@ -62,7 +62,7 @@ impl<'a> Judgement<'a> {
 
     /// Returns true if the other path has a CA certificate that was revoked routinely, and this one has its successor.
     fn replaces(&self, other: &Self) -> bool {
-        let is_successor = |new: &Status<'_>| {
+        let is_unrevoked = |new: &Status<'_>| {
             self.flaws.iter().all(|(flaw, one)| {
                 matches!(flaw, Flaw::Uncovered | Flaw::ExpiredUnproven) || one.hash() != new.certificate.hash()
             })
@@ -70,7 +70,10 @@ impl<'a> Judgement<'a> {
         let mut ended = other.path.iter().filter(|old| matches!(old.revocation, Some(RevocationEffect::Ended(_))));
         ended.any(|Status { certificate: old, .. }| {
             self.path.iter().any(|new| {
-                is_same_ca(new.certificate, old) && new.certificate.issuer() == old.issuer() && is_successor(new)
+                is_same_ca(new.certificate, old)
+                    && new.certificate.issuer() == old.issuer()
+                    && new.certificate.not_before() >= old.not_before()
+                    && is_unrevoked(new)
             })
         })
     }

@@ -26,5 +26,4 @@ pub use coverage::uncovered;
 pub use dispensing::Objection;
 pub use document::verify;
 pub use report::{Report, SignatureReport, SignerReport, TimestampReport, TrustReport, UncoveredPart, Verdict};
-pub use signer::{HPKI_PRODUCTION_POLICY, HPKI_TEST_POLICY};
 pub use verifier::{CrlRefused, Verifier, VerifyOptions};

@@ -7,10 +7,8 @@ use super::judgement::{Flaw, Judgement};
 use super::report::{SignatureReport, Signer, TrustReport, Verdict};
 use super::status::{Sources, Status};
 
-/// HPKI's policy for signing certificates.
-pub const HPKI_PRODUCTION_POLICY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.392.100495.1.5.1.1.3.1");
 /// HPKI's policy for test cards, which production CAs issue too.
-pub const HPKI_TEST_POLICY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.392.100495.1.5.1.1.0.1");
+pub(super) const HPKI_TEST_POLICY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.392.100495.1.5.1.1.0.1");
 
 impl SignatureReport {
     /// Writes the verdict, in place of an earlier one. Returns the path that decided it.
@@ -60,8 +58,11 @@ impl SignatureReport {
             detail.concerns.extend(detail.subjects.iter().map(|(concern, _)| *concern));
             detail.concerns.dedup();
         }
-        // Released clients read only the note, and the last concern is the gravest.
-        let gravest = detail.concerns.last().map(|concern| concern.texts()[2]);
+        // Released clients read only the note, so it gets the gravest concern.
+        let gravest = is_test_card
+            .then_some(&Concern::TestPolicy)
+            .or_else(|| detail.concerns.last())
+            .map(|concern| concern.texts()[2]);
         self.note = gravest.or(signer.note).filter(|_| self.problem.is_none());
         self.conclude(if self.problem.is_none() { Verdict::Valid } else { Verdict::Invalid });
         judgement

@@ -6,7 +6,7 @@ use warifu_pki::{Certificate, Crl, Profile, RevocationEffect};
 use warifu_protocol::wire::SignerRevocation;
 use warifu_protocol::{CertificateHash, UnixMillis};
 
-use super::hierarchy::{Hierarchy, Path, is_same_ca};
+use super::hierarchy::{Hierarchy, Path, is_issued_by, is_same_ca};
 use super::revocations::{Revocations, Series};
 
 /// A cluster's answers about certificates.
@@ -29,10 +29,16 @@ pub(super) struct Enclosed {
 }
 
 impl Enclosed {
-    /// Keeps the CRLs that a listed CA, or one on these paths, has signed.
-    pub(super) fn new(certificates: Vec<Certificate>, crls: &[Vec<u8>], hierarchy: &Hierarchy, paths: &[Path]) -> Self {
+    /// Keeps the certificates and CRLs that a listed CA, or one on these paths, has signed.
+    pub(super) fn new(
+        mut certificates: Vec<Certificate>,
+        crls: &[Vec<u8>],
+        hierarchy: &Hierarchy,
+        paths: &[Path],
+    ) -> Self {
         let cas = paths.iter().flat_map(|path| &path[1..]).chain(hierarchy.listed());
         let cas = BTreeMap::from_iter(cas.map(|ca| (ca.hash(), ca)));
+        certificates.retain(|one| cas.values().any(|ca| is_issued_by(one, ca)));
         let mut verified = Revocations::default();
         for crl in crls.iter().filter_map(|der| Crl::parse_in(Profile::RelyingParty, der).ok()) {
             if let Some(signer) = cas.values().find(|ca| crl.verify(ca).is_ok()) {
@@ -100,6 +106,9 @@ impl Sources<'_> {
         let series = self
             .speaking_for(issuer)
             .filter(|series| series.concerns(certificate) && !is_same_ca(&series.signer, certificate));
+        // Each key may have a CRL of its own, so a linked key's must name the certificate's distribution point.
+        let is_named = |series: &Series| !series.scope.points().is_empty() || certificate.published_at().is_empty();
+        let series = series.filter(|series| is_same_ca(&series.signer, issuer) || is_named(series));
         let of_crls = series.filter_map(|series| series.fresh_since(self.at));
         let of_cluster =
             self.answers(certificate).filter(|answer| answer.fresh_until >= Some(self.at)).map(|_| self.at);
@@ -124,7 +133,7 @@ impl Sources<'_> {
 
     /// Leaves out the CRLs of the other hierarchy, and of CAs that were trusted only earlier.
     fn trusted_series(&self) -> impl Iterator<Item = &Series> + Clone {
-        self.loaded.series().filter(|series| self.hierarchy.listed().any(|ca| is_same_ca(ca, &series.signer)))
+        self.loaded.series().filter(|series| self.hierarchy.lists(&series.signer))
     }
 
     fn answers(&self, certificate: &Certificate) -> impl Iterator<Item = &SignerRevocation> {

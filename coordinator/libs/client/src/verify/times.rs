@@ -20,11 +20,13 @@ pub(super) struct Times {
     pub(super) claimed: Option<UnixMillis>,
     /// The start of the prescription's day of issue.
     pub(super) issued: Option<UnixMillis>,
+    /// True if the prescription has a day of issue that cannot be read, and so may lie after any timestamp.
+    pub(super) has_unreadable_day: bool,
 }
 
 impl Times {
     pub(super) const fn new(now: UnixMillis, given: Option<UnixMillis>) -> Self {
-        Self { now, given, stamped: None, claimed: None, issued: None }
+        Self { now, given, stamped: None, claimed: None, issued: None, has_unreadable_day: false }
     }
 
     /// Returns the time at which CRLs must be fresh.
@@ -42,9 +44,10 @@ impl Times {
 
     /// Checks that the signature was made before a certificate's end. A claim can refute that, but cannot prove it.
     pub(super) fn precede(self, end: UnixMillis) -> Check {
+        let is_proved = self.stamped.is_some() && self.stamped >= self.issued && !self.has_unreadable_day;
         if self.stamped.max(self.claimed).max(self.issued) >= Some(end) {
             Check::Failed
-        } else if self.stamped.is_some() && self.stamped >= self.issued || self.given.is_some_and(|at| at < end) {
+        } else if is_proved || self.given.is_some_and(|at| at < end) {
             Check::Passed
         } else if self.claimed.is_none() {
             Check::Failed
@@ -58,7 +61,7 @@ impl Times {
         let fits = |(claimed, day): (UnixMillis, UnixMillis)| {
             (day.minus(SKEW_MILLIS)..day.plus(PRESCRIPTION_MILLIS)).contains(&claimed)
         };
-        let differs = !self.claimed.zip(self.issued).is_none_or(fits);
+        let differs = self.has_unreadable_day || !self.claimed.zip(self.issued).is_none_or(fits);
         let is_ahead = self.claimed > Some(self.of_judgement().plus(SKEW_MILLIS));
         [differs.then_some(Concern::IssueDateDiffers), is_ahead.then_some(Concern::SigningTimeAhead)]
             .into_iter()

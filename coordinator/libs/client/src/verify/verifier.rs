@@ -12,7 +12,7 @@ use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, SignerRevocation};
 use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, SpkiHash, UnixMillis};
 
-use super::hierarchy::{Hierarchy, is_same_ca};
+use super::hierarchy::{Hierarchy, Path, is_same_ca};
 use super::report::{Report, SignatureReport};
 use super::revocations::Revocations;
 use super::signer::HPKI_TEST_POLICY;
@@ -57,8 +57,8 @@ pub(super) struct Known {
     crls: Revocations,
     /// The revocations that the cluster has reported.
     reported: Answers,
-    /// For the key of a listed CA, the last unlisted certificate that a verdict found uncovered.
-    pub(super) uncovered: BTreeMap<SpkiHash, Certificate>,
+    /// For the key of a CA, the rest of the last path from an unlisted certificate that a verdict found uncovered.
+    pub(super) uncovered: BTreeMap<SpkiHash, Path>,
 }
 
 /// The reason why a CRL is not used.
@@ -170,11 +170,11 @@ impl Verifier {
         let Some(signer) = signature.detail.signer.clone() else { return };
         let mut known = self.known.lock();
         let judgement = signature.judge(&signer, known.sources(&self.signers, &signer.enclosed, answers, signer.times));
-        let is_listed = |certificate| self.signers.listed().any(|ca| is_same_ca(ca, certificate));
-        for link in judgement.path.windows(2).filter(|link| !link[0].is_covered) {
+        for (position, link) in judgement.path.windows(2).enumerate().filter(|(_, link)| !link[0].is_covered) {
             let (certificate, issuer) = (link[0].certificate, link[1].certificate);
-            if is_listed(issuer) && !is_listed(certificate) && certificate.is_valid_at(signer.times.now) {
-                known.uncovered.insert(issuer.spki_hash(), certificate.clone());
+            if !self.signers.lists(certificate) && certificate.is_valid_at(signer.times.now) {
+                let rest = judgement.path[position..].iter().map(|status| status.certificate.clone());
+                known.uncovered.insert(issuer.spki_hash(), rest.collect());
             }
         }
     }
