@@ -30,10 +30,21 @@ pub fn is_dispensable(prescription: &XmlDocument<'_>) -> bool {
         && record.matches('=').count() <= ATTRIBUTES_MAX / 2
         && declarations.len() <= NAMESPACES_MAX / 2;
     let has_plain_namespaces = declarations.iter().all(|(_, namespace)| is_plain(namespace));
-    // .NET's SignedXml leaves the root's `xml:` attributes out of the digest, so it rejects a correct signature.
-    let root = prescription.element_at(&["Document"]).map(|root| inherited(prescription, root)).unwrap_or_default();
-    let has_plain_root = !root.iter().any(|(name, _)| name.starts_with("xml:"));
-    has_room && has_plain_namespaces && has_plain_root && Embedding::new(record, DocumentKind::Dispensing).is_ok()
+    let suits_dotnet =
+        !prescription.nodes().filter_map(|node| prescription.tree().node_kind(node)).any(troubles_dotnet);
+    has_room && has_plain_namespaces && suits_dotnet && Embedding::new(record, DocumentKind::Dispensing).is_ok()
+}
+
+/// Returns true for the prefix `xml` and for `&#13;`, with which .NET's SignedXml rejects a correct signature.
+fn troubles_dotnet(node: &NodeKind<'_>) -> bool {
+    match node {
+        NodeKind::Element(element) => {
+            element.attributes.iter().any(|attribute| attribute.name.prefix.as_deref() == Some("xml"))
+                || element.namespace_declarations.iter().any(|(prefix, _)| prefix == "xml")
+        }
+        NodeKind::Text(text) => text.contains('\r'),
+        _ => false,
+    }
 }
 
 /// Returns true if verifiers agree on a namespace. libxml2 takes only absolute URIs, and escapes `&` in its own way.
@@ -127,9 +138,7 @@ mod tests {
     fn a_prescription_that_fits_no_record_is_found_before_it_is_signed() {
         let with = |added: &str| sample::new_prescription().replace("<Version ", &format!("{added}<Version "));
         let fits = |added: &str| is_dispensable(&XmlDocument::parse(with(added).as_bytes()).expect("a document"));
-        assert!(fits("<!-- a note --><a xmlns='urn:a' id='a'/>"));
-        let with_language = with("").replace("<Document ", "<Document xml:lang='ja' ");
-        assert!(!is_dispensable(&XmlDocument::parse(with_language.as_bytes()).expect("a document")));
+        assert!(fits("<!-- a note -->\r\n<a xmlns='urn:a' id='a'/>"));
         let nested = (1..DEPTH_MAX as usize).rev().map(|depth| "<a>".repeat(depth) + &"</a>".repeat(depth));
         let mut readable = nested.filter(|added| XmlDocument::parse(with(added).as_bytes()).is_ok());
         for added in [
@@ -137,6 +146,9 @@ mod tests {
             "<a Id='DispensingSign'/>".to_owned(),
             "<a xmlns:b='relative'/>".to_owned(),
             "<a xmlns:b='urn:処方'/>".to_owned(),
+            "<a xml:lang='ja'/>".to_owned(),
+            "<a xmlns:xml='http://www.w3.org/XML/1998/namespace'/>".to_owned(),
+            "&#13;".to_owned(),
             readable.next().expect("some depth is allowed"),
             " ".repeat(DOCUMENT_BYTES_MAX / 2),
             "<a/>".repeat(MARKUP_MAX / 2),

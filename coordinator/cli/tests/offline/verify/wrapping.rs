@@ -66,7 +66,7 @@ fn the_xml_of_real_serializers_is_dispensed_and_the_jdk_agrees() {
     for name in SERIALIZED {
         let file = std::fs::read(format!("{}/tests/serializers/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let xml = to_utf8(&file).unwrap();
-        let warning = xml.contains("xml:lang").then_some(Concern::NotDispensable);
+        let warning = (xml.contains("xml:lang") || xml.contains("&#13;")).then_some(Concern::NotDispensable);
         assert_eq!(Concern::before_signing(&parse(&xml)), warning.as_slice(), "{name}");
         let record = must_dispense(&doctor.sign(&xml, DocumentKind::Prescription), &pharmacist);
         std::fs::write(directory.path().join(name), record).unwrap();

@@ -157,8 +157,8 @@ impl Concern {
             ],
             Self::NotDispensable => [
                 "not-dispensable",
-                "この処方箋のXMLでは、薬局が有効な調剤情報を作れないおそれがあります。独自に加えた要素、名前空間、属性（xml:langなど）を除くよう、システムの提供元に依頼してください。",
-                "A pharmacy may be unable to make a valid dispensing record of this XML. Ask the software's vendor to remove its own elements, namespaces and attributes, such as xml:lang.",
+                "この処方箋のXMLでは、薬局が有効な調剤情報を作れないおそれがあります。独自に加えた要素、名前空間、属性（xml:langなど）と「&#13;」を除くよう、システムの提供元に依頼してください。",
+                "A pharmacy may be unable to make a valid dispensing record of this XML. Ask the software's vendor to remove its own elements, namespaces and attributes, such as xml:lang, and any &#13;.",
             ],
             Self::NotCompared => [
                 "not-compared",
