@@ -5,7 +5,6 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use warifu_client::interrupt::interrupted;
-use warifu_daemon::{Log, LogSettings};
 use warifu_trial::cluster::{LocalCluster, rounded};
 
 use super::directory::{CLUSTER, Directory};
@@ -54,7 +53,6 @@ pub(crate) async fn run(args: SandboxArgs) -> Result<(), SandboxError> {
     let mut services = started?;
     let serve = async {
         services.log_in(console).await?;
-        Log::start(&LogSettings::default());
         let summary = Summary::new(&services, &directory, is_first, rounded(began.elapsed()));
         console.data(&summary, || summary.text());
         services.keep_up(&directory, console).await

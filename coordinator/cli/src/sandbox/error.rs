@@ -20,8 +20,10 @@ pub(crate) enum SandboxError {
     Running { path: PathBuf },
     #[error("cannot listen on {address}; stop the program that uses this port, or add `--free-ports`")]
     UsualPortTaken { address: SocketAddr },
-    #[error("cannot start the sandbox in `{}` again (delete that directory to get a new one)", path.display())]
+    #[error("cannot start the sandbox in `{}` again (mend the cause, or get a new one with another `--dir`)", path.display())]
     Restart { path: PathBuf, source: Box<Self> },
+    #[error("the service with the settings in `{part}/` does not start")]
+    Service { part: &'static str, source: AgentError },
     #[error("interrupted: all processes were stopped; run the same command to start again")]
     Interrupted,
     #[error("cannot find the path of the `warifu` binary")]

@@ -6,6 +6,7 @@ use warifu_agent::{Serving, gateway};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_daemon::{Log, LogSettings};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use super::directory::{CLINIC, Directory, GATEWAY, PHARMACY, REVOKED_CERTIFICATE};
@@ -38,12 +39,16 @@ impl Services {
         let (record, settings, day) = (directory.record()?, Settings::load(directory)?, day_in_japan());
         cluster.revive(READY_DEADLINE).await?;
         renew_crls(&cluster, directory).await?;
+        // The agents log the problems of their settings as they start.
+        Console::spin(None);
+        Log::start(&LogSettings::default());
+        let of = |part| move |source| SandboxError::Service { part, source };
         let services = Self {
             doctor: DOCTOR.open(directory, record.doctor)?,
             pharmacist: PHARMACIST.open(directory, record.pharmacist)?,
-            clinic: warifu_agent::start(settings.clinic.clone()).await?,
-            pharmacy: warifu_agent::start(settings.pharmacy.clone()).await?,
-            gateway: gateway::start(settings.gateway.clone()).await?,
+            clinic: warifu_agent::start(settings.clinic.clone()).await.map_err(of(CLINIC))?,
+            pharmacy: warifu_agent::start(settings.pharmacy.clone()).await.map_err(of(PHARMACY))?,
+            gateway: gateway::start(settings.gateway.clone()).await.map_err(of(GATEWAY))?,
             cluster,
             settings,
             day,

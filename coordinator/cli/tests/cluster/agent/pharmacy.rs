@@ -155,9 +155,11 @@ fn ended_doctors_and_test_cards(
         all["trust"]["policies"] = json!([PRODUCTION_POLICY]);
         all["trust"]["timestamp_anchors"] = json!(["timestamps.der"]);
     })?;
-    for (prescription, warning) in
-        [(&test_card, "prescription-unverified"), (&expired, "expired-unproven"), (&retired, "revoked-unproven")]
-    {
+    for (prescription, warning) in [
+        (&test_card, concat!("prescription-unverified", "test-policy")),
+        (&expired, "expired-unproven"),
+        (&retired, "revoked-unproven"),
+    ] {
         hospital.must_judge(prescription, "not_checked prescription-unverified")?;
         ensure_eq!(hospital.codes_if_accepted(prescription)?, warning);
     }

@@ -17,7 +17,7 @@ use crate::shared::error_body::{Code, ErrorBody};
 /// A contactless card takes some seconds to read.
 const CARD_DEADLINE: Duration = Duration::from_secs(15);
 
-/// A part of a machine that a login or a verdict needs.
+/// A part of a machine that a login needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Part {
@@ -26,7 +26,6 @@ pub enum Part {
     Card,
     Network,
     Clock,
-    Revocation,
 }
 
 /// The state of one part.
@@ -50,7 +49,6 @@ impl Part {
             Self::Card => ("カード", "Card"),
             Self::Network => ("接続", "Network"),
             Self::Clock => ("時計", "Clock"),
-            Self::Revocation => ("失効確認", "Revocation"),
         }
     }
 

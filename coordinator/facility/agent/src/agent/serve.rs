@@ -87,7 +87,7 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
         AnyAgentConfig::Card(config) => return Ok(card_relay(config)?.check().await),
         AnyAgentConfig::Terminal(config) => config,
     };
-    let Loaded { roster, terminal, coordinators, trust, .. } = Loaded::read(config.clone())?;
+    let Loaded { roster, terminal, coordinators, .. } = Loaded::read(config.clone())?;
     let others = config.cards.iter().filter(|_| config.holders_by_card || !config.gateways.is_empty());
     let names = Vec::from_iter(config.holders.iter().map(|holder| &holder.card).chain(others).cloned());
     let mut all = check_card(Cards::new(&names, config.reader.as_ref()).0).await;
@@ -106,9 +106,6 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
     ));
     all.extend(terminal_relay(config, &roster)?.check_gateways().await.0);
     all.push(check_clock(ahead, |ahead| suite_refuses_clock(Some("rsa-2048"), ahead)));
-    // A login works without these CRLs, so their problems fail no check.
-    trust.refresh(false).await;
-    all.extend(trust.problems().iter().map(|problem| Part::Revocation.unchecked(problem)));
     Ok(all)
 }
 

@@ -66,10 +66,19 @@ impl Agent {
     fn review_dispensing(&self, draft: &Draft, report: &Report) -> Review {
         let mut review = match report.before_dispensing(self.config.trust.is_some()) {
             Ok(concerns) => self.refuse_mismatch(Code::PrescriptionUnverified, concerns),
-            Err(Objection { concern, detail }) => Review {
-                concerns: vec![concern],
-                refusal: Some(refusal(Code::PrescriptionUnverified, concern, detail)),
-            },
+            Err(Objection { concern, detail }) => {
+                let has = |other: &Concern| {
+                    *other != concern && report.signatures.first().is_some_and(|one| one.has_concern(*other))
+                };
+                let others = [Concern::TestPolicy, Concern::SignerDiffers].into_iter().filter(has);
+                // A test card fails the required policy, which tells a pharmacist less than its cause.
+                let is_test_card = concern == Concern::Unverified && has(&Concern::TestPolicy);
+                let cause = if is_test_card { Concern::TestPolicy } else { concern };
+                Review {
+                    concerns: [concern].into_iter().chain(others).collect(),
+                    refusal: Some(refusal(Code::PrescriptionUnverified, cause, detail)),
+                }
+            }
         };
         // Signing refuses what is no dispensing record, and names its fault.
         review.refusal.take_if(|_| draft.accept_unverified_prescription || report.kind != Some(draft.kind));

@@ -65,7 +65,8 @@ pub(super) struct Known {
 #[derive(Debug, thiserror::Error)]
 pub enum CrlRefused {
     #[error(
-        "no trusted CA has signed this CRL; if it is genuine, add the certificate of `{0}` to the trusted ones, with the key usage cRLSign"
+        "no trusted CA has signed this CRL; if it is genuine, add the certificate of `{0}` to the trusted CAs \
+         or timestamp CAs; it needs the key usage cRLSign"
     )]
     Untrusted(String),
     #[error("this CRL is dated {0}, which is in the future; check the clock")]
