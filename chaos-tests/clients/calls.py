@@ -111,7 +111,7 @@ def message(tag: str, value: object) -> bytes:
 
 def log_in(clinic: Caller, key: Any) -> Any:
     models, pem = clinic.models, Path("card.pem").read_bytes()
-    card = serialization.load_pem_private_key(pem, Path(CLINIC["pin_file"]).read_bytes().strip())
+    card: Any = serialization.load_pem_private_key(pem, Path(CLINIC["pin_file"]).read_bytes().strip())
     certificate = encode(x509.load_pem_x509_certificate(pem).public_bytes(serialization.Encoding.DER))
     terminal = json.loads(Path(CLINIC["terminal_key"]).read_text())
     terminal_key = ed25519.Ed25519PrivateKey.from_private_bytes(base64.b64decode(terminal["key"]["secret"]))
