@@ -184,7 +184,9 @@ fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gatew
     must_fail_with(&hospital.sign("ehr", "dr-1", "unlisted")?, "refused", "paper")?;
     fs::write(&file, &original)?;
     hospital.reload(gateway, |_| {})?;
-    ensure_lacks!(desk.ends(0, &check)?.err, "warning");
+    let (remarks, expected) = (desk.ends(0, &check)?.err, "warning: no timestamp CA is trusted");
+    ensure_contains!(remarks, expected);
+    ensure_lacks!(remarks.replace(expected, ""), "warning");
     signed(&hospital.sign("ehr", "dr-1", "listed-again")?).map(drop)
 }
 
