@@ -279,8 +279,9 @@ pub(crate) fn document(bytes: &[u8]) -> bool {
             }
         }
     }
-    is_taken |=
-        verify(bytes, &VerifyOptions { anchors: Ground::get().authorities.clone(), ..VerifyOptions::default() }).valid;
+    let options =
+        VerifyOptions { anchors: Ground::get().authorities.clone(), at: Some(NOW), ..VerifyOptions::default() };
+    is_taken |= verify(bytes, &options).valid;
     if let Ok(document) = XmlDocument::parse(bytes)
         && let Some(root) = document.nodes().nth(1)
     {
