@@ -87,6 +87,11 @@ fn a_ca_that_was_issued_again_outlives_a_routine_revocation_but_no_compromise() 
     let mut forged = new.clone();
     *forged.last_mut().unwrap() ^= 1;
     must_judge([
+        (
+            "issued again for CRLs only",
+            case.trusting(&[&root.link_with(2, &ca, |params| params.key_usages = vec![KeyUsagePurpose::CrlSign])]),
+            BAD_CHAIN,
+        ),
         ("not issued again", only_old.clone(), REVOKED),
         ("issued again for another key", only_old.trusting(&[&root.link(2, &new_key)]), REVOKED),
         (
