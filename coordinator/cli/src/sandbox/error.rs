@@ -23,7 +23,7 @@ pub(crate) enum SandboxError {
     #[error("cannot start the sandbox in `{}` again (mend the cause, or get a new one with another `--dir`)", path.display())]
     Restart { path: PathBuf, source: Box<Self> },
     #[error("the service with the settings in `{part}/` does not start")]
-    Service { part: &'static str, source: AgentError },
+    Service { part: &'static str, source: Box<AgentError> },
     #[error("interrupted: all processes were stopped; run the same command to start again")]
     Interrupted,
     #[error("cannot find the path of the `warifu` binary")]

@@ -42,7 +42,7 @@ impl Services {
         // The agents log the problems of their settings as they start.
         Console::spin(None);
         Log::start(&LogSettings::default());
-        let of = |part| move |source| SandboxError::Service { part, source };
+        let of = |part| move |source| SandboxError::Service { part, source: Box::new(source) };
         let services = Self {
             doctor: DOCTOR.open(directory, record.doctor)?,
             pharmacist: PHARMACIST.open(directory, record.pharmacist)?,
