@@ -14,7 +14,9 @@ fn completed(content: impl AsRef<[u8]>, line: &str) -> Result<String, String> {
     let words =
         complete(line.split(' ').map(OsString::from).collect(), Some(file.into())).map_err(|error| chain(&error))?;
     let words: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
-    Ok(words.join(" ").replace(&*directory.path().to_string_lossy(), "DIR"))
+    let line = words.join(" ").replace(&*directory.path().to_string_lossy(), "DIR");
+    // Windows has another separator, and adds the drive to a path from the root.
+    Ok(line.replace("DIR\\", "DIR/").replace("=C:/", "=/"))
 }
 
 fn with_every_setting() -> String {
@@ -63,7 +65,8 @@ fn every_command_takes_every_connection_option_from_the_file() {
         }
     }
     unfilled.sort();
-    assert_eq!(unfilled, OTHERS);
+    let built = OTHERS.into_iter().filter(|option| cfg!(feature = "embedded") || !option.contains(" setup "));
+    assert_eq!(unfilled, Vec::from_iter(built));
 }
 
 #[test]
