@@ -127,18 +127,22 @@ async fn what_no_handler_serves_gets_a_problem_document_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() {
-    let fixture = must_impatient_fixture("limits = { connections = 4 }").await;
     let request = head("GET", paths::STATUS, &[], 0);
-    let mut kept = Vec::new();
-    for _ in 0..4 {
-        let mut connection = fixture.caller("watch").connect().await.unwrap();
-        connection.send(request.as_bytes()).await.unwrap();
-        assert_eq!(connection.answer().await.unwrap().status, 200);
-        kept.push(connection);
+    for is_used in [true, false] {
+        let fixture = must_impatient_fixture("limits = { connections = 4 }").await;
+        let mut kept = Vec::new();
+        for _ in 0..4 {
+            let mut connection = fixture.caller("watch").connect().await.unwrap();
+            if is_used {
+                connection.send(request.as_bytes()).await.unwrap();
+                assert_eq!(connection.answer().await.unwrap().status, 200);
+            }
+            kept.push(connection);
+        }
+        assert!(fixture.caller("watch").connect().await.is_err(), "there is no room for a fifth");
+        tokio::time::sleep(HEAD_DEADLINE + Duration::from_secs(2)).await;
+        assert_eq!(fixture.caller("watch").get(paths::STATUS).await.status, 200);
     }
-    assert!(fixture.caller("watch").connect().await.is_err(), "there is no room for a fifth");
-    tokio::time::sleep(HEAD_DEADLINE + Duration::from_secs(2)).await;
-    assert_eq!(fixture.caller("watch").get(paths::STATUS).await.status, 200);
 
     let fixture = must_impatient_fixture("").await;
     let mut connection = fixture.caller("watch").connect().await.unwrap();
@@ -150,16 +154,18 @@ async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_that_was_idle_takes_the_next_request() {
+async fn a_connection_that_was_idle_or_never_used_takes_the_next_request() {
     let fixture = must_impatient_fixture("").await;
     let mut connection = fixture.caller("watch").connect().await.unwrap();
     let request = head("GET", paths::STATUS, &[], 0);
     connection.send(request.as_bytes()).await.unwrap();
     assert_eq!(connection.answer().await.unwrap().status, 200);
-    // Longer than the head of a first request may take.
+    let unused = fixture.caller("watch").connect().await.unwrap();
     tokio::time::sleep(HEAD_DEADLINE + Duration::from_secs(1)).await;
-    connection.send(request.as_bytes()).await.unwrap();
-    assert_eq!(connection.answer().await.unwrap().status, 200);
+    for mut connection in [connection, unused] {
+        connection.send(request.as_bytes()).await.unwrap();
+        assert_eq!(connection.answer().await.unwrap().status, 200);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

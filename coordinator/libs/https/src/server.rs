@@ -26,9 +26,9 @@ pub fn serve(
     router: Router,
 ) -> BoxFuture<'static, io::Result<()>> {
     let acceptor = RustlsAcceptor::new(tls).handshake_timeout(head_deadline).acceptor(LingerWhenClosed::new(lingering));
+    // `first_request_timeout` stays off: clients pool the spare connections of a burst, and use them much later.
     let server = axum_server::Server::<SocketAddr>::from_listener(listener)
         .acceptor(LimitConnections::new(acceptor, connections, head_deadline))
-        .first_request_timeout(head_deadline)
         .handle(handle)
         .http1_only();
     Box::pin(server.serve(router.into_make_service()))
