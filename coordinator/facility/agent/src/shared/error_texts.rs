@@ -21,13 +21,13 @@ pub(crate) const GATEWAY_CLOCK: Message = (
 );
 
 pub(crate) const DISK: Message = (
-    "このパソコンのディスクに書き込めません。管理者に連絡し、復旧までは紙の処方箋を使ってください。",
-    "This computer cannot write to its disk. Contact your administrator, and use paper prescriptions meanwhile.",
+    "このパソコンのディスクに書き込めません。管理者に連絡し、復旧までは紙での運用に切り替えてください。",
+    "This computer cannot write to its disk. Contact your administrator, and work on paper meanwhile.",
 );
 
 pub(crate) const GATEWAY_DISK: Message = (
-    "ゲートウェイのディスクに書き込めません。別のゲートウェイか、紙の処方箋を使ってください。",
-    "The gateway cannot write to its disk. Use the other gateway, or paper prescriptions.",
+    "ゲートウェイのディスクに書き込めません。別のゲートウェイを使うか、紙での運用に切り替えてください。",
+    "The gateway cannot write to its disk. Use the other gateway, or work on paper.",
 );
 
 pub(crate) const LOGOUT_UNFINISHED: Message = (
@@ -36,18 +36,18 @@ pub(crate) const LOGOUT_UNFINISHED: Message = (
 );
 
 pub(crate) const OUTAGE: Message = (
-    "署名サービスは現在利用できません。紙の処方箋に切り替えてください。",
-    "The signing service cannot sign at present. Use paper prescriptions instead.",
+    "署名サービスは現在利用できません。紙での運用に切り替えてください。",
+    "The signing service cannot sign at present. Work on paper instead.",
 );
 
 pub(crate) const TERMINAL_REFUSED: Message = (
-    "この施設の端末は、署名サービスに正しく登録されていません。管理者に連絡し、紙の処方箋を使ってください。",
-    "This facility is not set up at the signing service. Contact your administrator, and use paper prescriptions.",
+    "この施設の端末は、署名サービスに正しく登録されていません。管理者に連絡し、紙での運用に切り替えてください。",
+    "This facility is not set up at the signing service. Contact your administrator, and work on paper.",
 );
 
 pub(crate) const HOLDER_STOPPED: Message = (
-    "この方の署名用の鍵は、現在利用できません。認証局に連絡し、紙の処方箋を使ってください。",
-    "This signer's key cannot be used at present. Contact the certification authority, and use paper prescriptions.",
+    "この方の署名用の鍵は、現在利用できません。認証局に連絡し、紙での運用に切り替えてください。",
+    "This signer's key cannot be used at present. Contact the certification authority, and work on paper.",
 );
 
 pub(crate) const CARD_STOPPED: Message = (

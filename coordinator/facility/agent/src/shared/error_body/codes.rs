@@ -231,8 +231,8 @@ impl Code {
                 "cluster-unreachable",
                 503,
                 Paper,
-                "署名サービスに接続できません。紙の処方箋に切り替えてください。",
-                "The signing service cannot be reached. Use paper prescriptions instead.",
+                "署名サービスに接続できません。紙での運用に切り替えてください。",
+                "The signing service cannot be reached. Work on paper instead.",
             ),
             Self::ApplicationUnknown => row(
                 "application-unknown",
