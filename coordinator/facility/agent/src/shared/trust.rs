@@ -194,7 +194,10 @@ impl Trust {
         let mut problems = describe(&found.unusable);
         match latest.into_values().min() {
             None if problems.is_empty() => problems.push(format!("the CRL of {name} is no newer than the one in use")),
-            Some(until) if until < now() => problems.push(format!("a CRL of {name} has been stale since {until}")),
+            Some(until) if until < now() => {
+                let place = found.place_of(|one| one.crl.next_update() == until).unwrap_or(name);
+                problems.push(format!("the CRL in {place} has been stale since {until}"));
+            }
             Some(until) if is_url(name) => source.due = until.minus(FETCH_MILLIS).min(now().plus(FETCH_MILLIS)),
             _ => {}
         }
@@ -300,6 +303,14 @@ mod tests {
     fn a_url_that_was_not_fetched_is_no_problem_offline() {
         let trust = Pharmacy::new().open("anchors = ['cas']\ncrls = ['absent.crl', 'http://ca.invalid/crl']").unwrap();
         assert_lines(&trust.offline_warnings(), &["absent.crl", "no timestamp CA"]);
+    }
+
+    #[test]
+    fn a_stale_crl_in_a_directory_is_named_by_its_file() {
+        let pharmacy = Pharmacy::new();
+        pharmacy.put("lists/root.arl", &pharmacy.root.crl(1, now().minus(30 * 24 * HOUR), &[]));
+        let problems = pharmacy.open(LISTED).unwrap().problems();
+        assert!(problems[0].contains("root.arl") && problems[0].contains("stale since"), "{problems:?}");
     }
 
     #[test]

@@ -41,6 +41,11 @@ impl<T> Default for Loaded<T> {
 }
 
 impl<T> Loaded<T> {
+    /// Returns the name of the place of the first usable object that matches.
+    pub fn place_of(&self, matches: impl Fn(&T) -> bool) -> Option<&str> {
+        self.usable.iter().find(|(_, object)| matches(object)).map(|(place, _)| place.as_str())
+    }
+
     /// Converts each usable object. One that `convert` refuses becomes unusable.
     pub fn refine<U>(self, mut convert: impl FnMut(T) -> Result<U, String>) -> Loaded<U> {
         let mut refined = Loaded { usable: Vec::new(), unusable: self.unusable, skipped: self.skipped };
