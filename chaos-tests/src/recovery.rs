@@ -127,7 +127,11 @@ async fn fill(fixture: &mut Fixture, keys: u32, nodes: u8) -> anyhow::Result<()>
 pub(crate) fn give_journal(directory: &Path) -> anyhow::Result<()> {
     ["backup", "saved", "journal"].iter().try_for_each(|name| fs::create_dir(directory.join(name)))?;
     let config = directory.join("config.toml");
-    fs::write(&config, fs::read_to_string(&config)?.replace("[node]\n", "[node]\njournal = 'journal'\n"))?;
+    fs::write(
+        &config,
+        fs::read_to_string(&config)?
+            .replace("[node]\n", "[node]\njournal = 'journal'\nallow_backups_on_data_disk = true\n"),
+    )?;
     Ok(())
 }
 

@@ -78,6 +78,10 @@ pub struct NodeSection {
     /// count for a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal: Option<PathBuf>,
+    /// For trials: lets backups, saved keys and a journal count although they are on the device of `data`. Default: true in
+    /// a legacy cluster, and false in a strict one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_backups_on_data_disk: Option<bool>,
 }
 
 /// The addresses that the node listens on.

@@ -128,6 +128,7 @@ loses_a_disk() {
 }
 
 unpack_into stored
+sed -i 's/^journal = .*/&\nallow_backups_on_data_disk = true/' q/site-?/node.toml
 starts_cluster
 stage "converting"
 converts_under_load

@@ -499,6 +499,7 @@ fn write_node_config(
             vm_generation_id_file: None,
             data: "data".into(),
             journal: None,
+            allow_backups_on_data_disk: None,
         },
         listen: ListenSection { quic, http, admin: None },
         peers: BTreeMap::new(),

@@ -33,7 +33,8 @@ pub(super) async fn with_journals_under(
         }
         let path = cluster.node_directory(node(site)).join("config.toml");
         let rule = if key_rules.is_some() { "" } else { "replacements_need_consent = true\n" };
-        let settings = format!("[node]\njournal = '../../vault-{site}/journal'\n{rule}");
+        let settings =
+            format!("[node]\njournal = '../../vault-{site}/journal'\nallow_backups_on_data_disk = true\n{rule}");
         fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", &settings))?;
     }
     Running::start(cluster, directory).await
