@@ -7,6 +7,7 @@
 
 mod description;
 mod error;
+mod finished;
 mod journal;
 mod offer;
 mod plan;
@@ -14,6 +15,7 @@ mod restrictions;
 mod signatures;
 
 pub use error::RecoveryError;
+pub use finished::{PlanIgnored, count_recoveries, finished_plans, judge_plan};
 pub use journal::{CrlNumbers, Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
 pub use offer::{Offer, OfferedPoint, PointSummary};
 pub use plan::{Plan, PlanBody, begins_recovery, store_of};

@@ -209,7 +209,7 @@ fn newest_point(cluster: &ClusterRecord, offers: &[NodeSigned<Offer>]) -> Result
 }
 
 /// Returns an absent site's entry. Its keys are hashes, so nobody knows their secrets.
-fn unowned(plan: Sha256, old: NodeEntry) -> NodeEntry {
+pub(super) fn unowned(plan: Sha256, old: NodeEntry) -> NodeEntry {
     let hash = |purpose: &str, count: u32| derive::<32>(&(purpose, plan, old.id, count));
     let identity = (0..=u32::MAX).find_map(|count| PublicKey::ed25519(hash("identity", count)).ok());
     // The mask keeps the coefficients of the ML-KEM key below its modulus.

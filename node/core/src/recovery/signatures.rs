@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::{
-    Approval, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, Order, OrderBody, RosterChain, Sha256, chain_hash,
+    Approval, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, Order, OrderBody, Refusal, RosterChain, Sha256,
+    chain_hash,
 };
 
 use super::{Extract, Plan, PlanBody, RecoveryError};
@@ -41,6 +42,11 @@ impl Plan {
         if let Some(offer) = self.body.offers.first().filter(|_| self.body.is_drill) {
             return Err(RecoveryError::DrillOffer { site: offer.node });
         }
+        // The short form of a plan has only the approvals that are in its orders.
+        if file.approvals.iter().any(|of_one| of_one.len() != self.replacements.len()) {
+            let reason = "each officer must approve each replacement once; make the plan again".to_owned();
+            return Err(RecoveryError::Approvals(Refusal::Malformed { what: "the plan".to_owned(), reason }));
+        }
         let mut orders = Vec::new();
         for (place, (body, cluster)) in self.replacements.iter().enumerate() {
             let approvals = file.approvals.iter().filter_map(|of_one| of_one.get(place).cloned()).collect();
@@ -75,7 +81,7 @@ impl Plan {
             let is_old = cluster.node(old.node()).is_some_and(|node| node.identity == old.public_key());
             if is_old { old } else { new }.sign(Consent { order: order.digest() })
         });
-        consents.chain([old.sign(Consent { order: self.with_approvals(file) })]).collect()
+        consents.chain([old.sign(Consent { order: with_approvals(self.digest, &file.approvals) })]).collect()
     }
 
     /// Returns the roster chain after the recovery, if the officers and all named sites have signed.
@@ -87,16 +93,16 @@ impl Plan {
                 |site| valid.iter().find(|one| one.node == site).cloned().ok_or(RecoveryError::ConsentMissing { site });
             self.sites().into_iter().map(of_site).collect::<Result<Vec<_>, _>>()
         };
-        of_all(self.chain.cluster(), self.with_approvals(file))?;
+        of_all(self.chain.cluster(), with_approvals(self.digest, &file.approvals))?;
         let mut consents = self.chain.consents().to_vec();
         for (order, cluster) in &self.replacements {
             consents.append(&mut of_all(cluster, order.digest())?);
         }
         RosterChain::verify(genesis, orders, &consents).map_err(|error| RecoveryError::Approvals(error.refusal))
     }
+}
 
-    /// The approvals become part of the state, so the sites sign them too.
-    fn with_approvals(&self, file: &PlanFile) -> Sha256 {
-        Sha256::new(super::plan::derive(&("approvals", self.digest, &file.approvals)))
-    }
+/// Returns the digest of a plan as a whole. The approvals become part of the state, so the sites sign them too.
+pub(super) fn with_approvals(plan: Sha256, approvals: &[Vec<Approval>]) -> Sha256 {
+    Sha256::new(super::plan::derive(&("approvals", plan, approvals)))
 }

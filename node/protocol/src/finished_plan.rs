@@ -1,0 +1,43 @@
+//! The short form of a finished recovery plan, which stops the machines that the recovery has retired.
+//!
+//! A plan's file can be huge and names holders. These types have only its digest, the roster chain and signatures.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ClusterId, Consent, NodeSigned, Order, Sha256, chain_hash};
+
+/// The number of recoveries that a cluster can have. Further proofs in a node's reply are dropped.
+pub const PLANS_MAX: usize = u8::MAX as usize;
+
+/// The proof that some replacements in a roster chain are those of a finished recovery plan.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PlanProof {
+    /// The digest of the plan.
+    pub plan: Sha256,
+    /// The number of orders before its first replacement.
+    pub revision: u64,
+    /// Each named site's consent to the plan as a whole, signed with the key that the plan retires.
+    pub consents: Vec<NodeSigned<Consent>>,
+}
+
+/// A finished recovery plan, which anybody with the genesis can verify.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct FinishedPlan {
+    pub proof: PlanProof,
+    /// The roster chain up to the plan's last replacement.
+    pub orders: Vec<Order>,
+    /// The consents to the replacements in that chain.
+    pub consents: Vec<NodeSigned<Consent>>,
+}
+
+impl FinishedPlan {
+    /// Returns the hash that the recovered cluster's chain goes through.
+    #[must_use]
+    pub fn chain(&self, cluster: ClusterId) -> Sha256 {
+        chain_hash(cluster, &self.orders)
+    }
+}
