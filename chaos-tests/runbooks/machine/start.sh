@@ -6,7 +6,7 @@ place=$1 name=$2 programs=$3 people=$4
 root="$place/root"
 mkdir -p "$place/changes" "$place/work" "$root"
 mount -t overlay overlay -o "lowerdir=/,upperdir=$place/changes,workdir=$place/work" "$root"
-rm -rf "$root/etc/warifu" "$root"/var/lib/warifu-* "$root"/etc/systemd/system/warifu-*
+[ -e "$place/has-run" ] || rm -rf "$root"/var/backups/warifu* "$root/etc/warifu" "$root"/var/lib/warifu-* "$root"/etc/systemd/system/warifu-*
 mount --rbind /dev "$root/dev"
 mount --bind /sys "$root/sys"
 mount -t proc proc "$root/proc"
@@ -15,9 +15,11 @@ mount -t tmpfs -o mode=1777 tmpfs "$root/tmp"
 mkdir -p "$root/home/people"
 mount --bind "$programs" "$root/usr/local/bin"
 mount --bind "$people" "$root/home/people"
-cp "$people/.hosts" "$root/etc/hosts"
+touch "$root/etc/hosts"
+mount --bind "$people/.hosts" "$root/etc/hosts"
 printf 'hosts: files\npasswd: files\ngroup: files\n' >"$root/etc/nsswitch.conf"
 hostname "$name"
-touch "$place/ready"
+touch "$place/has-run"
 # The first process: it also buries the dead. The machine ends with it.
-exec chroot "$root" bash -c 'while :; do sleep 1; done'
+# It reports only from its new root, which is the root of every command that enters the machine.
+exec chroot "$root" bash -c 'touch /proc/self/fd/3/ready; exec 3<&-; while :; do sleep 3600; done' 3<"$place"

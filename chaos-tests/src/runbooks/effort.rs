@@ -1,4 +1,4 @@
-//! Counts the commands that each person types to create a cluster, from the installation to `warifu status`.
+//! Counts the commands that each person types to create a cluster, and those of a recovery.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,6 +14,9 @@ pub(super) const DIRECTORIES: &str = "own";
 const ORGANISER: &str = "organiser";
 const ADMINISTRATOR_COMMANDS_MAX: usize = 5;
 const OFFICER_COMMANDS_MAX: usize = 3;
+const RECOVERY_DOCUMENT: &str = "deploy/runbooks/recover.md";
+/// Four at each of five sites, three at a coordinator, and six at the desk. The walk fails with more.
+const RECOVERY_COMMANDS_MAX: usize = 29;
 
 /// Each person's command lines, in order.
 #[derive(Debug)]
@@ -60,6 +63,32 @@ impl Effort {
     }
 }
 
+/// Counts the commands of the first recovery, from the offers to `warifu status`, once for each machine that types them.
+///
+/// # Errors
+/// Fails if they are too many, or if an instruction among them is only prose and so escapes the count.
+pub(super) fn of_recovery(walks: &[Walk]) -> anyhow::Result<usize> {
+    let walk = walks.iter().find(|walk| walk.document == RECOVERY_DOCUMENT).context("no steps recover the cluster")?;
+    let steps = walk
+        .steps
+        .iter()
+        .skip_while(|(written, _)| written.as_ref().is_none_or(|one| !one.text.contains("recover offer")));
+    let mut total = 0;
+    for (written, step) in steps {
+        let written = written.as_ref().context("a step of the recovery has no command in the manual")?;
+        let machines = step.at.as_ref().with_context(|| format!("line {written} is counted for no machine"))?;
+        total += machines.split(' ').count() * count(std::slice::from_ref(&written.text));
+        if written.text == "warifu status" {
+            break;
+        }
+    }
+    ensure!(
+        total <= RECOVERY_COMMANDS_MAX,
+        "a recovery takes {total} commands, and {RECOVERY_COMMANDS_MAX} are allowed"
+    );
+    Ok(total)
+}
+
 /// Commands that are chained on one line count separately.
 fn count(lines: &[String]) -> usize {
     lines.iter().flat_map(|line| line.split(['&', '|', ';'])).filter(|part| !part.trim().is_empty()).count()
@@ -68,15 +97,33 @@ fn count(lines: &[String]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::super::documents::Written;
-    use super::super::walk::{Step, read};
+    use super::super::walk::{REPOSITORY, Step, read};
     use super::*;
 
     #[test]
     fn the_manual_stays_within_five_commands_for_an_administrator_and_three_for_an_officer() {
-        let counts = Effort::of(&read().expect("the documents match their steps")).expect("few enough").counts();
+        let walks = read(Path::new(REPOSITORY)).expect("the documents match their steps");
+        let counts = Effort::of(&walks).expect("few enough").counts();
         let people = ["organiser", "site-5", "coordinator-1", "so-3", "clinic"];
         assert_eq!(people.map(|who| counts[who]), [5, 5, 5, 3, 3], "the table in deploy/README.md has these numbers");
         assert_eq!(counts.values().sum::<usize>(), 59, "the total must not grow; an auditor adds three");
+    }
+
+    #[test]
+    fn a_recovery_takes_29_commands_and_one_more_is_refused() {
+        let mut walks = read(Path::new(REPOSITORY)).expect("the documents match their steps");
+        walks.retain(|walk| walk.document == RECOVERY_DOCUMENT);
+        assert_eq!(of_recovery(&walks).expect("few enough"), 29);
+
+        let place =
+            walks[0].steps.iter().position(|(_, step)| step.command.as_deref() == Some("warifu recover finish"));
+        let place = place.expect("the desk finishes the plan");
+        let finish = walks[0].steps[place].clone();
+        for (added, words) in [(finish, "takes 30 commands"), ((None, Step::default()), "has no command")] {
+            walks[0].steps.insert(place, added);
+            let error = of_recovery(&walks).expect_err(words).to_string();
+            assert!(error.contains(words), "{error}");
+        }
     }
 
     #[test]

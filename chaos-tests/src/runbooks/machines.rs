@@ -2,25 +2,26 @@
 //! network address, files, users and processes, and disappears when the process that created it exits.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::fs;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use rustix::process::{Pid, Signal, kill_process};
 use warifu_testkit::Wait;
 
-use super::walk::REPOSITORY;
-
 /// Stand-ins for programs that need a real machine, and the script that sets up a simulated one.
-const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/runbooks/machine");
+const SCRIPTS: &str = "chaos-tests/runbooks/machine";
 /// The three programs, as an operator installs them.
 const PROGRAMS: [&str; 3] = ["warifu", "warifu-node", "warifu-coordinator"];
 /// The network, which nothing else is in.
 const NETWORK: &str = "10.73.0";
 const BRIDGE: &str = "people";
+/// The `/etc/hosts` of all machines, among the files that users carry.
+const HOSTS: &str = ".hosts";
 /// Time for one machine to be there.
 const START_DEADLINE: Duration = Duration::from_secs(30);
 /// The directory, shared by all machines, for files that users carry between them.
@@ -30,13 +31,16 @@ pub(super) const PEOPLE: &str = "/home/people";
 pub(super) struct Machines {
     pub(super) people: PathBuf,
     programs: PathBuf,
-    machines: BTreeMap<String, Machine>,
+    directory: PathBuf,
+    /// The last part of the address of each machine that has ever run.
+    numbers: BTreeMap<String, u8>,
+    running: BTreeMap<String, Machine>,
 }
 
 #[derive(Debug)]
 struct Machine {
     unshare: Child,
-    first: u32,
+    first: i32,
 }
 
 impl Drop for Machine {
@@ -49,7 +53,7 @@ impl Drop for Machine {
 
 impl Machines {
     /// Starts machines with these names, which others find them under. `programs` has the three programs.
-    pub(super) fn start(directory: &Path, programs: &Path, names: &[(&str, &[&str])]) -> anyhow::Result<Self> {
+    pub(super) fn start(directory: &Path, checkout: &Path, programs: &Path, names: &[&str]) -> anyhow::Result<Self> {
         let (bin, people) = (directory.join("bin"), directory.join("people"));
         fs::create_dir_all(&bin)?;
         fs::create_dir_all(&people)?;
@@ -62,7 +66,7 @@ impl Machines {
                 )
             })?;
         }
-        for entry in fs::read_dir(SCRIPTS)? {
+        for entry in fs::read_dir(checkout.join(SCRIPTS))? {
             let entry = entry?;
             fs::copy(entry.path(), bin.join(entry.file_name()))?;
         }
@@ -70,21 +74,55 @@ impl Machines {
         let deploy = people.join("deploy");
         fs::create_dir_all(&deploy)?;
         for name in ["config", "debian", "systemd"] {
-            run(&["cp", "-r", &format!("{REPOSITORY}/deploy/{name}"), &deploy.to_string_lossy()])?;
+            run(&["cp", "-r", &checkout.join("deploy").join(name).to_string_lossy(), &deploy.to_string_lossy()])?;
         }
         run(&["ip", "link", "add", BRIDGE, "type", "bridge"])?;
         run(&["ip", "address", "add", &format!("{NETWORK}.254/24"), "dev", BRIDGE])?;
         run(&["ip", "link", "set", BRIDGE, "up"])?;
-        let mut hosts = "127.0.0.1 localhost\n".to_owned();
-        for (number, (name, aliases)) in (1..).zip(names) {
-            writeln!(hosts, "{NETWORK}.{number} {name} {}", aliases.join(" "))?;
+        fs::write(people.join(HOSTS), "127.0.0.1 localhost\n")?;
+        let mut machines = Self {
+            people,
+            programs: bin,
+            directory: directory.to_owned(),
+            numbers: BTreeMap::new(),
+            running: BTreeMap::new(),
+        };
+        names.iter().try_for_each(|name| machines.switch_on(name))?;
+        Ok(machines)
+    }
+
+    /// Boots a machine from its disk, unless it runs. A new one gets an address, and the host name `NAME.example`.
+    pub(super) fn switch_on(&mut self, name: &str) -> anyhow::Result<()> {
+        if !self.numbers.contains_key(name) {
+            let number = u8::try_from(self.numbers.len() + 1)?;
+            let mut hosts = fs::File::options().append(true).open(self.people.join(HOSTS))?;
+            writeln!(hosts, "{NETWORK}.{number} {name} {name}.example")?;
+            self.numbers.insert(name.to_owned(), number);
         }
-        fs::write(people.join(".hosts"), hosts)?;
-        let mut machines = BTreeMap::new();
-        for (number, (name, _)) in (1..).zip(names) {
-            machines.insert((*name).to_owned(), Machine::start(directory, &bin, &people, name, number)?);
+        if !self.running.contains_key(name) {
+            let machine = Machine::start(&self.directory, &self.programs, &self.people, name, self.numbers[name])?;
+            self.running.insert(name.to_owned(), machine);
+            ensure!(
+                self.at(name)?.args(["systemctl", "default"]).status()?.success(),
+                "`{name}` cannot start its units"
+            );
         }
-        Ok(Self { people, programs: bin, machines })
+        Ok(())
+    }
+
+    /// Ends all processes and mounts of a machine at once, if it runs.
+    pub(super) fn switch_off(&mut self, name: &str) -> anyhow::Result<()> {
+        let number = self.numbers.get(name).with_context(|| format!("there is no machine `{name}`"))?;
+        let Some(mut machine) = self.running.remove(name) else { return Ok(()) };
+        run(&["ip", "link", "delete", &format!("line{number}")])?;
+        // `unshare` then ends last, so the volumes are free once it has.
+        kill_process(Pid::from_raw(machine.first).context("its first process")?, Signal::KILL)?;
+        machine.unshare.wait()?;
+        Ok(())
+    }
+
+    pub(super) fn running(&self) -> impl Iterator<Item = &str> {
+        self.running.keys().map(String::as_str)
     }
 
     pub(super) fn install(&self, name: &str, script: &str) -> anyhow::Result<()> {
@@ -95,7 +133,7 @@ impl Machines {
 
     /// The command that runs a program at a machine.
     pub(super) fn at(&self, name: &str) -> anyhow::Result<Command> {
-        let machine = self.machines.get(name).with_context(|| format!("there is no machine `{name}`"))?;
+        let machine = self.running.get(name).with_context(|| format!("no machine `{name}` runs"))?;
         let mut command = Command::new("nsenter");
         command.args(["--target", &machine.first.to_string(), "--mount", "--uts", "--net", "--pid", "--root", "--wd"]);
         command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin");
@@ -117,6 +155,7 @@ impl Machine {
         while !place.join("ready").exists() {
             ensure!(unshare.try_wait()?.is_none() && wait.block().is_ok(), "the machine `{name}` cannot be made");
         }
+        fs::remove_file(place.join("ready"))?;
         let id = unshare.id();
         let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children"))?;
         let first = children.split_whitespace().next().context("its first process")?.parse()?;
@@ -126,7 +165,8 @@ impl Machine {
         run(&["ip", "link", "set", &line, "master", BRIDGE, "up"])?;
         for arguments in [
             &["address", "add", &format!("{NETWORK}.{number}/24"), "dev", "eth0"][..],
-            &["link", "set", "eth0", "up"],
+            // The neighbours remember this address while the machine is off.
+            &["link", "set", "eth0", "address", &format!("02:00:00:00:00:{number:02x}"), "up"],
             &["link", "set", "lo", "up"],
         ] {
             run(&[&["nsenter", "--target", &network, "--net", "ip"], arguments].concat())?;

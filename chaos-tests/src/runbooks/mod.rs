@@ -9,7 +9,7 @@ mod walk;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context as _, bail, ensure};
@@ -25,11 +25,12 @@ use warifu_document::sample;
 
 /// Runs each command of deploy/README.md, coordinator/ca/desk/README.md and the runbooks, as written, on a simulated
 /// cluster. Six sites, two coordinators, the CA's desk and a clinic each have their own files, users and network
-/// address.
+/// address. Machines lose power, are replaced by spare ones, and come back.
 ///
-/// Needs root, `unshare`, `ip`, `openssl`, `curl` and `python3`. The files in chaos-tests/runbooks say where and how
-/// each command runs, or why it is skipped. It also counts each person's commands for creating the cluster, and
-/// compares them with that person's checklist. Exits with 1 if a command fails or has no step there.
+/// Needs root, loop devices, `mkfs.ext4`, `unshare`, `ip`, `openssl`, `curl` and `python3`. The files in
+/// chaos-tests/runbooks say where and how each command runs, or why it is skipped. It also counts the commands of a
+/// recovery and each person's for creating the cluster, and compares the latter with that person's checklist. Exits
+/// with 1 if a command fails or has no step there, or if there are too many.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "runbooks", version)]
 #[command(after_help = "Examples:\n  runbooks\n  runbooks --list\n  runbooks --until deploy/runbooks/kek.md --wait")]
@@ -37,6 +38,12 @@ pub struct Options {
     /// Directory with the programs `warifu`, `warifu-node` and `warifu-coordinator`. Default: that of this program.
     #[arg(long, value_name = "DIR")]
     pub programs: Option<PathBuf>,
+    /// The checkout whose documents and steps are run. Default: the one that this program was built from.
+    #[arg(long, value_name = "DIR", default_value = walk::REPOSITORY, hide_default_value = true)]
+    pub checkout: PathBuf,
+    /// Runs only these documents after the deployment guide and the desk guide. Some need what earlier ones leave.
+    #[arg(long, value_name = "DOCUMENT", num_args = 1..)]
+    pub only: Vec<String>,
     /// Lists the documents and their skipped commands without running anything.
     #[arg(long)]
     pub list: bool,
@@ -52,20 +59,33 @@ pub struct Options {
     pub common: CommonOptions,
 }
 
-/// Each machine with its host names.
-const MACHINES: [(&str, &[&str]); 11] = [
-    ("site-1", &["site-1.example"]),
-    ("site-2", &["site-2.example"]),
-    ("site-3", &["site-3.example"]),
-    ("site-4", &["site-4.example"]),
-    ("site-5", &["site-5.example"]),
-    ("site-6", &["site-6.example"]),
-    ("coordinator-1", &["coordinator-1.example"]),
-    ("coordinator-2", &["coordinator-2.example"]),
-    ("desk", &[]),
-    ("clinic", &[]),
-    ("ca", &["crl.example.jp"]),
+impl Options {
+    /// Reads the steps of the chosen documents.
+    fn walks(&self) -> anyhow::Result<Vec<Walk>> {
+        let mut walks = walk::read(&self.checkout)?;
+        if !self.only.is_empty() {
+            walks.retain(|walk| FOUNDATIONS.contains(&walk.document.as_str()) || self.only.contains(&walk.document));
+        }
+        Ok(walks)
+    }
+}
+
+/// The machines that run from the start. Steps switch on further ones.
+const MACHINES: [&str; 11] = [
+    "site-1",
+    "site-2",
+    "site-3",
+    "site-4",
+    "site-5",
+    "site-6",
+    "coordinator-1",
+    "coordinator-2",
+    "desk",
+    "clinic",
+    "ca",
 ];
+/// The documents that create the cluster and its first holder, which all others need.
+const FOUNDATIONS: [&str; 2] = ["deploy/README.md", "coordinator/ca/desk/README.md"];
 /// The file in which scripts find the last command's output.
 const SAID: &str = ".said";
 /// Set in the process that has a network of its own.
@@ -85,6 +105,8 @@ pub struct Report {
     pub chapters: Vec<Chapter>,
     /// The number of commands that each person types to create the cluster.
     pub commands_by_person: BTreeMap<String, usize>,
+    /// The number of commands that everybody together types to recover it.
+    pub commands_to_recover: usize,
     /// The command that failed, with its output.
     pub failure: Option<String>,
     /// True if the commands were only paired with their steps, and nothing was run.
@@ -110,6 +132,7 @@ impl fmt::Display for Report {
         }
         let counts: Vec<String> = self.commands_by_person.iter().map(|(who, count)| format!("{who} {count}")).collect();
         writeln!(f, "commands until five sites are ready: {}", counts.join(", "))?;
+        writeln!(f, "commands to recover five sites and a coordinator: {}", self.commands_to_recover)?;
         if let Some(failure) = &self.failure {
             writeln!(f, "{failure}")?;
         }
@@ -127,11 +150,19 @@ impl fmt::Display for Report {
 /// Fails if a command has no step, or if the machines cannot be created.
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let progress = Progress("runbooks");
-    let mut walks = walk::read()?;
+    let all = walk::read(&options.checkout)?;
+    let mut walks = options.walks()?;
     let start = Instant::now();
     let commands_by_person = Effort::of(&walks)?.counts();
-    let mut report =
-        Report { chapters: Vec::new(), commands_by_person, failure: None, is_listing: options.list, seconds: 0.0 };
+    let commands_to_recover = effort::of_recovery(&all)?;
+    let mut report = Report {
+        chapters: Vec::new(),
+        commands_by_person,
+        commands_to_recover,
+        failure: None,
+        is_listing: options.list,
+        seconds: 0.0,
+    };
     if options.list {
         report.chapters = walks.iter().map(chapter).collect();
         return Ok(report);
@@ -140,16 +171,11 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         return Err(enter_network());
     }
     let last = options.until.as_deref().unwrap_or_default();
-    ensure!(last.is_empty() || walks.iter().any(|walk| walk.document == last), "there is no document {last}");
+    for document in options.until.iter().chain(&options.only) {
+        ensure!(walks.iter().any(|walk| walk.document == *document), "there is no document {document}");
+    }
     let directory = options.common.working_directory(progress)?;
-    let own = std::env::current_exe()?;
-    let programs = options.programs.clone().or_else(|| own.parent().map(Into::into)).context("a directory")?;
-    let machines = Machines::start(directory.path(), &programs, &MACHINES)?;
-    let document = sample::prescription("11111111-1111-4111-8111-111111111111");
-    std::fs::write(machines.people.join("prescription.xml"), document)?;
-    machines.install(documents::ADMIN, &format!("#!/bin/sh\nexec {} \"$@\"\n", admin(&walks)?))?;
-    let serve = "mkdir published; (trap '' HUP; cd published && setsid python3 -m http.server 80 >/dev/null 2>&1 &)";
-    must(&machines, "ca", Some(serve.to_owned())).await.context("starting the CRL server")?;
+    let mut machines = start_machines(options, directory.path(), &all).await?;
     let mut at = "desk".to_owned();
     for number in 0..walks.len() {
         let (begun, mut place) = (Instant::now(), 0);
@@ -163,7 +189,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
             let who = step.by.as_ref().map_or_else(|| format!("at {at}"), |people| format!("by {people}"));
             let what = format!("{}:{what} {who}", walks[number].document);
             progress.tell(&what)?;
-            let Err(error) = run_step(&machines, &at, written.as_ref(), step).await else { continue };
+            let Err(error) = run_step(&mut machines, &at, written.as_ref(), step).await else { continue };
             place -= 1;
             let failure = format!("{what}: {error:#}");
             if !options.wait {
@@ -171,7 +197,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
                 break;
             }
             progress.tell(&failure)?;
-            walks = read_again(&machines, progress).await?;
+            walks = read_again(options, &machines, progress).await?;
         }
         let mut done = chapter(&walks[number]);
         done.run = commands_run(&walks[number].steps[..place]);
@@ -188,9 +214,23 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     Ok(report)
 }
 
+/// Starts the first machines, with a prescription to sign and the CA's server for CRLs.
+async fn start_machines(options: &Options, directory: &Path, walks: &[Walk]) -> anyhow::Result<Machines> {
+    let own = std::env::current_exe()?;
+    let programs = options.programs.as_deref().or_else(|| own.parent()).context("a directory")?;
+    let machines = Machines::start(directory, &options.checkout, programs, &MACHINES)?;
+    let document = sample::prescription("11111111-1111-4111-8111-111111111111");
+    std::fs::write(machines.people.join("prescription.xml"), document)?;
+    machines.install(documents::ADMIN, &format!("#!/bin/sh\nexec {} \"$@\"\n", admin(walks)?))?;
+    let serve = "take-name crl.example.jp; mkdir published\n\
+        (trap '' HUP; cd published && setsid python3 -m http.server 80 >/dev/null 2>&1 &)";
+    must(&machines, "ca", Some(serve.to_owned())).await.context("starting the CRL server")?;
+    Ok(machines)
+}
+
 /// Waits for Enter, and reloads the documents and their steps.
-async fn read_again(machines: &Machines, progress: Progress) -> anyhow::Result<Vec<Walk>> {
-    for (name, _) in MACHINES {
+async fn read_again(options: &Options, machines: &Machines, progress: Progress) -> anyhow::Result<Vec<Walk>> {
+    for name in machines.running() {
         let words = machines.at(name)?;
         let words: Vec<_> = words.get_args().map(|word| word.to_string_lossy()).collect();
         progress.tell(&format!("{name}: nsenter {} bash", words.join(" ")))?;
@@ -201,7 +241,7 @@ async fn read_again(machines: &Machines, progress: Progress) -> anyhow::Result<V
         let (told, typed) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || told.send(std::io::stdin().read_line(&mut String::new())));
         ensure!(typed.await?? > 0, "standard input is closed");
-        match walk::read() {
+        match options.walks() {
             Ok(walks) => return Ok(walks),
             Err(error) => progress.tell(&format!("{error:#}"))?,
         }
@@ -235,9 +275,11 @@ fn enter_network() -> anyhow::Error {
 }
 
 /// Runs one command, with its `before` and `after` scripts, on one or more machines.
-async fn run_step(machines: &Machines, at: &str, written: Option<&Written>, step: &Step) -> anyhow::Result<()> {
+async fn run_step(machines: &mut Machines, at: &str, written: Option<&Written>, step: &Step) -> anyhow::Result<()> {
+    step.switch_off.split_whitespace().try_for_each(|name| machines.switch_off(name))?;
+    step.switch_on.split_whitespace().try_for_each(|name| machines.switch_on(name))?;
     for who in step.by.as_deref().unwrap_or(at).split(' ') {
-        let has_no_machine = step.by.is_some() && MACHINES.iter().all(|(name, _)| *name != who);
+        let has_no_machine = step.by.is_some() && !MACHINES.contains(&who);
         let machine = if has_no_machine { "desk" } else { who };
         let own_directory = |text: String| match step.by {
             Some(_) => format!("(cd {PEOPLE}/{}/{who} || exit\n{text}\n)", effort::DIRECTORIES),

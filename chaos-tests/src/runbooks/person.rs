@@ -23,7 +23,7 @@ const ANSWERS: [(&str, &str); 6] = [
 /// What Ctrl-C sends.
 const INTERRUPT: &[u8] = b"\x03";
 /// Longer than any command takes on a busy machine.
-const DEADLINE: Duration = Duration::from_secs(180);
+const DEADLINE: Duration = Duration::from_secs(600);
 
 #[derive(Debug)]
 pub(super) struct Done {

@@ -11,8 +11,8 @@ use super::documents::{Written, commands, is_whole};
 pub(super) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Every Markdown file in these directories must have a file of steps.
 const DOCUMENT_DIRECTORIES: [&str; 3] = ["deploy", "deploy/runbooks", "coordinator/ca/desk"];
-/// The steps, in one file per document. The files run in the order of their names.
-const WALKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/runbooks");
+/// The steps, in one file per document or excerpt. The files run in the order of their names.
+const WALKS: &str = "chaos-tests/runbooks";
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -26,6 +26,12 @@ pub(super) struct Step {
     /// The people who each type it in their own directory, separated by spaces. It counts towards their commands, even
     /// if it is skipped. Each works at the machine of their name if there is one, and otherwise at the desk.
     pub(super) by: Option<String>,
+    /// The machines that lose power before the step, separated by spaces. They keep their disks.
+    #[serde(default)]
+    pub(super) switch_off: String,
+    /// The machines that then boot, and start their enabled units. A new name is a new machine.
+    #[serde(default)]
+    pub(super) switch_on: String,
     /// Placeholders and their replacements. `{n}` is the machine's number and `{by}` the person, here and in scripts.
     #[serde(default)]
     pub(super) with: Vec<[String; 2]>,
@@ -63,6 +69,9 @@ pub(super) fn fill(text: &str, who: &str) -> String {
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct File {
     document: String,
+    /// True if the steps repeat only some commands of a document that has a file of its own.
+    #[serde(default)]
+    excerpt: bool,
     #[serde(default)]
     step: Vec<Step>,
 }
@@ -80,14 +89,15 @@ pub(super) struct Walk {
 /// # Errors
 /// Fails if a document or command has no step, a step has no command, or a document names a subcommand or option that
 /// does not exist.
-pub(super) fn read() -> anyhow::Result<Vec<Walk>> {
+pub(super) fn read(checkout: &Path) -> anyhow::Result<Vec<Walk>> {
     let mut programs = [warifu::command(), warifu_node::command(), warifu_coordinator::Args::command()];
     programs.iter_mut().for_each(Command::build);
     let mut walks = Vec::new();
-    for path in files(Path::new(WALKS), "toml")? {
+    let mut covered = Vec::new();
+    for path in files(&checkout.join(WALKS), "toml")? {
         let text = std::fs::read_to_string(&path)?;
         let file: File = toml::from_str(&text).with_context(|| path.display().to_string())?;
-        let text = std::fs::read_to_string(Path::new(REPOSITORY).join(&file.document))
+        let text = std::fs::read_to_string(checkout.join(&file.document))
             .with_context(|| format!("{} is about {}", path.display(), file.document))?;
         let mut written = Vec::new();
         for one in commands(&text, &programs[0]) {
@@ -97,17 +107,23 @@ pub(super) fn read() -> anyhow::Result<Vec<Walk>> {
                 Err(wrong) => bail!("{}:{one}: {wrong}", file.document),
             }
         }
+        if file.excerpt {
+            let mut wanted = file.step.iter().filter_map(|step| step.command.as_deref()).peekable();
+            written.retain(|one| wanted.next_if(|start| one.text.starts_with(*start)).is_some());
+        } else {
+            covered.push(PathBuf::from(&file.document));
+        }
         let steps = together(written, file.step).with_context(|| {
             format!("{} does not match {}", file.document, path.file_name().unwrap_or_default().display())
         })?;
         walks.push(Walk { document: file.document, steps });
     }
     for directory in DOCUMENT_DIRECTORIES {
-        for path in files(&Path::new(REPOSITORY).join(directory), "md")? {
+        for path in files(&checkout.join(directory), "md")? {
             let name = Path::new(directory).join(path.file_name().unwrap_or_default());
             // A test of the CLI compares a translation's commands with those of its English page.
             let is_translation = name.to_string_lossy().contains(".ja.");
-            let is_known = walks.iter().any(|walk| Path::new(&walk.document) == name);
+            let is_known = covered.contains(&name);
             ensure!(is_known || is_translation, "chaos-tests/runbooks has no steps for {}", name.display());
         }
     }
@@ -152,7 +168,7 @@ mod tests {
     /// A command that somebody adds to a document must be run, too, or listed with the reason why not.
     #[test]
     fn every_command_of_the_documents_exists_and_is_run_or_listed() {
-        let walks = read().expect("the documents match their steps");
+        let walks = read(Path::new(REPOSITORY)).expect("the documents match their steps");
         assert!(walks.iter().map(|walk| walk.steps.len()).sum::<usize>() > 100);
     }
 
