@@ -76,6 +76,9 @@ pub(crate) fn of_trial(setup: &Setup) -> String {
     let coordinators = setup.coordinators.keys();
     let coordinators =
         coordinators.map(|name| format!("warifu-coordinator --config {name}/coordinator.toml 2> {name}/log &"));
+    let backups = sites().map(|site| {
+        format!("warifu-node backup --config {site}/node.toml --to {site}/backup --keys-to {site}/backup-keys")
+    });
     let steps = [
         (
             "Found each node's store, once.",
@@ -83,6 +86,7 @@ pub(crate) fn of_trial(setup: &Setup) -> String {
         ),
         ("Start the daemons, in a shell that has no other background jobs.", nodes.chain(coordinators).collect()),
         ("Enrol a trial doctor, and sign a prescription.", vec!["warifu setup sign-sample .".to_owned()]),
+        ("Back up each site, to try a recovery. Repeat this after an import or a destruction.", backups.collect()),
         ("Stop the daemons when you are done.", vec!["kill $(jobs -p)".to_owned()]),
     ];
     render(setup, "a trial", steps.map(|(text, commands)| (text.to_owned(), commands)))
@@ -98,6 +102,13 @@ fn site(setup: &Setup, id: NodeId, Machine { address, metrics }: &Machine, entry
         (
             "Check that the machine has a synchronised clock and a local disk that honours fsync. Disable swap, memory \
              snapshots, and live migration that saves memory images."
+                .to_owned(),
+            Vec::new(),
+        ),
+        (
+            "Mount storage that outlives this machine at `/var/backups/warifu`, `/var/backups/warifu-keys` and \
+             `/var/backups/warifu-journal`, and list it in `/etc/fstab`. Give each directory to the user `warifu-node`, \
+             with mode 700. `/usr/share/doc/warifu/deploy/runbooks/restore.md` describes the backups that go there."
                 .to_owned(),
             Vec::new(),
         ),
@@ -131,8 +142,8 @@ fn site(setup: &Setup, id: NodeId, Machine { address, metrics }: &Machine, entry
             vec!["sudo systemctl enable --now warifu-node".to_owned()],
         ),
         (
-            "Arrange the backups as `/usr/share/doc/warifu/deploy/runbooks/restore.md` describes. Never start the node \
-             from a copy or an image of its disk."
+            "Keep a copy of `node.toml` and `genesis.toml` away from this machine. Never start the node from a copy or \
+             an image of its disk."
                 .to_owned(),
             Vec::new(),
         ),

@@ -12,7 +12,7 @@ use crate::file::{Machine, Setup};
 /// Returns a node's configuration.
 pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
     let (etc, keys, data, journal) = if setup.is_trial {
-        ("", "keys", "data", "#journal = \"journal\"")
+        ("", "keys", "data", "journal = \"journal\"\nallow_backups_on_data_disk = true")
     } else {
         ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node", "journal = \"/var/backups/warifu-journal\"")
     };

@@ -41,15 +41,27 @@ node:
   kekVolume:
     accessModes: [ReadWriteOnce]
     resources: { requests: { storage: 1Gi } }
-  # The journal, and a sidecar that backs up daily and at the node's request.
+  # The journal, and a sidecar that backs up daily and at the node's request. Every real site needs both.
   backup:
     enabled: false
-    # Three volume sources that outlive the machine, such as `persistentVolumeClaim: { claimName: journal }`. Several
-    # nodes in one release share them, each with its own files.
-    journalVolume: {}
+    # The class of the three claims below, unless one names its own. Its volumes must outlive the machine and this
+    # Kubernetes cluster, so only a trial with several nodes falls back to the default class.
+    storageClassName: ""
+    journalClaim:
+      accessModes: [ReadWriteOnce]
+      resources: { requests: { storage: 5Gi } }
     # The backups of the shares, the registry and the audit archive.
-    dataVolume: {}
+    dataClaim:
+      accessModes: [ReadWriteOnce]
+      resources: { requests: { storage: 20Gi } }
     # The keys that open the backups. Whoever reads this volume can act as the site.
+    keysClaim:
+      accessModes: [ReadWriteOnce]
+      resources: { requests: { storage: 1Gi } }
+    # A volume source in place of each claim, such as `persistentVolumeClaim: { claimName: journal }`. Several nodes in
+    # one release share it. They need these sources if the release was installed without the claims.
+    journalVolume: {}
+    dataVolume: {}
     keysVolume: {}
     resources: { requests: { cpu: 10m, memory: 128Mi } }
   # Further fields of the container: `resources`, `env` and `volumeMounts`.

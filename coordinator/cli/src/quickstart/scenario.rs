@@ -73,6 +73,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
             "start the processes",
             async {
                 cluster.share_the_machine()?;
+                cluster.keep_journals()?;
                 cluster.start()?;
                 cluster.wait_ready(READY_DEADLINE).await
             },

@@ -38,6 +38,7 @@ pub(super) async fn create(
     };
     let mut cluster = block_in_place(|| LocalCluster::found(&options).map_err(SandboxError::from))?;
     cluster.share_the_machine()?;
+    cluster.keep_journals()?;
     cluster.start()?;
     let timestamps = TimestampAuthority::new(now())?;
     timestamps.save(&directory.join(TIMESTAMP_CA))?;

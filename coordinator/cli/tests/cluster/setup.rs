@@ -75,6 +75,14 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     ensure!(repeated == sample);
     ensure!(fs::read(trial.join("doctor/prescription.xml"))? != signed);
 
+    let checklist = fs::read_to_string(trial.join("checklist.md"))?;
+    let backup =
+        checklist.lines().find_map(|line| line.trim().strip_prefix("warifu-node backup ")).context("a backup")?;
+    let done =
+        Command::new(WARIFU).current_dir(&trial).args([NODE_COMMAND, "backup"]).args(backup.split(' ')).output()?;
+    ensure!(done.status.success(), "{done:?}");
+    ensure!(fs::read_dir(trial.join("site-1/journal"))?.next().is_some(), "the node has written no journal");
+
     let agent = AgentConfig::load(&trial.join("doctor/agent.toml"))?;
     let files = [agent.terminal_key, agent.genesis, agent.coordinators.key, agent.holders[0].card.clone()];
     ensure!(files.iter().all(|file| file.exists()) && agent.coordinators.urls.len() == 2, "{files:?}");

@@ -24,6 +24,7 @@ use super::clients::ClientIdentity;
 use super::error::LocalClusterError;
 use super::officers::Officers;
 use super::process::Process;
+use super::setup::JOURNAL_DIRECTORY;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
 use crate::pki::{TrialHpki, TrialJpki};
 
@@ -153,6 +154,17 @@ impl LocalCluster {
     /// Gives the nodes' background work a normal priority, so that the user's other programs cannot starve it.
     pub fn share_the_machine(&self) -> Result<(), LocalClusterError> {
         self.nodes.keys().try_for_each(|id| self.configure_node(*id, |config| config.background.normal_priority = true))
+    }
+
+    /// Gives each node a journal beside its stores, and lets backups on that disk count.
+    pub fn keep_journals(&self) -> Result<(), LocalClusterError> {
+        self.nodes.keys().try_for_each(|id| {
+            files::make_directory(&self.node_directory(*id).join(JOURNAL_DIRECTORY))?;
+            self.configure_node(*id, |config| {
+                config.node.journal = Some(JOURNAL_DIRECTORY.into());
+                config.node.allow_backups_on_data_disk = Some(true);
+            })
+        })
     }
 
     /// Kills the coordinator at this index (SIGKILL). Does nothing if it is not running.

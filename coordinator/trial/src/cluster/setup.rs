@@ -20,6 +20,7 @@ use crate::pki::{HttpsCa, TrialHpki, TrialJpki, TrialJpkiSignature};
 pub(super) const HPKI_DIRECTORY: &str = "trial-hpki";
 pub(super) const JPKI_DIRECTORY: &str = "trial-jpki";
 pub(super) const APPLICANTS_CA_DIRECTORY: &str = "trial-jpki-signature";
+pub(super) const JOURNAL_DIRECTORY: &str = "journal";
 /// The CAs that verify the coordinators.
 pub(super) const HTTPS_CA_FILE: &str = "https-ca.pem";
 /// The largest certificate file that is read.
@@ -73,6 +74,7 @@ pub(super) fn set_up_with_keys(
     let mut people = setup.people();
     people.retain(|person| first.missing_entries.contains(&person.entry()));
     let keys = generate_keys(&setup, &people, directory)?;
+    make_backup_directories(&setup, directory)?;
     let second = warifu_setup::run(&setup, directory)?;
     sign_genesis(&second.missing_signatures, &keys, directory)?;
     let mut report = warifu_setup::run(&setup, directory)?;
@@ -80,6 +82,16 @@ pub(super) fn set_up_with_keys(
     report.written.sort();
     report.written.dedup();
     Ok((report, keys))
+}
+
+/// Creates the directories at which a real site mounts volumes.
+fn make_backup_directories(setup: &Setup, directory: &Path) -> Result<(), LocalClusterError> {
+    for site in setup.people().iter().filter(|person| matches!(person.duty, Duty::Site(..))) {
+        for name in [JOURNAL_DIRECTORY, "backup", "backup-keys"] {
+            files::make_directory(&directory.join(site.name.as_str()).join(name))?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn officer_file(directory: &Path, officer: &Name) -> PathBuf {

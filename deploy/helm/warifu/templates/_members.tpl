@@ -30,6 +30,11 @@ Service's ports, and `target`, the labels by which the alert rules know it.
       {{- fail (printf "`%s` names a roster; add --set-file roster=roster.json" $field) -}}
     {{- end -}}
     {{- $_ := set $member "config" (toToml $config) -}}
+    {{- if and (eq $role "node") $.Values.node.maintenance ($config.node).journal -}}
+      {{- /* A recovery writes new keys, and the Secret is read-only. */ -}}
+      {{- $_ := set $config.node "keys" "/data/new-keys" -}}
+      {{- $_ := set $member "recoveryConfig" (toToml $config) -}}
+    {{- end -}}
     {{- $_ := set $all $role (append (get $all $role | default list) $member) -}}
   {{- end -}}
 {{- end -}}

@@ -31,7 +31,7 @@ app.kubernetes.io/component: {{ .name | quote }}
 
 {{/*
 A pod template. The arguments are `root`, `role`, `members`, `labels`, `command`, `claims` (the names of its volume
-claims, each mounted at /NAME), and optionally `env` and `maintenance`.
+claims, each mounted at /NAME), and optionally `env`, `maintenance` and `backupVolumes`.
 */}}
 {{- define "warifu.pod" -}}
 {{- $values := .root.Values -}}
@@ -39,19 +39,7 @@ claims, each mounted at /NAME), and optionally `env` and `maintenance`.
 {{- $files := list $values.genesis $values.roster -}}
 {{- with $values.rosterConsents }}{{ $files = append $files . }}{{ end -}}
 {{- range .members }}{{ $files = append $files .config }}{{ end -}}
-{{- $backupVolumes := dict -}}
-{{- if ($settings.backup).enabled -}}
-  {{- range $name, $field := dict "journal" "journalVolume" "backup" "dataVolume" "backup-keys" "keysVolume" -}}
-    {{- $source := get $settings.backup $field | default dict -}}
-    {{- if or (not $source) (hasKey $source "emptyDir") (hasKey $source "ephemeral") -}}
-      {{- fail (printf "`node.backup.%s` needs a volume that outlives the pod; set its persistentVolumeClaim.claimName" $field) -}}
-    {{- end -}}
-    {{- if has $source (values $backupVolumes) -}}
-      {{- fail (printf "`node.backup.%s` repeats another volume; give each its own" $field) -}}
-    {{- end -}}
-    {{- $_ := set $backupVolumes $name $source -}}
-  {{- end -}}
-{{- end -}}
+{{- $backupVolumes := .backupVolumes | default dict -}}
 metadata:
   labels:
     {{- .labels | nindent 4 }}
@@ -136,10 +124,13 @@ spec:
     - { name: config, configMap: { name: {{ .root.Release.Name }}-config } }
     - { name: tmp, emptyDir: { medium: Memory } }
     {{- range .members }}
-    - { name: keys-{{ .name }}, secret: { secretName: {{ quote .secret }}, defaultMode: {{ 0440 }} } }
+    {{- /* A recovery begins without the lost keys. */}}
+    - { name: keys-{{ .name }}, secret: { secretName: {{ quote .secret }}, defaultMode: {{ 0440 }}{{ if and $.maintenance $backupVolumes }}, optional: true{{ end }} } }
     {{- end }}
     {{- range $name, $source := $backupVolumes }}
+    {{- if $source }}
     - {{ merge (dict "name" $name) $source | toJson }}
+    {{- end }}
     {{- end }}
     {{- range $settings.pod.volumes }}
     - {{ toJson . }}

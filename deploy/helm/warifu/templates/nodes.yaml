@@ -16,6 +16,19 @@
 {{- $id := dict "name" "NODE_ID" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.labels['apps.kubernetes.io/pod-index']")) }}
 {{- $command := list "warifu-node" "--config" "/etc/warifu/node-$(NODE_ID).toml" }}
 {{- $pod := dict "root" $ "role" "node" "members" $nodes "labels" $labels "command" $command "env" (list $id) }}
+{{- $backup := include "warifu.backupVolumes" $ | fromJson }}
+{{- $_ := set $pod "backupVolumes" $backup.sources }}
+{{- range $name, $spec := $backup.claims }}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- $labels | nindent 4 }}
+  annotations: { helm.sh/resource-policy: keep }
+spec: {{ toJson $spec }}
+---
+{{- end }}
 # Nothing in this chart founds a store, so a pod that comes back with an empty volume refuses to start.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -36,7 +49,7 @@ spec:
     {{- $_ := set $pod "claims" (keys $claims | sortAlpha) }}
     {{- include "warifu.pod" (set $pod "maintenance" $.Values.node.maintenance) | nindent 4 }}
   volumeClaimTemplates:
-    {{- range $name, $spec := $claims }}
+    {{- range $name, $spec := merge $claims $backup.templates }}
     - { metadata: { name: {{ $name }} }, spec: {{ toJson $spec }} }
     {{- end }}
 ---
