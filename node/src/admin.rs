@@ -25,7 +25,7 @@ use crate::consent::{ConsentService, Given};
 use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
-use crate::recovery::{BackupRequest, BackupService, BackupStatus};
+use crate::recovery::{BackupRequest, BackupService, BackupStatus, JournalWatch};
 use crate::replicated::NodeRaft;
 use crate::service::{OrderService, SignService, SnapshotOffer, SnapshotOffers, WitnessService};
 use crate::site_inbox::{self, InboxRequest, SiteItem};
@@ -92,12 +92,23 @@ pub enum AdminRequest {
     StateHash { index: u64 },
     /// Accepts a waiting snapshot by the hash that the other sites have given.
     AcceptSnapshot { index: u64, hash: Sha256 },
+    /// Shows why the node waits for its journal, and the danger of [`Self::OverruleJournal`].
+    PreviewOverrule,
+    /// Lets a node that waits for its journal be confirmed without it.
+    OverruleJournal,
     /// The roster pin, once replacements need consent.
     RosterPin,
     /// Reports on backup points, or records a step of a backup.
     Backups(BackupRequest),
     /// The orders that changed the cluster.
     Roster,
+}
+
+impl AdminRequest {
+    /// Whether a node that has stopped for good still answers it. Its successor may use the same token and backups.
+    const fn only_reads(&self) -> bool {
+        matches!(self, Self::Status | Self::Work | Self::Checkpoint | Self::Witnessed | Self::Audit { .. } | Self::Kek)
+    }
 }
 
 /// A request about the audit archive.
@@ -200,6 +211,8 @@ pub struct AdminService {
     pub archiver: Arc<Archiver>,
     /// The registry.
     pub state: StateDatabase,
+    /// The journal check.
+    pub journal: Arc<JournalWatch>,
     /// Snapshots that wait for vouchers.
     pub snapshots: Arc<SnapshotOffers>,
     /// Consent of this site.
@@ -265,7 +278,9 @@ impl AdminService {
                 return Ok(());
             }
             let reply = match serde_json::from_str(&line) {
-                Ok(AdminRequest::SendBackup) => return self.send_backup(write).await,
+                Ok(AdminRequest::SendBackup) if self.orders.stopped_for_good().is_none() => {
+                    return self.send_backup(write).await;
+                }
                 Ok(request) => self.answer(request).await,
                 Err(error) => AdminReply::Error(format!("{UNREADABLE}: {error}")),
             };
@@ -310,6 +325,9 @@ impl AdminService {
     }
 
     async fn answer(&self, request: AdminRequest) -> AdminReply {
+        if let Some(reason) = self.orders.stopped_for_good().filter(|_| !request.only_reads()) {
+            return AdminReply::Error(reason);
+        }
         match request {
             AdminRequest::Status => match self.orders.ask_status().await {
                 Ok(status) => AdminReply::Status(Box::new(status)),
@@ -358,6 +376,8 @@ impl AdminService {
                 let accepted = self.snapshots.accept(&self.local, index, hash).await;
                 accepted.map_or_else(|error| AdminReply::Error(error_chain(&error)), |()| AdminReply::Done)
             }
+            AdminRequest::PreviewOverrule => self.journal.preview_overrule().map_or_else(refused, AdminReply::Preview),
+            AdminRequest::OverruleJournal => self.journal.overrule().await.map_or_else(refused, |()| AdminReply::Done),
             AdminRequest::DropNonces => {
                 self.signing.drop_nonces();
                 AdminReply::Done

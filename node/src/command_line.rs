@@ -214,6 +214,15 @@ enum AdminCommand {
         #[arg(long)]
         hash: Sha256,
     },
+    /// Let a node that waits for its journal sign without it, until its next start.
+    ///
+    /// Make sure first that the cluster was not recovered on other machines: this node could then sign with keys that
+    /// were revoked since. The decision is written to the audit log.
+    OverruleJournal {
+        /// Overrule without asking for confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
     /// Drop all unused nonces.
     DropNonces,
     /// Show the status of the key-encryption key (KEK).
@@ -345,7 +354,12 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             config.log.parse_filter()?;
             let log = warifu_daemon::Log::start(&config.log);
             process::harden();
-            runtime()?.block_on(process::serve(path, config, log, arguments.found, arguments.exit_with_stdin))
+            let runtime = runtime()?;
+            let served =
+                runtime.block_on(process::serve(path, config, log, arguments.found, arguments.exit_with_stdin));
+            // A thread that waits for a hanging mount never ends.
+            runtime.shutdown_timeout(crate::daemon::STOP_DEADLINE);
+            served
         }
     }
 }
@@ -365,6 +379,10 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::AcceptSnapshot { index, hash } => AdminRequest::AcceptSnapshot { index, hash },
         AdminCommand::Roster => AdminRequest::Roster,
         AdminCommand::RosterPin => AdminRequest::RosterPin,
+        AdminCommand::OverruleJournal { yes } => {
+            confirm_overrule(&socket, yes).await?;
+            AdminRequest::OverruleJournal
+        }
         AdminCommand::DropNonces => AdminRequest::DropNonces,
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,
@@ -385,6 +403,15 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
             cut_short(&request, &reply).map_or(Ok(()), |note| Ok(writeln!(std::io::stderr(), "{note}")?))
         }
     }
+}
+
+async fn confirm_overrule(socket: &Path, yes: bool) -> anyhow::Result<()> {
+    let AdminReply::Preview(lines) = consent_command::exchange(socket, &AdminRequest::PreviewOverrule).await? else {
+        anyhow::bail!("the node sent an unexpected response instead of the reason why it waits")
+    };
+    let question = "Are you sure that no recovery has replaced this machine?";
+    anyhow::ensure!(consent_command::agrees(&lines, question, yes)?, "not overruled; the node keeps waiting");
+    Ok(())
 }
 
 /// Returns a note if the node sent fewer audit entries than were requested because its page was full.

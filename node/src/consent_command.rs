@@ -51,18 +51,24 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
 
 /// Shows an order's description and, unless `yes` is set, asks for the administrator's consent.
 pub(crate) fn confirm(lines: &[String], yes: bool) -> anyhow::Result<()> {
+    anyhow::ensure!(agrees(lines, "Consent to this order for this site?", yes)?, "not consented");
+    Ok(())
+}
+
+/// Shows some lines and, unless `yes` is set, asks the administrator a question.
+pub(crate) fn agrees(lines: &[String], question: &str, yes: bool) -> anyhow::Result<bool> {
     let mut out = std::io::stderr();
     for line in lines {
         writeln!(out, "{}", printable::line(line))?;
     }
-    if !yes {
-        write!(out, "Consent to this order for this site? [y/N] ")?;
-        out.flush()?;
-        let mut answer = String::new();
-        std::io::stdin().lock().read_line(&mut answer)?;
-        anyhow::ensure!(matches!(answer.trim(), "y" | "Y" | "yes"), "not consented");
+    if yes {
+        return Ok(true);
     }
-    Ok(())
+    write!(out, "{question} [y/N] ")?;
+    out.flush()?;
+    let mut answer = String::new();
+    std::io::stdin().lock().read_line(&mut answer)?;
+    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }
 
 pub(crate) async fn exchange(socket: &Path, request: &AdminRequest) -> anyhow::Result<AdminReply> {

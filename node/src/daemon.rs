@@ -36,7 +36,7 @@ use crate::kek::manager::KekManager;
 use crate::local::{AuditWrite, LocalStore, open_compacted};
 use crate::metrics::NodeMetrics;
 use crate::raft::{RaftConfig, RaftHandle};
-use crate::recovery::{BackupService, Journal, PointSlot};
+use crate::recovery::{BackupService, Journal, JournalWatch, PointSlot};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
     AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, Refusals,
@@ -88,11 +88,15 @@ struct Node {
     searched: Arc<SearchedLogs>,
     snapshots: Arc<SnapshotOffers>,
     backups: Arc<BackupService>,
+    journal_watch: Arc<JournalWatch>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
     generation: parking_lot::Mutex<Option<VmCloneWatch>>,
     replicated: Arc<NodeState>,
     server: parking_lot::Mutex<Option<Server>>,
+    /// Ends the background work.
     stopping: watch::Sender<bool>,
+    /// Ends the pages and the socket, which a node that has stopped for good still serves.
+    closing: watch::Sender<bool>,
 }
 
 impl Node {
@@ -104,7 +108,7 @@ impl Node {
         let StartFiles { genesis, roster: mut trust, keys } = StartFiles::read(&config)?;
         let file = trust.file.as_ref().map(|file| file.cluster().clone());
         let identity = keys.identity(id, genesis.cluster());
-        crate::recovery::refuse_retired(&config, &identity.public_key())?;
+        crate::recovery::refuse_retired_start(&config, &identity.public_key()).await?;
         let founders_entry = genesis.node(id).filter(|entry| entry.identity == identity.public_key());
         let founder = file.is_none() && founders_entry.is_some();
         let data = config.node.data.clone();
@@ -246,8 +250,14 @@ impl Node {
             slot,
             data: data.clone(),
         });
-        let confirm =
-            ConfirmService::new(context.clone(), Arc::clone(&orders), Arc::clone(&signing), Arc::clone(&replicated));
+        let journal_watch = Arc::new(JournalWatch::new(context.clone(), config.node.journal.clone()));
+        let confirm = ConfirmService::new(
+            context.clone(),
+            Arc::clone(&orders),
+            Arc::clone(&signing),
+            Arc::clone(&replicated),
+            Arc::clone(&journal_watch),
+        );
         let witness = Arc::new(WitnessService::new(context.clone()));
         let archiver =
             Archiver::new(context.clone(), Arc::clone(&genesis), Arc::clone(&witness), config.archive.clone());
@@ -274,6 +284,7 @@ impl Node {
             backfill: Arc::clone(&backfill),
             generation: Arc::clone(&key_generation),
             origins: Arc::clone(&origins),
+            journal: Arc::clone(&journal_watch),
             audit: Arc::new(audit),
             refusals,
         };
@@ -298,11 +309,13 @@ impl Node {
             searched,
             snapshots,
             backups,
+            journal_watch,
             confirm: parking_lot::Mutex::new(Some(confirm)),
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
             server: parking_lot::Mutex::new(Some(server)),
             stopping: watch::Sender::new(false),
+            closing: watch::Sender::new(false),
         })
     }
 
@@ -329,6 +342,7 @@ impl Node {
             archiver: Arc::clone(&self.archiver),
             state: self.context.state.clone(),
             snapshots: Arc::clone(&self.snapshots),
+            journal: Arc::clone(&self.journal_watch),
             backups: Arc::clone(&self.backups),
             consent: ConsentService::new(
                 self.context.identity.clone(),
@@ -341,7 +355,7 @@ impl Node {
         let address = self.config.listen.http;
         let listener =
             tokio::net::TcpListener::bind(address).await.with_context(|| format!("cannot listen on TCP {address}"))?;
-        let mut http_stop = self.stopping.subscribe();
+        let mut http_stop = self.closing.subscribe();
         let http = axum::serve(listener, http::router(pages)).with_graceful_shutdown(async move {
             let _ = http_stop.wait_for(|stop| *stop).await;
         });
@@ -376,13 +390,14 @@ impl Node {
         }
         tokio::spawn(Arc::clone(&self.custodian).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.backups).run(self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.journal_watch).run(self.stopping.subscribe()));
         if let Some(journal) = &self.backups.journal {
             tokio::spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
         }
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => Ok(()),
             served = http => served.context("serving HTTP"),
-            served = admin.run(self.config.admin_socket(), self.stopping.subscribe()) => served.context("serving the administrator"),
+            served = admin.run(self.config.admin_socket(), self.closing.subscribe()) => served.context("serving the administrator"),
             () = self.watch() => Ok(()),
             () = self.watch_generation() => Ok(()),
         }
@@ -409,6 +424,9 @@ impl Node {
         let mut news = LeaderChanges::default();
         loop {
             interval.tick().await;
+            if self.context.gate.stopped_for_good().is_some() {
+                return self.stand_still().await;
+            }
             let raft = self.raft.status();
             if news.is_new(raft.leader) {
                 match (raft.leader, raft.leaderless()) {
@@ -438,6 +456,14 @@ impl Node {
         }
     }
 
+    /// Leaves Raft and ends all work. The process stays, so that it can say why.
+    async fn stand_still(&self) {
+        self.signing.drop_nonces();
+        let _ = self.stopping.send(true);
+        self.raft.shutdown().await;
+        std::future::pending().await
+    }
+
     fn offer(&self, checkpoint: Checkpoint) {
         let (orders, command) =
             (Arc::clone(&self.orders), Command::CheckpointWitnessed(self.context.identity.sign(checkpoint)));
@@ -448,6 +474,7 @@ impl Node {
         self.context.gate.stop();
         self.signing.drop_nonces();
         let _ = self.stopping.send(true);
+        let _ = self.closing.send(true);
         let server = self.server.lock().take();
         let ended = tokio::time::timeout(STOP_DEADLINE, async {
             if let Some(server) = server {
@@ -476,6 +503,7 @@ fn open_stores(config: &NodeConfig, genesis: Arc<Genesis>, data: &Path) -> anyho
         open_compacted(&config.local_store(), options(config.store.local_cache_bytes), config.archive.segment_entries)
             .context("the local store")?;
     let local = LocalStore::open_locked(database, config.node.id, cluster).context("the local store")?;
+    crate::recovery::refuse_stopped(&local)?;
     let state = StateDatabase::open(&data.join("state.redb"), options(config.store.state_cache_bytes), genesis)
         .context("the state store")?;
     let view = state.view().context("the state store")?;

@@ -37,7 +37,7 @@ use crate::cluster::membership::plan_members;
 use crate::cluster::stale_leader::StaleEntries;
 use crate::gate::Gate;
 use crate::holds::Holds;
-use crate::local::{LocalStore, StartRecord, draw_boot};
+use crate::local::{LocalStore, Mark, StartRecord, draw_boot};
 use crate::metrics::NodeMetrics;
 use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
@@ -376,7 +376,6 @@ impl ReplicatedState for NodeState {
         let index = applied.position.map_or(0, |position| position.index);
         // Before anything of it can be seen: what a snapshot says is one peer's word.
         self.gate.unconfirm(draw_boot());
-        let has_journal = self.points.is_some();
         crate::blocking::run(move || {
             let position = postcard::to_stdvec(&applied).map_err(|error| installing(&error))?;
             let mut content = content;
@@ -386,7 +385,7 @@ impl ReplicatedState for NodeState {
             let source = path.to_path_buf();
             let next = read_position(&database)?.position.map_or(0, |position| position.index) + 1;
             local.note_skipped(next..=index).map_err(|error| installing(&error))?;
-            if has_journal {
+            if local.mark(Mark::JournalLines).map_err(|error| installing(&error))? > 0 {
                 local.begin_journal(index).map_err(|error| installing(&error))?;
             }
             database

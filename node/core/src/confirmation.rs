@@ -172,7 +172,7 @@ pub(crate) mod tests {
     pub(crate) const BOOT: BootId = BootId::new([7; 16]);
     pub(crate) const ROOT: Sha256 = Sha256::new([1; 32]);
 
-    fn identity(number: u8) -> NodeIdentity {
+    pub(crate) fn identity(number: u8) -> NodeIdentity {
         NodeIdentity::new(NodeId::new(number).unwrap(), ClusterId::new([9; 32]), node_key(number))
     }
 

@@ -36,6 +36,8 @@ pub const TAG_NODE_STARTED: &str = "warifu-node-started-v1";
 pub const TAG_STATE_ROOT: &str = "warifu-state-root-v1";
 /// A node's signature over the mark of its state at an index.
 pub const TAG_STATE_MARK: &str = "warifu-state-mark-v1";
+/// A node's signature that it has found its journal without the marker of a recovery.
+pub const TAG_JOURNAL_FOUND: &str = "warifu-journal-found-v1";
 /// Domain tag of the mark of a state at an index.
 pub const TAG_STATE_AT: &str = "warifu-state-at-v1";
 /// A node's DKG round-1 packages.

@@ -17,6 +17,9 @@ const COMMITMENTS_BYTES: usize = 5 + 2 * 32;
 /// Version of frames since which sites take requests that were [signed together](crate::SignedRequest::sign_all).
 pub const TREE_SIGNATURES_SINCE: u8 = 2;
 
+/// Version of frames since which nodes know [`crate::wire::CeremonyCall::FindJournal`].
+pub const JOURNAL_CHECK_SINCE: u8 = 5;
+
 /// Version of log entries from whose use on every site knows [`crate::wire::CeremonyCall::Starting`].
 pub const STARTING_SINCE: u16 = 2;
 

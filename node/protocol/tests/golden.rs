@@ -150,6 +150,7 @@ fn what_is_logged_signed_and_sent_is_frozen() {
             "CeremonyReply" => hashes(json, |reply| match reply {
                 CeremonyReply::StateRoot(said) => by_node(&said.body),
                 CeremonyReply::StateMark(said) => by_node(&said.body),
+                CeremonyReply::JournalFound(said) => by_node(&said.body),
                 _ => Vec::new(),
             }),
             other => panic!("no type is called {other}"),

@@ -28,9 +28,11 @@ pub enum Mark {
     Oversized,
     /// The epoch of the last attempt to generate an RSA key that this store joined.
     GenerationEpoch,
+    /// The time at which the node learnt that a recovery has replaced this store, in Unix milliseconds.
+    StoppedForGood,
     /// The number of the last line for the journal; 0 while the node keeps none.
     JournalLines,
-    /// The length of the journal's file.
+    /// The length of the journal's file. Unless it is 0, each start must find that file.
     JournalBytes,
     /// The log index up to which this store's backup points do not count, as after a gap in the journal.
     JournalSince,
@@ -62,6 +64,7 @@ impl Mark {
             Self::RecordsSince => "records-since",
             Self::Oversized => "oversized",
             Self::GenerationEpoch => "generation-epoch",
+            Self::StoppedForGood => "stopped-for-good",
             Self::JournalLines => "journal-lines",
             Self::JournalBytes => "journal-bytes",
             Self::JournalSince => "journal-since",

@@ -14,6 +14,7 @@ mod rotation;
 mod segments;
 mod shares;
 mod spent;
+mod stopped;
 mod superseded;
 mod sweep;
 mod vault;

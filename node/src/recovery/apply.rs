@@ -138,6 +138,8 @@ impl Site {
         futures::executor::block_on(
             local.record_applied(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event)).into()], plan.index()),
         )?;
+        self.audit_old_machine(plan, chain, &local)?;
+        journal::create(&self.journal, node, &local)?;
         // Destruction receipts wait until the old stores' saved keys are gone.
         local.set_mark(Mark::SavedGeneration, 1)?;
         let (mut kek, mut keys) = (KekSource::File(staging.join("keys/kek")), 0);

@@ -8,6 +8,7 @@ use warifu_core::recovery::{FILE_BYTES_MAX, Plan, PlanFile};
 use warifu_protocol::{Genesis, printable, text};
 
 use super::BackupRequest;
+use super::old_machine::OldMachine;
 use super::site::Site;
 use crate::command_line::{print, runtime};
 use crate::config::NodeConfig;
@@ -37,6 +38,11 @@ pub(crate) enum RecoverCommand {
         /// The plan that the security officers have approved.
         #[arg(long, value_name = "FILE")]
         plan: PathBuf,
+        /// What became of the machine with the old store, if that store is not here. The new audit log records it.
+        ///
+        /// Without this option, the command asks at a terminal, and otherwise takes `unknown`.
+        #[arg(long, value_name = "FATE")]
+        old_machine: Option<OldMachine>,
         /// Consent without asking for confirmation.
         #[arg(long)]
         yes: bool,
@@ -98,10 +104,13 @@ impl RecoverCommand {
                 ensure!(works || !drill, "this site's backups would not help in a recovery: back up again");
                 Ok(())
             }
-            Self::Consent { site, plan, yes } => {
+            Self::Consent { site, plan, old_machine, yes } => {
                 let site = site.open()?;
                 let (_locks, (mut file, plan)) = (site.lock()?, read_plan(&plan, &site.genesis)?);
-                let confirm = || consent_command::confirm(&[plan.describe(), vec![plan.summary()]].concat(), yes);
+                let confirm = || {
+                    consent_command::confirm(&[plan.describe(), vec![plan.summary()]].concat(), yes)?;
+                    site.note_old_machine(&plan, old_machine, yes)
+                };
                 let consents = site.consent(&plan, &file, confirm)?;
                 file.consents.retain(|consent| consent.node != site.config.node.id);
                 file.consents.extend(consents);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use tokio::sync::watch;
 use warifu_archive::atomic_file::sync_parent;
 use warifu_core::recovery::{CrlNumbers, JournalEntry, JournalLine, Journals, Restriction};
@@ -17,7 +17,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Genesis, NodeId, RosterChain, UnixMillis};
 
-use crate::local::{Mark, Waiting};
+use crate::local::{LocalStore, Mark, Waiting};
 use crate::replicated::Progress;
 use crate::service::NodeContext;
 use crate::{blocking, durable};
@@ -54,18 +54,10 @@ struct Written {
 }
 
 impl Journal {
-    /// Begins or continues the journal in a directory, or ends it. No entry may be applied meanwhile. Blocks.
+    /// Begins or continues the journal in a directory. No entry may be applied meanwhile. Blocks.
     pub(crate) fn open(context: NodeContext, directory: Option<PathBuf>) -> anyhow::Result<Option<Arc<Self>>> {
-        match (context.local.mark(Mark::JournalLines)?, &directory) {
-            (0, Some(_)) => context.local.begin_journal(0)?,
-            (1.., None) => context.local.set_marks([
-                (Mark::JournalLines, 0),
-                (Mark::JournalBytes, 0),
-                (Mark::JournalSince, u64::MAX),
-                (Mark::SavedGeneration, 0),
-                (Mark::CompleteGeneration, 0),
-            ])?,
-            _ => {}
+        if directory.is_some() && context.local.mark(Mark::JournalLines)? == 0 {
+            context.local.begin_journal(0)?;
         }
         let path = directory.map(|directory| path(&directory, context.identity.node(), context.local.meta().store));
         Ok(path.map(|path| {
@@ -129,6 +121,8 @@ impl Journal {
 
     fn write(&self, written: &mut Written) -> anyhow::Result<()> {
         let local = &self.context.local;
+        // The directory belongs to this store's successor by now.
+        ensure!(self.context.gate.stopped_for_good().is_none(), "this node has stopped for good");
         let known = local.mark(Mark::JournalBytes)?;
         // A missing file is not created again: the directory may be a bare mount point.
         let mut file = File::options()
@@ -136,12 +130,10 @@ impl Journal {
             .create(known == 0)
             .mode(0o600)
             .open(&self.path)
-            .context("create or mount its directory; if the file is lost for good, create it empty")?;
+            .context("create or mount its directory; if the file is lost for good, see runbooks/restore.md")?;
         let length = file.metadata()?.len();
         if length < known {
-            tracing::warn!("the journal has lost lines, and begins again; this site needs a new backup point");
-            local.begin_journal(0)?;
-            local.set_mark(Mark::JournalBytes, 0)?;
+            self.begin_again(&mut file)?;
             *written = Written::default();
         }
         self.queue_roster(&mut written.has_rule)?;
@@ -181,6 +173,17 @@ impl Journal {
         Ok(())
     }
 
+    /// Begins the journal again in a file that has lost lines.
+    fn begin_again(&self, file: &mut File) -> anyhow::Result<()> {
+        let NodeContext { gate, local, .. } = &self.context;
+        // Otherwise an old machine would take any empty file for its journal.
+        ensure!(gate.was_confirmed(), "it has lost lines, and begins again only once the node is confirmed");
+        let length = make_nonempty(file)?;
+        tracing::warn!("the journal has lost lines, and begins again; this site needs a new backup point");
+        local.begin_journal(0)?;
+        Ok(local.set_mark(Mark::JournalBytes, length)?)
+    }
+
     /// Takes the roster from the state, because a snapshot brings it too.
     fn queue_roster(&self, has_rule: &mut bool) -> anyhow::Result<()> {
         let (local, state) = (&self.context.local, self.context.state.view()?);
@@ -197,6 +200,40 @@ impl Journal {
         }
         Ok(())
     }
+}
+
+/// Creates the journal of a recovered store, so that even its first start must find it.
+pub(super) fn create(directory: &Path, node: NodeId, local: &LocalStore) -> anyhow::Result<()> {
+    let path = path(directory, node, local.meta().store);
+    let create = || {
+        let length = make_nonempty(&mut File::options().append(true).create(true).mode(0o600).open(&path)?)?;
+        sync_parent(&path).map(|()| length)
+    };
+    let length = create().with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(local.set_mark(Mark::JournalBytes, length)?)
+}
+
+/// Returns the file's length, which must not be 0: a store that remembers 0 needs no journal to start.
+fn make_nonempty(file: &mut File) -> std::io::Result<u64> {
+    if file.metadata()?.len() == 0 {
+        file.write_all(b"\n")?;
+        file.sync_all()?;
+    }
+    Ok(file.metadata()?.len())
+}
+
+/// Ends the store's journal, if it has one. Blocks.
+pub(super) fn end(local: &LocalStore) -> anyhow::Result<()> {
+    if local.mark(Mark::JournalLines)? > 0 || local.mark(Mark::JournalBytes)? > 0 {
+        local.set_marks([
+            (Mark::JournalLines, 0),
+            (Mark::JournalBytes, 0),
+            (Mark::JournalSince, u64::MAX),
+            (Mark::SavedGeneration, 0),
+            (Mark::CompleteGeneration, 0),
+        ])?;
+    }
+    Ok(())
 }
 
 /// Returns the file of one writer, which is a store or a recovery plan.

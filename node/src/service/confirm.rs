@@ -6,9 +6,12 @@ use std::time::Duration;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::watch;
 use warifu_core::site::gate::Confirmed;
-use warifu_core::site::{ANSWER_MILLIS, ConfirmStep, Confirming, RETRY_MILLIS};
+use warifu_core::site::{
+    ANSWER_MILLIS, ConfirmStep, Confirming, JournalCheck, JournalFinding, JournalStep, RETRY_MILLIS,
+};
+use warifu_protocol::since::JOURNAL_CHECK_SINCE;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound, OrderReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, Command, NodeId, NodeSigned, Sha256, StateRoot};
 
 use super::context::NodeContext;
@@ -16,6 +19,7 @@ use super::order::OrderService;
 use super::sign::SignService;
 use crate::clock;
 use crate::local::{AuditWrite, LocalStoreError, draw_boot};
+use crate::recovery::JournalWatch;
 use crate::replicated::{NodeState, Progress};
 
 /// Gets this node confirmed.
@@ -24,6 +28,7 @@ pub struct ConfirmService {
     orders: Arc<OrderService>,
     signing: Arc<SignService>,
     replicated: Arc<NodeState>,
+    journal: Arc<JournalWatch>,
 }
 
 impl ConfirmService {
@@ -34,8 +39,9 @@ impl ConfirmService {
         orders: Arc<OrderService>,
         signing: Arc<SignService>,
         replicated: Arc<NodeState>,
+        journal: Arc<JournalWatch>,
     ) -> Self {
-        Self { context, orders, signing, replicated }
+        Self { context, orders, signing, replicated, journal }
     }
 
     /// Works until `stop` says so.
@@ -72,8 +78,10 @@ impl ConfirmService {
     /// Gets this start confirmed, or raises an alarm; `false` when it has to be begun again.
     async fn confirm(&self, progress: &mut watch::Receiver<Progress>) -> bool {
         let boot = self.context.gate.boot();
-        let mut confirming = Confirming::new(self.context.identity.node(), boot);
+        let mut confirming = Confirming::new(self.context.identity.node(), &self.context.gate);
         let mut answers = FuturesUnordered::new();
+        let mut journals = FuturesUnordered::new();
+        let mut trouble = String::new();
         loop {
             match confirming.step(
                 clock::boot_millis(),
@@ -89,6 +97,15 @@ impl ConfirmService {
                 }
                 Some(ConfirmStep::Ask { index, nodes }) => {
                     answers = nodes.into_iter().map(|node| self.ask(node, boot, index)).collect()
+                }
+                Some(ConfirmStep::Journal(JournalStep::Look)) => trouble = self.look(confirming.journal()).await,
+                Some(ConfirmStep::Journal(JournalStep::Ask { question, nodes })) => {
+                    journals = nodes.into_iter().map(|node| self.ask_journal(node, question)).collect()
+                }
+                Some(ConfirmStep::Journal(JournalStep::Wait { found, needed })) => {
+                    self.context.gate.note_missing_journal(format!(
+                        "the node cannot find its journal ({trouble}), and {found} of the required {needed} other nodes have found theirs, so a recovery may have replaced this machine"
+                    ));
                 }
                 Some(ConfirmStep::Open { root, confirmed }) => {
                     self.open(boot, root, confirmed).await;
@@ -107,6 +124,7 @@ impl ConfirmService {
                 }
                 None => tokio::select! {
                     Some((node, answer)) = answers.next() => confirming.hear(clock::boot_millis(), node, answer.as_ref()),
+                    Some((node, answer)) = journals.next() => confirming.journal().hear(node, answer.as_ref()),
                     _ = progress.changed() => {}
                     () = tokio::time::sleep(Duration::from_millis(RETRY_MILLIS)) => {}
                 },
@@ -138,7 +156,35 @@ impl ConfirmService {
         }
     }
 
+    /// Looks at this node's journal. Returns why it counts as missing, if it does.
+    async fn look(&self, check: &mut JournalCheck) -> String {
+        let finding = self.journal.look().await;
+        if self.journal.is_overruled() {
+            check.overrule();
+        }
+        check.looked(*finding.as_ref().unwrap_or(&JournalFinding::Missing));
+        finding.err().map(|error| format!("{error:#}")).unwrap_or_default()
+    }
+
+    /// A node's statement that it has its journal, if it gives one.
+    async fn ask_journal(&self, node: NodeId, question: JournalFound) -> (NodeId, Option<NodeSigned<JournalFound>>) {
+        let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
+        let in_version = |version: u8| (version >= JOURNAL_CHECK_SINCE).then_some(request.as_slice());
+        let deadline = Duration::from_millis(ANSWER_MILLIS);
+        let reply = self.context.peers.call_by_version(node, Role::Ceremony, in_version, deadline).await;
+        match reply.map(|reply| postcard::from_bytes(&reply)) {
+            Ok(Ok(CeremonyReply::JournalFound(signed))) => (node, Some(signed)),
+            _ => (node, None),
+        }
+    }
+
     async fn open(&self, boot: BootId, root: Sha256, confirmed: Confirmed) {
+        if self.context.gate.stopped_for_good().is_some() {
+            return;
+        }
+        if let Err(error) = self.journal.end_if_unconfigured().await {
+            tracing::error!("cannot end the journal: {error:#}");
+        }
         let Confirmed { index, by } = confirmed.clone();
         let recorded = match self.record(AuditEvent::Confirmed { index, root, by: by.clone() }).await {
             Ok(()) => self.context.local.note_confirmed().await,

@@ -57,6 +57,11 @@ impl OrderService {
         self.context.gate.alarm().is_some()
     }
 
+    /// Why the node has stopped for good, if it has.
+    pub(crate) fn stopped_for_good(&self) -> Option<String> {
+        self.context.gate.stopped_for_good()
+    }
+
     /// One reason for each store that takes no more writes.
     pub fn failed_stores(&self) -> impl Iterator<Item = Reason> {
         let stores = [
@@ -93,6 +98,10 @@ impl OrderService {
 
     fn reasons(&self) -> Vec<Reason> {
         let (raft, other) = (self.raft.status(), |text| Reason { cause: Cause::Other, text });
+        // The other reasons follow from it, and would advise a restart.
+        if let Some(text) = self.context.gate.stopped_for_good() {
+            return vec![other(format!("ALARM: {text}"))];
+        }
         let mut reasons: Vec<Reason> = self.context.gate.reasons().into_iter().map(other).collect();
         reasons.extend(raft.leaderless().map(str::to_owned).map(other));
         reasons.extend(self.context.local.kek_unwritable().map(|reason| {

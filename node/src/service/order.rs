@@ -120,6 +120,9 @@ impl OrderService {
         command: Command,
         run: impl FnOnce(BoxedTrial) -> F,
     ) -> OrderReply {
+        if let Some(reason) = self.stopped_for_good() {
+            return OrderReply::Unknown { reason };
+        }
         let entry = LogEntry::for_log(clock::now(), command.clone(), self.context.current.log_version());
         let bytes = match entry.encode() {
             Ok(bytes) => bytes,

@@ -141,6 +141,7 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Witness(_) => ("checkpoint", None),
             CeremonyCall::Generation(_) => ("message of a key generation", None),
             CeremonyCall::OriginProofs(_) => ("proofs of origin", None),
+            CeremonyCall::FindJournal(_) => ("journal check", None),
         };
         let node = match call {
             CeremonyCall::Round2(message) => Some(message.node),
@@ -155,6 +156,7 @@ impl From<&CeremonyCall> for Call {
             | CeremonyCall::Bound(_)
             | CeremonyCall::Generation(_)
             | CeremonyCall::OriginProofs(_)
+            | CeremonyCall::FindJournal(_)
             | CeremonyCall::Seeds { .. } => None,
         };
         Self { what, subject: AuditSubject { ceremony, node, ..AuditSubject::default() } }

@@ -14,6 +14,7 @@ use super::refusals::{Call, Refusals};
 use super::{AuditService, CeremonyService, OrderService, SignService, StopService, WitnessService};
 use crate::archive::{Backfill, OriginProofs};
 use crate::raft::RaftService;
+use crate::recovery::JournalWatch;
 use crate::replicated::{Inspector, NodeState};
 
 /// The node's QUIC interface.
@@ -32,6 +33,8 @@ pub struct NodeRpc {
     pub generation: Arc<GenerationService>,
     /// Proofs of origin for nodes that lack them.
     pub origins: Arc<OriginProofs>,
+    /// The journal, for nodes that lack theirs.
+    pub journal: Arc<JournalWatch>,
     /// Cosignatures.
     pub witness: Arc<WitnessService>,
     /// Records for nodes that skipped them.
@@ -47,6 +50,8 @@ impl NodeRpc {
         let call: CeremonyCall = decode(request)?;
         let what = Call::from(&call);
         let reply = match call {
+            _ if self.orders.stopped_for_good().is_some() => CeremonyReply::NotYet,
+            CeremonyCall::FindJournal(question) => self.journal.vouch(question).await,
             CeremonyCall::Witness(offer) => self.witness.handle(node, offer).await,
             CeremonyCall::Records { from, through } => self.backfill.handle(from, through).await,
             CeremonyCall::Generation(message) => self.generation.handle(node, message),

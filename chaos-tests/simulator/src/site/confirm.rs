@@ -1,7 +1,7 @@
 //! Confirmation: the daemon's own steps, between this disk and this network.
 
 use warifu_core::site::gate::Confirmed;
-use warifu_core::site::{ANSWER_MILLIS, AuditWrite, ConfirmStep, Confirming};
+use warifu_core::site::{ANSWER_MILLIS, AuditWrite, ConfirmStep, Confirming, JournalFinding};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, Checkpoint, Command, NodeId, Sha256};
@@ -36,6 +36,10 @@ impl World {
                     self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Root(node));
                 }
             }
+            Some(ConfirmStep::Journal(_)) => {
+                confirming.journal().looked(JournalFinding::Unwritten);
+                self.confirm_step(place);
+            }
             Some(ConfirmStep::Open { root, confirmed }) => {
                 process.confirming = None;
                 let event = AuditEvent::Confirmed { index: confirmed.index, root, by: confirmed.by.clone() };
@@ -55,7 +59,7 @@ impl World {
         process.gate.unconfirm(boot);
         process.pools.lock().drop_all();
         process.own_start = None;
-        process.confirming = Some(Confirming::new(place.node, boot));
+        process.confirming = Some(Confirming::new(place.node, &process.gate));
         site.disk.local.starts.begin(boot, site.disk.local.audit.len() as u64, site.disk.log_through);
         self.tell(Fact::Unconfirmed { site: place.node, before, boot });
     }

@@ -129,8 +129,10 @@ impl World {
         let held: Vec<HoldRecord> =
             site.disk.local.holds.values().filter(|record| record.ended.is_none()).cloned().collect();
         let mut dice = Dice(rand_chacha::ChaCha20Rng::from_seed(site.dice.bytes()));
+        let gate = Gate::new(boot);
         site.process = Some(Process {
-            gate: Gate::new(boot),
+            confirming: Some(Confirming::new(place.node, &gate)),
+            gate,
             holds: Holds::new(held, rank, boot_now),
             pools: Mutex::new(NoncePools::new(&mut dice.0)),
             refusals: RateBound::new(REFUSALS_AUDITED_PER_SECOND),
@@ -143,7 +145,6 @@ impl World {
             is_applying: false,
             own_start: None,
             admission: None,
-            confirming: Some(Confirming::new(place.node, boot)),
             effects: VecDeque::new(),
             stored: 0,
             is_busy: false,

@@ -258,6 +258,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         };
         let take = |secret, binding| self.take_secret(gate, from, secret, binding, state);
         match call {
+            _ if gate.stopped_for_good().is_some() => Ok(CeremonyReply::NotYet),
             CeremonyCall::Bound(bound) => take(bound.secret, Some(bound.binding)),
             CeremonyCall::Round2(message) => take(CeremonySecret::Round2(*message), None),
             CeremonyCall::Repair(message) => take(CeremonySecret::Repair(*message), None),
@@ -268,6 +269,8 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             }
             // The shell answers offers itself, because it must store them first.
             CeremonyCall::Shares { .. } | CeremonyCall::Witness(_) => Ok(CeremonyReply::NotYet),
+            // The shell looks at its journal.
+            CeremonyCall::FindJournal(_) => Ok(CeremonyReply::NotYet),
             // The shell answers from its archive.
             CeremonyCall::Records { .. } | CeremonyCall::OriginProofs(_) => Ok(CeremonyReply::NotYet),
             // The shell hands it to `RsaGenerations`, which has a thread of its own.

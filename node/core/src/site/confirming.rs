@@ -4,8 +4,8 @@
 //! 1. `NodeStarted` is logged with store, incarnation, boot id, earlier boot ids, and how far audit log and raft
 //!    log had come at the first start since the last confirmed one. (What is applied while a start waits is
 //!    recorded too, and would let an old image catch up with what is remembered of it.)
-//! 2. f + 1 other nodes sign their state's root at the index of that entry. If it is this node's root, the gate
-//!    opens.
+//! 2. f + 1 other nodes sign their state's root at the index of that entry. It must be this node's root.
+//! 3. The [`JournalCheck`] passes, and the gate opens. It comes last, because a start can wait for its peers for days.
 //!
 //! f + 1 other roots raise an alarm, and so does a start of this store under a boot id that it never drew: a copy
 //! is running. A start for which nobody has signed within thirty seconds begins anew, since nodes that took a later
@@ -17,7 +17,8 @@ use std::sync::Arc;
 use warifu_protocol::{BootId, ClusterRecord, NodeId, NodeSigned, Sha256, StateRoot};
 
 use super::applied::OwnStart;
-use super::gate::Confirmed;
+use super::gate::{Confirmed, Gate};
+use super::journal_check::{JournalCheck, JournalStep};
 use crate::confirmation::{RootTally, RootVerdict};
 use crate::signer::MonotonicMillis;
 
@@ -37,6 +38,7 @@ pub struct Confirming {
     node: NodeId,
     boot: BootId,
     stage: Stage,
+    journal: JournalCheck,
 }
 
 #[derive(Debug)]
@@ -49,6 +51,8 @@ enum Stage {
     Applying { until: MonotonicMillis },
     /// Others are asked for their roots.
     Gathering(Gathering),
+    /// Enough others have this root.
+    Agreed { root: Sha256, confirmed: Confirmed },
 }
 
 #[derive(Debug)]
@@ -69,6 +73,8 @@ pub enum ConfirmStep {
     Announce,
     /// Ask these nodes for their root at `index`, and give each answer to [`Confirming::hear`].
     Ask { index: u64, nodes: BTreeSet<NodeId> },
+    /// Carry this out for [`Confirming::journal`].
+    Journal(JournalStep),
     /// Record the confirmation and open the gate. Nothing comes after it.
     Open { root: Sha256, confirmed: Confirmed },
     /// Raise an alarm. Nothing comes after it.
@@ -79,10 +85,16 @@ pub enum ConfirmStep {
 }
 
 impl Confirming {
-    /// For the start of this node under this boot id.
+    /// For the start of this node under the gate's boot id.
     #[must_use]
-    pub const fn new(node: NodeId, boot: BootId) -> Self {
-        Self { node, boot, stage: Stage::Announce }
+    pub fn new(node: NodeId, gate: &Gate) -> Self {
+        let boot = gate.boot();
+        Self { node, boot, stage: Stage::Announce, journal: JournalCheck::new(node, boot, gate.was_confirmed()) }
+    }
+
+    /// Returns the check that takes the results of [`ConfirmStep::Journal`].
+    pub const fn journal(&mut self) -> &mut JournalCheck {
+        &mut self.journal
     }
 
     /// Returns the next action. Call it after each input, each applied entry, and after [`RETRY_MILLIS`].
@@ -97,6 +109,10 @@ impl Confirming {
         let start = match &mut self.stage {
             Stage::Announcing => return None,
             Stage::Announce => None,
+            Stage::Agreed { root, confirmed } if self.journal.has_passed() => {
+                return Some(ConfirmStep::Open { root: *root, confirmed: confirmed.clone() });
+            }
+            Stage::Agreed { .. } => return self.journal.step(now, cluster).map(ConfirmStep::Journal),
             Stage::Applying { until } => match own_start.filter(|start| start.boot == self.boot) {
                 Some(OwnStart { outcome: Err(refusal), .. }) => {
                     return Some(ConfirmStep::Alarm {
@@ -109,7 +125,8 @@ impl Confirming {
             },
             Stage::Gathering(Gathering { index, root, until, waits, verdict, again_at, .. }) => match verdict.take() {
                 Some(RootVerdict::Confirmed { by }) => {
-                    return Some(ConfirmStep::Open { root: *root, confirmed: Confirmed { index: *index, by } });
+                    self.stage = Stage::Agreed { root: *root, confirmed: Confirmed { index: *index, by } };
+                    return self.step(now, own_start, cluster);
                 }
                 Some(RootVerdict::Diverged { with }) => {
                     let text = format!(
@@ -159,13 +176,14 @@ const fn after(now: MonotonicMillis, millis: u64) -> MonotonicMillis {
 mod tests {
     use super::*;
     use crate::confirmation::tests::{BOOT, ROOT, cluster, said};
+    use crate::site::JournalFinding;
     use warifu_testkit::node;
 
     const INDEX: u64 = 4;
 
     /// A start that was logged and applied, and whose roots are asked for.
-    fn gathering(cluster: &Arc<ClusterRecord>) -> (Confirming, OwnStart) {
-        let mut confirming = Confirming::new(node(1), BOOT);
+    fn gathering(cluster: &Arc<ClusterRecord>, gate: &Gate) -> (Confirming, OwnStart) {
+        let mut confirming = Confirming::new(node(1), gate);
         let start = OwnStart { boot: BOOT, index: INDEX, outcome: Ok(ROOT) };
         let mut step = |now, start| confirming.step(MonotonicMillis(now), start, cluster);
         assert_eq!(step(0, None), Some(ConfirmStep::Announce));
@@ -183,20 +201,37 @@ mod tests {
     #[test]
     fn a_start_is_logged_again_until_it_is_applied_and_open_once_enough_others_have_its_root() {
         let cluster = Arc::new(cluster());
-        let (mut confirming, start) = gathering(&cluster);
+        let (mut confirming, start) = gathering(&cluster, &Gate::new(BOOT));
         for number in [2, 3] {
             assert_eq!(confirming.step(MonotonicMillis(5_000), Some(&start), &cluster), None);
             confirming.hear(MonotonicMillis(5_000), node(number), Some(&said(number, BOOT, INDEX, ROOT)));
         }
+        let look = confirming.step(MonotonicMillis(5_000), Some(&start), &cluster);
+        assert_eq!(look, Some(ConfirmStep::Journal(JournalStep::Look)));
+        confirming.journal().looked(JournalFinding::Found);
         let confirmed = Confirmed { index: INDEX, by: vec![node(2), node(3)] };
         let opened = confirming.step(MonotonicMillis(5_000), Some(&start), &cluster);
         assert_eq!(opened, Some(ConfirmStep::Open { root: ROOT, confirmed }));
     }
 
     #[test]
+    fn a_confirmation_after_a_snapshot_needs_no_journal() {
+        let cluster = Arc::new(cluster());
+        let gate = Gate::new(BootId::new([8; 16]));
+        gate.confirm(gate.boot(), Confirmed { index: 1, by: Vec::new() });
+        gate.unconfirm(BOOT);
+        let (mut confirming, start) = gathering(&cluster, &gate);
+        for number in [2, 3] {
+            confirming.hear(MonotonicMillis(5_000), node(number), Some(&said(number, BOOT, INDEX, ROOT)));
+        }
+        let step = confirming.step(MonotonicMillis(5_000), Some(&start), &cluster);
+        assert!(matches!(step, Some(ConfirmStep::Open { .. })), "{step:?}");
+    }
+
+    #[test]
     fn others_are_asked_again_and_again_and_a_start_whose_root_they_lack_is_given_up() {
         let cluster = Arc::new(cluster());
-        let (mut confirming, start) = gathering(&cluster);
+        let (mut confirming, start) = gathering(&cluster, &Gate::new(BOOT));
         let (mut now, mut rounds) = (4_000, 0);
         let given_up = loop {
             (2..=5).for_each(|number| confirming.hear(MonotonicMillis(now), node(number), None));
@@ -213,7 +248,7 @@ mod tests {
     #[test]
     fn a_start_that_the_log_refuses_and_a_root_that_others_contradict_raise_an_alarm() {
         let cluster = Arc::new(cluster());
-        let (mut confirming, start) = gathering(&cluster);
+        let (mut confirming, start) = gathering(&cluster, &Gate::new(BOOT));
         let other = Sha256::new([2; 32]);
         for number in [2, 3] {
             confirming.hear(MonotonicMillis(5_000), node(number), Some(&said(number, BOOT, INDEX, other)));
@@ -222,7 +257,7 @@ mod tests {
             confirming.step(MonotonicMillis(5_000), Some(&start), &cluster),
             Some(ConfirmStep::Alarm { .. })
         ));
-        let mut confirming = Confirming::new(node(1), BOOT);
+        let mut confirming = Confirming::new(node(1), &Gate::new(BOOT));
         confirming.step(MonotonicMillis(0), None, &cluster);
         confirming.announced(MonotonicMillis(0));
         let refused = OwnStart { outcome: Err(warifu_protocol::Refusal::NodeRolledBack { node: node(1) }), ..start };

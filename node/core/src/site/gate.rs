@@ -17,6 +17,11 @@ pub struct Gate {
 struct Inner {
     boot: BootId,
     confirmed: Option<Confirmed>,
+    was_confirmed: bool,
+    /// Why the confirmation waits for the journal, while it does.
+    missing_journal: Option<String>,
+    /// Why the node has stopped for good, once it knows that a recovery has replaced its store.
+    stopped_for_good: Option<String>,
     alarm: Option<String>,
     /// Why the shares cannot be opened, while they cannot.
     locked: Option<String>,
@@ -47,6 +52,9 @@ impl Gate {
         let inner = Inner {
             boot,
             confirmed: None,
+            was_confirmed: false,
+            missing_journal: None,
+            stopped_for_good: None,
             alarm: None,
             locked: None,
             retired: None,
@@ -80,6 +88,8 @@ impl Gate {
         let current = inner.boot == boot;
         if current {
             inner.confirmed = Some(confirmed);
+            inner.was_confirmed = true;
+            inner.missing_journal = None;
         }
         current
     }
@@ -89,6 +99,41 @@ impl Gate {
         let mut inner = self.inner.write();
         inner.boot = boot;
         inner.confirmed = None;
+        inner.missing_journal = None;
+    }
+
+    /// Whether this process has been confirmed, under this boot id or an earlier one.
+    #[must_use]
+    pub fn was_confirmed(&self) -> bool {
+        self.inner.read().was_confirmed
+    }
+
+    /// Notes why the confirmation waits for the journal.
+    pub fn note_missing_journal(&self, reason: String) {
+        let mut inner = self.inner.write();
+        if inner.missing_journal.as_ref() != Some(&reason) {
+            tracing::warn!(reason, "this node is not confirmed; see runbooks/node-unconfirmed.md");
+        }
+        inner.missing_journal = Some(reason);
+    }
+
+    /// Why the confirmation waits for the journal, if it does.
+    #[must_use]
+    pub fn missing_journal(&self) -> Option<String> {
+        self.inner.read().missing_journal.clone()
+    }
+
+    /// Closes with an alarm, because a recovery has replaced this store. The node no longer helps other nodes either.
+    pub fn stop_for_good(&self, text: String) {
+        let mut inner = self.inner.write();
+        inner.alarm.get_or_insert_with(|| text.clone());
+        inner.stopped_for_good.get_or_insert(text);
+    }
+
+    /// Why the node has stopped for good, if it has.
+    #[must_use]
+    pub fn stopped_for_good(&self) -> Option<String> {
+        self.inner.read().stopped_for_good.clone()
     }
 
     /// Closes for good: a promise looks broken. The first alarm stays.
@@ -150,11 +195,11 @@ impl Gate {
         let inner = self.inner.read();
         let mut reasons = BTreeMap::new();
         if inner.confirmed.is_none() {
-            reasons.insert(
-                "unconfirmed",
-                "this node is not confirmed since it started: its state has not been compared with other nodes yet"
-                    .to_owned(),
-            );
+            let why = match &inner.missing_journal {
+                Some(reason) => format!("{reason}: see runbooks/node-unconfirmed.md"),
+                None => "its state has not been compared with other nodes yet".to_owned(),
+            };
+            reasons.insert("unconfirmed", format!("this node is not confirmed since it started: {why}"));
         }
         if inner.confirmed.is_none() && !inner.shut_out_by.is_empty() {
             let nodes = inner.shut_out_by.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");

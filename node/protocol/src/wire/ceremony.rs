@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::canonical::TAG_ROUND2;
+use crate::canonical::{TAG_JOURNAL_FOUND, TAG_ROUND2};
 use crate::{
     Blob, BootId, CeremonyId, CredentialId, Epoch, NodeId, NodeSigned, NodeStatement, Refusal, RepairPart, StateMark,
     StateRoot,
@@ -65,6 +65,21 @@ pub enum CeremonyCall {
     Generation(crate::generation::RoundMessage),
     /// Proofs of origin that the asker lacks, at most [`crate::generation::PROOFS_ASKED_MAX`].
     OriginProofs(Vec<CredentialId>),
+    /// Whether the node can sign this now. Sent only in frames from [`crate::since::JOURNAL_CHECK_SINCE`] on.
+    FindJournal(JournalFound),
+}
+
+/// A node's statement that it has just read its own journal, and that no marker of a recovery lies beside it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct JournalFound {
+    /// The asker's boot id.
+    pub boot: BootId,
+    /// How often the asker has asked in this start.
+    pub round: u64,
+}
+
+impl NodeStatement for JournalFound {
+    const TAG: &'static str = TAG_JOURNAL_FOUND;
 }
 
 /// A node's record of another node's latest start.
@@ -151,4 +166,6 @@ pub enum CeremonyReply {
     Witness(crate::WitnessAnswer),
     /// Those of the proofs that the node has.
     OriginProofs(Vec<crate::generation::OriginProof>),
+    /// The node has its journal.
+    JournalFound(NodeSigned<JournalFound>),
 }

@@ -1,0 +1,190 @@
+//! The last step of a confirmation, which rules out that a recovery has replaced this node's store.
+//!
+//! Old machines agree on their state root, so roots cannot show that. But each of a recovery's q sites has put a marker
+//! beside its journal. A node therefore needs its own journal without a marker, or n − q + 1 other nodes that have just
+//! found theirs so: one of them would have taken part.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use warifu_protocol::wire::JournalFound;
+use warifu_protocol::{BootId, ClusterRecord, NodeId, NodeSigned};
+
+use crate::signer::MonotonicMillis;
+
+/// The pause after a round in which too few journals were found.
+const PAUSE_MILLIS: u64 = 1_000;
+
+/// The result of a node's look at its own journal. A node that sees a marker stops for good instead.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum JournalFinding {
+    /// The store keeps no journal yet. The node needs none, and vouches for nobody.
+    Unwritten,
+    Found,
+    /// It is absent, unreadable, no longer configured, or shorter than the store remembers.
+    Missing,
+}
+
+impl JournalFinding {
+    /// Compares the length that the store remembers with that of the journal, if it can be read.
+    #[must_use]
+    pub const fn of(remembered: u64, length: Option<u64>) -> Self {
+        match length {
+            _ if remembered == 0 => Self::Unwritten,
+            Some(length) if length >= remembered => Self::Found,
+            Some(_) | None => Self::Missing,
+        }
+    }
+}
+
+/// The next action of the check.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum JournalStep {
+    /// Look at this node's journal now, and call [`JournalCheck::looked`].
+    Look,
+    /// Ask these nodes to look at theirs, and give each answer to [`JournalCheck::hear`].
+    Ask { question: JournalFound, nodes: BTreeSet<NodeId> },
+    /// Tell the administrator that too few other nodes have found theirs. Another round follows.
+    Wait { found: usize, needed: usize },
+}
+
+/// The check of one start. It goes in rounds, and only the answers of one round count together.
+#[derive(Debug)]
+pub struct JournalCheck {
+    node: NodeId,
+    question: JournalFound,
+    is_overruled: bool,
+    stage: Stage,
+}
+
+#[derive(Debug)]
+enum Stage {
+    Pausing { until: MonotonicMillis },
+    Looking,
+    Missing,
+    Asking { cluster: Arc<ClusterRecord>, waits: BTreeSet<NodeId>, found: usize },
+    Passed,
+}
+
+impl JournalCheck {
+    /// A process that was confirmed before has passed, because a journal that fails later stops nothing.
+    pub(super) const fn new(node: NodeId, boot: BootId, was_confirmed: bool) -> Self {
+        let stage = if was_confirmed { Stage::Passed } else { Stage::Pausing { until: MonotonicMillis(0) } };
+        Self { node, question: JournalFound { boot, round: 0 }, is_overruled: false, stage }
+    }
+
+    pub(super) const fn has_passed(&self) -> bool {
+        matches!(self.stage, Stage::Passed)
+    }
+
+    pub(super) fn step(&mut self, now: MonotonicMillis, cluster: &Arc<ClusterRecord>) -> Option<JournalStep> {
+        let (stage, step) = match &self.stage {
+            Stage::Pausing { until } if now >= *until => (Stage::Looking, JournalStep::Look),
+            Stage::Missing => {
+                self.question.round += 1;
+                let nodes: BTreeSet<_> = cluster.node_ids().into_iter().filter(|node| *node != self.node).collect();
+                let asking = Stage::Asking { cluster: Arc::clone(cluster), waits: nodes.clone(), found: 0 };
+                (asking, JournalStep::Ask { question: self.question, nodes })
+            }
+            Stage::Asking { cluster, waits, found } if waits.is_empty() => {
+                let until = MonotonicMillis(now.0.saturating_add(PAUSE_MILLIS));
+                (Stage::Pausing { until }, JournalStep::Wait { found: *found, needed: journals_needed(cluster) })
+            }
+            Stage::Pausing { .. } | Stage::Looking | Stage::Asking { .. } | Stage::Passed => return None,
+        };
+        self.stage = stage;
+        Some(step)
+    }
+
+    /// Takes the result of [`JournalStep::Look`].
+    pub fn looked(&mut self, finding: JournalFinding) {
+        if matches!(self.stage, Stage::Looking) {
+            let passes = finding != JournalFinding::Missing || self.is_overruled;
+            self.stage = if passes { Stage::Passed } else { Stage::Missing };
+        }
+    }
+
+    /// Takes the answer of a node that was asked, or that it gave none.
+    pub fn hear(&mut self, from: NodeId, answer: Option<&NodeSigned<JournalFound>>) {
+        let Stage::Asking { cluster, waits, found } = &mut self.stage else { return };
+        let is_valid = answer.zip(cluster.node(from)).is_some_and(|(signed, entry)| {
+            let is_fresh = signed.body == self.question;
+            is_fresh && signed.node == from && signed.verify(cluster.cluster, &entry.identity).is_ok()
+        });
+        *found += usize::from(waits.remove(&from) && is_valid);
+        if *found >= journals_needed(cluster) {
+            self.stage = Stage::Passed;
+        }
+    }
+
+    /// Notes that the administrator lets this start go without its journal. One more look follows, for a marker.
+    pub const fn overrule(&mut self) {
+        self.is_overruled = true;
+    }
+}
+
+fn journals_needed(cluster: &ClusterRecord) -> usize {
+    cluster.nodes.len().saturating_sub(cluster.recovery_quorum()) + 1
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_testkit::node;
+
+    use super::*;
+    use crate::confirmation::tests::{BOOT, cluster, identity};
+
+    /// Begins a round without the node's own journal.
+    fn ask(check: &mut JournalCheck, now: u64) -> JournalFound {
+        assert_eq!(step(check, now), Some(JournalStep::Look));
+        check.looked(JournalFinding::Missing);
+        let Some(JournalStep::Ask { question, .. }) = step(check, now) else { panic!("{check:?}") };
+        question
+    }
+
+    fn step(check: &mut JournalCheck, now: u64) -> Option<JournalStep> {
+        check.step(MonotonicMillis(now), &Arc::new(cluster()))
+    }
+
+    fn vouch(check: &mut JournalCheck, numbers: &[u8], question: JournalFound) {
+        numbers.iter().for_each(|number| check.hear(node(*number), Some(&identity(*number).sign(question))));
+    }
+
+    #[test]
+    fn a_shorter_or_empty_journal_is_missing() {
+        use JournalFinding::{Found, Missing, Unwritten};
+        let lengths = [None, Some(0), Some(8), Some(9), Some(10)];
+        assert_eq!(lengths.map(|length| JournalFinding::of(9, length)), [Missing, Missing, Missing, Found, Found]);
+        assert_eq!(lengths.map(|length| JournalFinding::of(0, length)), [Unwritten; 5]);
+    }
+
+    #[test]
+    fn three_others_of_five_must_find_their_journals_in_one_round() {
+        let mut check = JournalCheck::new(node(1), BOOT, false);
+        let first = ask(&mut check, 0);
+        vouch(&mut check, &[1, 2, 2, 3, 9], first);
+        check.hear(node(4), None);
+        check.hear(node(5), None);
+        assert_eq!(step(&mut check, 0), Some(JournalStep::Wait { found: 2, needed: 3 }));
+        assert_eq!(step(&mut check, PAUSE_MILLIS - 1), None);
+        let second = ask(&mut check, PAUSE_MILLIS);
+        assert_ne!(first, second);
+        vouch(&mut check, &[4, 5], second);
+        assert!(!check.has_passed());
+        vouch(&mut check, &[2], second);
+        assert!(check.has_passed());
+    }
+
+    #[test]
+    fn an_answer_for_another_start_or_round_or_under_another_key_finds_no_journal() {
+        let mut check = JournalCheck::new(node(1), BOOT, false);
+        let question = ask(&mut check, 0);
+        vouch(&mut check, &[2], JournalFound { boot: BootId::new([8; 16]), ..question });
+        vouch(&mut check, &[3], JournalFound { round: question.round - 1, ..question });
+        let mut forged = identity(2).sign(question);
+        check.hear(node(4), Some(&forged));
+        forged.node = node(5);
+        check.hear(node(5), Some(&forged));
+        assert_eq!(step(&mut check, 0), Some(JournalStep::Wait { found: 0, needed: 3 }));
+    }
+}
