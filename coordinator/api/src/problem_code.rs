@@ -114,5 +114,6 @@ codes! {
         TerminalUnknown = "terminal-unknown",
         KeyRuleForbids = "key-rule-forbids",
         RevocationIncomplete = "revocation-incomplete",
+        OrderLost = "order-lost",
     }
 }

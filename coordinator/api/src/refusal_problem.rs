@@ -9,6 +9,10 @@ const RETRY_AFTER_SECONDS: u32 = 1;
 
 impl From<&Refusal> for Problem {
     fn from(refusal: &Refusal) -> Self {
+        #[cfg(feature = "version-5")]
+        if *refusal == Refusal::order_lost(false) {
+            return Self::from(&Refusal::OrderLost);
+        }
         let fault = refusal.fault();
         let status = match fault {
             Fault::Request => request_status(refusal),
@@ -113,6 +117,14 @@ mod tests {
         ];
         for (refusal, detail) in table {
             assert_eq!(Problem::from(&refusal).detail, detail);
+        }
+    }
+
+    #[cfg(feature = "version-5")]
+    #[test]
+    fn a_lost_order_has_one_code_in_every_cluster() {
+        for is_strict in [false, true] {
+            assert!(Problem::from(&Refusal::order_lost(is_strict)).is(crate::ProblemCode::OrderLost));
         }
     }
 

@@ -311,13 +311,30 @@ impl ClusterRecord {
     /// # Errors
     /// Why a node would have refused it.
     pub fn follow(&self, order: &Order) -> Result<Self, Refusal> {
+        self.check_authority(order)?;
+        self.revised(&order.body)
+    }
+
+    /// Checks who gave an order: its cluster, approvals and consents, and the rules on keys. The log, a roster chain and
+    /// a recovery plan all judge by this.
+    pub fn check_authority(&self, order: &Order) -> Result<(), Refusal> {
         if order.body.cluster != self.cluster {
             return Err(Refusal::WrongCluster { found: order.body.cluster });
         }
         let class = order.body.command.class();
-        self.check_approvals(order, class)?;
+        let approved = self.check_approvals(order, class);
+        #[cfg(feature = "version-5")]
+        if let Err(Refusal::ApprovalsMissing { needed, present, .. }) = approved
+            && class == CommandClass::Revoke
+            && self.is_strict()
+        {
+            return Err(Refusal::RevocationIncomplete { needed, present });
+        }
+        approved?;
         self.check_consents(order, class)?;
-        self.revised(&order.body)
+        #[cfg(feature = "version-5")]
+        self.check_key_rules(&order.body.command)?;
+        Ok(())
     }
 
     pub(crate) fn check(&self) -> Result<(), GenesisError> {

@@ -67,6 +67,9 @@ pub enum Question {
     /// How far is the conversion to a strict cluster? Since version 5.
     #[cfg(feature = "version-5")]
     Conversion,
+    /// Did a recovery lose the order with this digest? Since version 5.
+    #[cfg(feature = "version-5")]
+    Lost(Sha256),
 }
 
 /// A node's answer to a question.
@@ -103,6 +106,9 @@ pub enum Answer {
     /// The stage of the conversion.
     #[cfg(feature = "version-5")]
     Conversion(ConversionStage),
+    /// True if the order is lost. Nodes remember that at least until it expires.
+    #[cfg(feature = "version-5")]
+    Lost(bool),
 }
 
 /// How far a cluster is on its way to being strict.

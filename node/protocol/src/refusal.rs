@@ -521,9 +521,21 @@ pub enum Refusal {
         "the revocation has {present} of {needed} approvals, and has stopped nothing; suspend the credential now, then collect the other approvals"
     )]
     RevocationIncomplete { needed: u8, present: u8 },
+    /// A recovery went back to a point before the order took effect; see [`Self::order_lost`].
+    #[cfg(feature = "version-5")]
+    #[error("the order was lost in the recovery; write a new one")]
+    OrderLost,
 }
 
 impl Refusal {
+    /// Returns the refusal of a lost order. Released nodes, coordinators and auditors cannot read [`Self::OrderLost`], so
+    /// a legacy cluster puts its words into a refusal that they know.
+    #[cfg(feature = "version-5")]
+    #[must_use]
+    pub fn order_lost(is_strict: bool) -> Self {
+        if is_strict { Self::OrderLost } else { Self::InboxRefused { reason: Self::OrderLost.to_string() } }
+    }
+
     /// The stable code, in kebab-case.
     ///
     /// # Panics
@@ -622,7 +634,7 @@ impl Refusal {
             | Self::DealingRefused { .. }
             | Self::NotStopping => Fault::Order,
             #[cfg(feature = "version-5")]
-            Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } => Fault::Order,
+            Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } | Self::OrderLost => Fault::Order,
             Self::CertificateMoved
             | Self::SignerSet { .. }
             | Self::CommitmentsChanged

@@ -220,6 +220,8 @@ impl Read {
         match self {
             #[cfg(feature = "version-5")]
             Self::Facts(query) if query.questions.contains(&crate::facts::Question::Conversion) => 5,
+            #[cfg(feature = "version-5")]
+            Self::Facts(query) if query.questions.iter().any(|one| matches!(one, crate::facts::Question::Lost(_))) => 5,
             Self::Facts(_)
             | Self::RosterConsents { .. }
             | Self::ConsentRule

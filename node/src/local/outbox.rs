@@ -34,6 +34,9 @@ impl LocalStore {
             // The numbers of a journal that was switched off for a while must go on rising.
             write_mark(transaction, Mark::JournalLines, mark_in(transaction, Mark::JournalLines)?.max(clock::now().0))?;
             push(transaction, &Waiting::Entry(JournalEntry::Begin))?;
+            if let Some(entry) = JournalEntry::of_recovered_store(super::meta::recorded(transaction)?.max(after)) {
+                push(transaction, &Waiting::Entry(entry))?;
+            }
             super::holds::open_stops(transaction)?.iter().try_for_each(|stop| held(transaction, stop))
         })?)
     }

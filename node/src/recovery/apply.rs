@@ -9,15 +9,17 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use warifu_archive::Archive;
-use warifu_core::recovery::{JournalEntry, JournalLine, Plan, PlanFile, Restriction, store_of};
-use warifu_protocol::{AuditEntry, AuditEvent, Retention, RosterChain, Sha256, StoreId};
+use warifu_core::recovery::{Plan, PlanFile, store_of};
+use warifu_core::registry::Carried;
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{AuditEntry, AuditEvent, Retention, RosterChain, Sha256, StopObject, StoreId};
 
 use super::saved_keys::copy_kek;
 use super::site::Site;
 use super::{PointFiles, SavedKeys, journal};
 use crate::config::KekSource;
 use crate::kek::manager::connect;
-use crate::local::{AuditWrite, LocalStore, Mark, found_as};
+use crate::local::{AppliedWrite, LocalStore, Mark, found_as};
 use crate::site_backup::POINT_DIRECTORY;
 use crate::store::{Database, DatabaseOptions};
 use crate::{clock, durable};
@@ -121,23 +123,14 @@ impl Site {
         };
         let registry = registry.or_else(|| own.as_ref().map(|files| &*files.registry)).with_context(advice)?;
         let state = self.load_registry(registry, &stores).with_context(advice)?;
-        let state_root = state
+        let (state_root, carried) = state
             .recover(Arc::clone(plan), chain.clone())
             .with_context(|| format!("cannot recover from {}", registry.display()))?;
 
         let database = Database::open(&stores.join("local.redb"), DatabaseOptions::default())?;
         found_as(&database, node, cluster, store)?;
         let local = LocalStore::open_locked(database, node, cluster)?;
-        // Released auditors cannot read a new kind of event.
-        let event = AuditEvent::EntryApplied {
-            index: plan.index(),
-            entry: plan.digest,
-            kind: "cluster-recovered".to_owned(),
-            refusal: None,
-        };
-        futures::executor::block_on(
-            local.record_applied(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event)).into()], plan.index()),
-        )?;
+        futures::executor::block_on(local.record_applied(first_audit_entries(plan, carried), plan.index()))?;
         self.audit_old_machine(plan, chain, &local)?;
         journal::create(&self.journal, node, &local)?;
         // Destruction receipts wait until the old stores' saved keys are gone.
@@ -174,21 +167,31 @@ impl Site {
 
     /// Journals what the other sites have contributed, for a second recovery from the same point.
     fn journal_plan(&self, plan: &Plan, chain: &RosterChain) -> anyhow::Result<()> {
-        let roster = chain.orders().iter().zip(1..).map(|(order, revision)| {
-            let digest = order.body.digest();
-            let consents = chain.consents().iter().filter(|consent| consent.body.order == digest).cloned().collect();
-            JournalEntry::Roster { revision, order: order.clone(), consents }
-        });
-        let restrictions = plan.restrictions.certain.iter().map(|one| {
-            let index = one.index.or_else(|| (one.order.body.not_after >= plan.point.at).then(|| plan.index()));
-            JournalEntry::Restriction(Restriction { index, ..one.clone() })
-        });
-        let entries = roster.chain(restrictions).chain(plan.lost.iter().cloned().map(JournalEntry::Other));
-        let lines = entries
-            .zip(1..)
-            .flat_map(|(entry, number)| journal::encode(&JournalLine { number, at: plan.body.at, entry }));
+        let lines = plan.journal_lines(chain).into_iter().flat_map(|line| journal::encode(&line));
         durable::write(&journal::path(&self.journal, self.config.node.id, plan.digest), &Vec::from_iter(lines))
     }
+}
+
+/// Returns the plan and the orders that it carried, as events that released auditors can read.
+fn first_audit_entries(plan: &Plan, carried: Vec<Carried>) -> Vec<AppliedWrite> {
+    let applied =
+        |index, entry, kind: &str| AuditEvent::EntryApplied { index, entry, kind: kind.to_owned(), refusal: None };
+    let write = |at, event, record| AppliedWrite { entry: AuditEntry::new(at, event), record };
+    let mut writes = vec![write(clock::now(), applied(plan.index(), plan.digest, "cluster-recovered"), None)];
+    for one in carried {
+        writes.push(match one {
+            Carried::Applied { index, entry } => {
+                // An order that is too large for the log must not fail a recovery after the consents.
+                let record: Option<Arc<[u8]>> = entry.encode().ok().map(Arc::from);
+                let hash = record.as_deref().map_or(plan.digest, |bytes| Sha256::new(sha256(bytes)));
+                write(entry.at, applied(index, hash, entry.command.kind()), record)
+            }
+            Carried::Suspended { at, stop, credential } => {
+                write(at, AuditEvent::StopHeld { stop, object: StopObject::Credential(credential) }, None)
+            }
+        });
+    }
+    writes
 }
 
 /// Moves those of the files that exist.

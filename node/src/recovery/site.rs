@@ -81,7 +81,8 @@ impl Site {
         durable::remove(&scratch)?;
         let journals =
             self.journals(points.first().map(|oldest| oldest.point.at.minus(JOURNAL_LEAD_MILLIS)).unwrap_or_default())?;
-        points.iter_mut().for_each(|one| one.is_journalled = journals.covers(one.point.index));
+        let is_current = points.iter().all(|one| journals.reaches(one.point.index));
+        points.iter_mut().for_each(|one| one.is_journalled = is_current && journals.covers(one.point.index));
         let (mut journal, of_point) = (journals.into_extract(), rosters.pop().unwrap_or_default());
         journal.has_consent_rule |= of_point.has_consent_rule;
         if of_point.roster.len() > journal.roster.len() {

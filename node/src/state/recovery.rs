@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use warifu_core::recovery::Plan;
-use warifu_core::registry::{self, Changes, Registry as _, StateStoreError, state_root};
+use warifu_core::registry::{self, Carried, Changes, Registry as _, StateStoreError, state_root};
 use warifu_protocol::{RosterChain, Sha256};
 
 use super::store::WriteView;
@@ -13,14 +13,16 @@ use crate::raft::AppliedState;
 use crate::store::StoreError;
 
 impl StateDatabase {
-    /// Turns the registry of the plan's point into the recovered one, in one transaction. Returns its root.
-    pub(crate) fn recover(&self, plan: Arc<Plan>, chain: RosterChain) -> Result<Sha256, StoreError> {
+    /// Turns the registry of the plan's point into the recovered one, in one transaction. Returns its root and
+    /// the carried orders.
+    pub(crate) fn recover(&self, plan: Arc<Plan>, chain: RosterChain) -> Result<(Sha256, Vec<Carried>), StoreError> {
         let write = |view: &mut WriteView<'_>, changes: &Changes| {
             view.write(changes).map_err(|error| StateStoreError { reason: error.to_string() })
         };
         self.database.write_blocking(move |transaction| {
             let mut view = WriteView::open(transaction)?;
-            registry::recover(&mut view, write, &plan, &chain).map_err(|error| StoreError::declined(error.reason))?;
+            let carried = registry::recover(&mut view, write, &plan, &chain)
+                .map_err(|error| StoreError::declined(error.reason))?;
             let members = view.membership_plans().map_err(corrupt)?.current;
             let applied = AppliedState::beginning(plan.index(), &members.voters, roster_nodes(&members.nodes));
             let applied = applied.map_err(|error| StoreError::declined(error.to_string()))?;
@@ -29,7 +31,7 @@ impl StateDatabase {
             transaction.open_table(POSITION)?.insert(APPLIED, position.as_slice())?;
             transaction.delete_table(MARKS)?;
             transaction.open_table(MARKS)?.insert(plan.index(), mark(&position, root).as_bytes().as_slice())?;
-            Ok(root)
+            Ok((root, carried))
         })
     }
 }

@@ -53,6 +53,13 @@ impl Claim {
         Self::CrlActive { series: crl.series(), issue: issue_of(crl) }
     }
 
+    const fn order(&self) -> Option<Sha256> {
+        match self {
+            Self::Applied(order) | Self::Posted { order, .. } | Self::Declined(order) => Some(*order),
+            Self::HasKey { .. } | Self::Noted(_) | Self::CrlReached { .. } | Self::CrlActive { .. } => None,
+        }
+    }
+
     fn question(&self) -> Question {
         match self {
             Self::Applied(order) | Self::Posted { order, .. } | Self::Declined(order) => Question::Order(*order),
@@ -147,7 +154,13 @@ impl Sites {
             tokio::time::sleep(pause).await;
             pause *= 2;
         };
+        let denied =
+            Vec::from_iter(open.iter().filter(|_| failure.is_none()).filter_map(|place| claims[*place].order()));
+        let lost = self.lost_orders(&denied).await;
         let error = |place: usize| {
+            if let Some(order) = claims[place].order().filter(|order| lost.contains(order)) {
+                return (place, FactsError::OrderLost { order: Reference::of(order) });
+            }
             let (url, what) = (url.clone(), claims[place].to_string());
             (place, FactsError::Unconfirmed { url, what, source: failure.take() })
         };

@@ -9,7 +9,7 @@ use warifu_client::error::{ErrorKind, chain};
 use warifu_core::origin::OriginError;
 use warifu_pages::Explain;
 use warifu_protocol::facts::{AnswerFault, TallyError};
-use warifu_protocol::{CredentialId, Name, Refusal};
+use warifu_protocol::{CredentialId, Name, Reference, Refusal};
 
 use crate::directory::DirectoryError;
 
@@ -56,6 +56,8 @@ pub enum FactsError {
          dealt it on purpose, report it to the security officers"
     )]
     NotGenerated { holder: Name },
+    #[error("order {order} was lost in the recovery, whatever the coordinator reports; write a new one")]
+    OrderLost { order: Reference },
     #[error("a roster pin is set, but no genesis is given")]
     NoGenesis,
     #[error("the genesis that this machine remembers for the coordinator cannot be read: give the genesis again")]
@@ -100,6 +102,9 @@ impl Explain for FactsError {
                 "加入者 {holder} の鍵には、拠点で生成された証明がありません。担当者が意図して配布した鍵でなければ、\
                  セキュリティ責任者に報告してください。"
             ),
+            Self::OrderLost { order } => {
+                format!("指示 {order} は、クラスターの復旧で失われました。新しい指示を作成してください。")
+            }
             Self::NoGenesis | Self::Memory(_) => "ジェネシスを読めません。指定して起動し直してください。".to_owned(),
             Self::Remembered(_) => "このマシンが記憶している名簿が、壊れているか、名簿ファイルと矛盾します。\
                  セキュリティ責任者に連絡してください。"
@@ -117,9 +122,11 @@ impl FactsError {
             Self::Unsigned { kind, .. } => *kind,
             Self::Unconfirmed { .. } | Self::OtherCertificate { .. } | Self::OriginMissing { .. } => ErrorKind::Unknown,
             Self::NoGenesis => ErrorKind::Usage,
-            Self::Memory(_) | Self::Remembered(_) | Self::NotGenerated { .. } | Self::OriginFalse { .. } => {
-                ErrorKind::Refused
-            }
+            Self::Memory(_)
+            | Self::Remembered(_)
+            | Self::OrderLost { .. }
+            | Self::NotGenerated { .. }
+            | Self::OriginFalse { .. } => ErrorKind::Refused,
             Self::Directory(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),

@@ -79,6 +79,7 @@ fn known(code: &str) -> Option<&'static str> {
         "officer-role" | "decision-unauthorized" => "この役割では承認できません。権限のある担当者に依頼してください。",
         "order-expired" => "指示の有効期限が過ぎています。作り直してください。",
         "order-life-too-long" => "指示の有効期間が長すぎます。パソコンの時計を確認して、作り直してください。",
+        "order-lost" => "この指示は、クラスターの復旧で失われました。新しい指示を作成してください。",
         "order-replayed" => "この指示は、すでに実行されています。",
         "object-version-moved" => "指示の作成後に対象が変更されました。現在の状態を確認して、作り直してください。",
         "inbox-refused" => "承認箱がこの操作を受け付けません。あなたの役割と、指示の状態や件数を確認してください。",

@@ -65,6 +65,7 @@ pub fn answer_all(
                 Some(SerialOwner::Certificate(_) | SerialOwner::Authority(_)) | None => None,
             }),
             Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
+            Question::Lost(digest) => Answer::Lost(crate::registry::is_order_lost(state, *digest)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

@@ -1,6 +1,12 @@
 //! What people read before they sign a plan.
 
-use super::{Offer, OfferedPoint, Plan, Restriction};
+use warifu_protocol::description::{Description, NoSources};
+use warifu_protocol::language::Language;
+use warifu_protocol::{ClusterRecord, Order, OrderCommand};
+
+use super::indexes::recoveries_before;
+use super::{Offer, OfferedPoint, Plan, Restriction, recovered_node};
+use crate::describe;
 
 impl Offer {
     /// Lists the offered points.
@@ -56,26 +62,29 @@ impl Plan {
             lines.extend((!items.is_empty()).then(|| format!("{title}:")));
             lines.extend(items.into_iter().map(|item| format!("  {item}")));
         };
-        let changes = self.chain.orders().iter().skip(self.point.revision as usize);
-        section("These later changes of the cluster hold", changes.flat_map(|order| order.body.describe()).collect());
+        let changes = self.later_changes().flat_map(|(order, before)| self.describe_change(order, before));
+        section("These later changes of the cluster hold", changes.collect());
         section(
             "The roster has these earlier replacements; make sure that each store is its site's",
             self.chain.unconsented().iter().map(|one| one.describe().en).collect(),
         );
-        let describe = |one: &Restriction| match one.order.body.describe().swap_remove(0) {
-            signed if signed == one.summary => signed,
-            signed => format!("{signed} ({})", one.summary),
-        };
-        section("These later restrictions hold", self.restrictions.certain.iter().map(describe).collect());
+        let describe = |one: &Restriction| self.describe_restriction(one);
+        section("These later restrictions hold", self.restrictions.certain.iter().flat_map(describe).collect());
+        let (stops, others): (Vec<_>, Vec<_>) =
+            self.restrictions.doubtful.iter().partition(|one| one.order.body.command.is_stopping());
+        for (orders, fate) in [(stops, "ONLY SUSPEND"), (others, "are NOT APPLIED")] {
+            section(
+                &format!(
+                    "These outdated orders have too few journals or approvals, so they {fate}; repeat those that are meant"
+                ),
+                orders.into_iter().flat_map(describe).collect(),
+            );
+        }
         section(
-            "These outdated orders have too few journals or approvals, so they ONLY SUSPEND; repeat those that are meant",
-            self.restrictions.doubtful.iter().map(describe).collect(),
-        );
-        section(
-            "These journalled orders are IGNORED, because their approvals are invalid",
+            "These journalled orders are IGNORED, because their approvals or consents are invalid",
             self.restrictions.ignored.iter().map(ToString::to_string).collect(),
         );
-        section("These later orders are LOST", self.lost.iter().map(|one| one.summary.clone()).collect());
+        section("These later orders are LOST", self.describe_lost());
         section(
             "The unfinished keys and pending cards of these holders are LOST",
             self.point.unfinished.iter().map(ToString::to_string).collect(),
@@ -87,6 +96,14 @@ impl Plan {
         if self.body.accepts_journal_gaps {
             lines
                 .push("GAPS IN THE JOURNALS ARE ACCEPTED: what was revoked after the point may sign again.".to_owned());
+        }
+        for offer in
+            self.body.offers.iter().filter(|offer| self.follows_version_4 && offer.body.journal.is_of_version_4())
+        {
+            lines.push(format!(
+                "Site {} has offered with version 0.4.0, so LOST ORDERS WILL BE CALLED APPLIED, and outdated revocations may hold. Upgrade it and get a new offer to avoid that.",
+                offer.node
+            ));
         }
         if cluster.is_strict() {
             lines.push("The cluster stays strict.".to_owned());
@@ -101,6 +118,54 @@ impl Plan {
             ));
         }
         lines.push(format!("SHA-256 of the plan: {}", self.digest));
+        lines
+    }
+
+    /// An order that replaces a whole list is shown by its difference.
+    fn describe_change(&self, order: &Order, before: &ClusterRecord) -> Vec<String> {
+        if let Some(node) = recovered_node(order) {
+            let at = order.body.not_after;
+            return vec![format!(
+                "the recovery of {at} gave site {} the key {} at {}",
+                node.id, node.identity, node.address
+            )];
+        }
+        let difference = |part: &str| -> Vec<String> {
+            let changes = describe::change(before, &order.body).into_iter().map(|line| format!("  {line}"));
+            std::iter::once(format!("CHANGE THE {part}")).chain(changes).collect()
+        };
+        let mut lines = match order.body.command {
+            OrderCommand::UpdateRoster { .. } => difference("ROSTER"),
+            OrderCommand::UpdatePolicy { .. } => difference("POLICY"),
+            OrderCommand::UpdateAnchors { .. } => difference("PINNED CAs"),
+            _ => Description::of(&order.body.command, before).lines(Language::English),
+        };
+        lines.push(self.describe_origin(order));
+        lines
+    }
+
+    fn describe_restriction(&self, Restriction { order, summary, .. }: &Restriction) -> Vec<String> {
+        let mut lines = Description::of(&order.body.command, &NoSources).lines(Language::English);
+        if lines[0] != *summary {
+            lines[0] += &format!(" ({summary})");
+        }
+        lines.push(self.describe_origin(order));
+        lines
+    }
+
+    fn describe_origin(&self, order: &Order) -> String {
+        let officers = Vec::from_iter(order.approvals.iter().map(|approval| approval.officer.as_str()));
+        format!("  order {} of {}, approved by {}", order.body.id, self.time_of(order), officers.join(", "))
+    }
+
+    fn describe_lost(&self) -> Vec<String> {
+        let new = self.lost.iter().filter(|one| recoveries_before(one.index) + 1 >= self.number.into());
+        let mut lines = Vec::from_iter(new.map(|one| one.summary.clone()));
+        let earlier = self.lost.len() - lines.len();
+        lines.extend(
+            (earlier > 0)
+                .then(|| format!("{earlier} order(s) from before the last recovery, which the JSON output lists")),
+        );
         lines
     }
 }

@@ -15,6 +15,10 @@ pub enum RecoveryError {
         "the offer of site {site} was changed, or its key is not in the newest roster of the offers: get a new one"
     )]
     Signature { site: NodeId },
+    #[error(
+        "the offer of site {site} is from a store that a recovery or a replacement has retired, so the offer is old or the site's journal lacks its newer files: the site mounts or restores them and offers again (runbook recover), or the desk leaves it out"
+    )]
+    RetiredStore { site: NodeId },
     #[error("site {site} has two offers: keep its newest")]
     Twice { site: NodeId },
     #[error("{present} site(s) have made an offer, but a recovery needs {needed}")]
@@ -28,9 +32,13 @@ pub enum RecoveryError {
     #[error("no backup point is complete at {needed} of these sites ({found}): get offers from further sites")]
     NoCommonPoint { needed: u8, found: String },
     #[error(
-        "order {order} cannot be added: it must take something away, have its approvals, and outlast the backup point"
+        "order {order} cannot be added: it must take something away and outlast the backup point; write it again after the recovery"
     )]
     Added { order: OrderId },
+    #[error("order {order} cannot be added, because it is about retention: submit it after the recovery")]
+    AddedRetention { order: OrderId },
+    #[error("order {order} cannot be added, because the log would refuse it")]
+    AddedRefused { order: OrderId, source: Box<Refusal> },
     #[error(
         "only {present} of {needed} journals follow the backup point without a gap, so something that was revoked could come back: get offers from further sites"
     )]

@@ -9,7 +9,13 @@ use warifu_protocol::{
     Consent, NodeSigned, Order, OrderCommand, RecoveryFate, Sha256, StopCommand, StopId, UnixMillis,
 };
 
+use super::indexes::{begins_recovery, first_index, recoveries_before};
 use crate::registry::{CrlTally, Registry as _, StateStore, StateStoreError, crl_number, crl_tally, crls_after};
+
+/// No order has this log index, so version 4 ignores the dates that [`Extract::others`] has under it.
+const DATE_INDEX: u64 = 0;
+/// The digest under which every extract since version 5 dates its own end.
+const END: Sha256 = Sha256::new([0; 32]);
 
 /// One line of a journal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -69,6 +75,14 @@ pub struct LostOrder {
 }
 
 impl JournalEntry {
+    /// Returns the entry that follows [`Self::Begin`] in a store that a recovery has made, and that has applied nothing
+    /// since. A file that was lost and begun again lacks it.
+    #[must_use]
+    pub fn of_recovered_store(applied: u64) -> Option<Self> {
+        let is_first = applied > 0 && applied == first_index(recoveries_before(applied));
+        is_first.then_some(Self::Covers { point: applied, line: u64::MAX })
+    }
+
     /// Returns true if journals record orders of this kind.
     #[must_use]
     pub fn records(command: &OrderCommand) -> bool {
@@ -139,9 +153,28 @@ pub struct Extract {
     pub consents: Vec<NodeSigned<Consent>>,
     pub has_consent_rule: bool,
     pub restrictions: Vec<Restriction>,
+    /// [`Self::other_orders`], and the dates of the restrictions and of the roster. A field of their own would change the
+    /// signed bytes, which released desks and sites verify.
     pub others: Vec<LostOrder>,
     /// The highest number of each series of CRLs.
     pub crls: Vec<(CrlPlace, CrlNumber)>,
+}
+
+impl Extract {
+    /// Returns the orders that a recovery from an earlier point loses.
+    pub fn other_orders(&self) -> impl Iterator<Item = &LostOrder> {
+        self.others.iter().filter(|one| one.index != DATE_INDEX)
+    }
+
+    /// Returns the time at which the site first journalled each order, by digest.
+    pub(super) fn dates(&self) -> BTreeMap<Sha256, UnixMillis> {
+        self.others.iter().filter(|one| one.index == DATE_INDEX).map(|one| (one.digest, one.not_after)).collect()
+    }
+
+    /// Returns true if the site runs release 0.4.0.
+    pub(super) fn is_of_version_4(&self) -> bool {
+        self.others.iter().all(|one| one.index != DATE_INDEX)
+    }
 }
 
 /// Reads the journals of one site.
@@ -150,6 +183,7 @@ pub struct Journals {
     extract: Extract,
     restrictions: BTreeMap<StopId, Restriction>,
     covered: BTreeSet<u64>,
+    dates: BTreeMap<Sha256, UnixMillis>,
     crls: BTreeMap<CrlPlace, CrlNumber>,
 }
 
@@ -171,6 +205,9 @@ impl Journals {
                 (covered, gap) = (BTreeSet::new(), number);
             }
             (last, self.extract.end) = (last.max(number), self.extract.end.max(at));
+            if let JournalEntry::Restriction(Restriction { order, .. }) | JournalEntry::Roster { order, .. } = &entry {
+                self.dates.entry(order.body.digest()).and_modify(|known| *known = at.min(*known)).or_insert(at);
+            }
             match entry {
                 JournalEntry::Begin => {}
                 JournalEntry::Covers { point, line } => covered.extend((gap <= line).then_some(point)),
@@ -213,19 +250,33 @@ impl Journals {
         }
     }
 
-    /// Returns true if a journal has followed this point without a gap.
+    /// Returns true if the journals have followed this point without a gap: that of its own store, and that of each store
+    /// which a recovery has made since.
     #[must_use]
     pub fn covers(&self, point: u64) -> bool {
-        self.covered.contains(&point)
+        let mut later_stores = (recoveries_before(point) + 1..=self.recoveries()).map(first_index);
+        self.covered.contains(&point) && later_stores.all(|start| self.covered.contains(&start))
+    }
+
+    /// Returns true if the journals know of every recovery before this point.
+    #[must_use]
+    pub fn reaches(&self, point: u64) -> bool {
+        self.recoveries() >= recoveries_before(point)
+    }
+
+    fn recoveries(&self) -> u64 {
+        self.extract.roster.iter().filter(|order| begins_recovery(order)).count() as u64
     }
 
     #[must_use]
-    pub fn into_extract(self) -> Extract {
+    pub fn into_extract(mut self) -> Extract {
         let matters = |one: &Restriction| one.index.is_none() || one.order.body.not_after >= self.extract.since;
-        Extract {
-            restrictions: self.restrictions.into_values().filter(matters).collect(),
-            crls: Vec::from_iter(self.crls),
-            ..self.extract
+        let restrictions = Vec::from_iter(self.restrictions.into_values().filter(matters));
+        let orders = restrictions.iter().map(|one| &one.order).chain(&self.extract.roster);
+        let dates = orders.filter_map(|order| self.dates.remove_entry(&order.body.digest()));
+        for (digest, at) in dates.chain([(END, self.extract.end)]) {
+            self.extract.others.push(LostOrder { digest, not_after: at, index: DATE_INDEX, summary: String::new() });
         }
+        Extract { restrictions, crls: Vec::from_iter(self.crls), ..self.extract }
     }
 }

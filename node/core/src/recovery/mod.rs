@@ -8,6 +8,7 @@
 mod description;
 mod error;
 mod finished;
+mod indexes;
 mod journal;
 mod offer;
 mod plan;
@@ -16,9 +17,10 @@ mod signatures;
 
 pub use error::RecoveryError;
 pub use finished::{PlanIgnored, count_recoveries, finished_plans, judge_plan};
+pub use indexes::{begins_recovery, is_carried};
 pub use journal::{CrlNumbers, Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
 pub use offer::{Offer, OfferedPoint, PointSummary};
-pub use plan::{Plan, PlanBody, begins_recovery, store_of};
+pub use plan::{Plan, PlanBody, recovered_node, store_of};
 pub use restrictions::Restrictions;
 pub use signatures::PlanFile;
 

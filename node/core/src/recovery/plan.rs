@@ -12,10 +12,8 @@ use warifu_protocol::{
     RosterChain, Sha256, SpkiHash, StoreId, UnixMillis,
 };
 
-use super::{LostOrder, Offer, PointSummary, RecoveryError, Restrictions};
-
-/// The identifier of a plan's first replacement begins with this, so that the roster chain counts the recoveries.
-const MARK: &[u8] = b"recovery";
+use super::indexes::{MARK, begins_recovery, first_index};
+use super::{JournalEntry, JournalLine, LostOrder, Offer, PointSummary, RecoveryError, Restriction, Restrictions};
 
 /// Everything that the desk chooses.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -43,6 +41,12 @@ pub struct Plan {
     pub lost: Vec<LostOrder>,
     /// Which recovery of the cluster this is, from 1.
     pub number: u8,
+    /// True if a named site runs release 0.4.0. All sites then derive the state as that release does.
+    pub follows_version_4: bool,
+    /// The cluster at each revision of the chain.
+    rosters: Vec<ClusterRecord>,
+    /// The median of the journals' times for each order, by digest.
+    dates: BTreeMap<Sha256, UnixMillis>,
     /// The order that replaces each store, with the cluster before it. A drill has none.
     pub(super) replacements: Vec<(OrderBody, ClusterRecord)>,
 }
@@ -58,7 +62,10 @@ impl Plan {
         if present < needed.into() && (body.is_drill || !body.accepts_journal_gaps) {
             return Err(RecoveryError::JournalGaps { present, needed });
         }
-        let restrictions = Restrictions::of(&body, &point, &rosters[point.revision as usize..])?;
+        let follows_version_4 =
+            !chain.cluster().is_strict() && body.offers.iter().any(|offer| offer.body.journal.is_of_version_4());
+        let restrictions = Restrictions::of(&body, &point, &rosters[point.revision as usize..], follows_version_4)?;
+        let dates = median_dates(&body.offers);
         // Every version counts, so that one site can hide neither an order's holders nor its expiry.
         let lost =
             body.offers.iter().flat_map(|offer| &offer.body.journal.others).filter(|one| one.index > point.index);
@@ -67,7 +74,19 @@ impl Plan {
         let earlier = chain.orders().iter().filter(|order| begins_recovery(order)).count();
         let number = u8::try_from(earlier + 1).map_err(|_| RecoveryError::TooOften)?;
         let digest = Sha256::new(derive(&body));
-        let mut plan = Self { body, digest, chain, point, restrictions, lost, number, replacements: Vec::new() };
+        let mut plan = Self {
+            body,
+            digest,
+            chain,
+            point,
+            restrictions,
+            lost,
+            number,
+            follows_version_4,
+            rosters,
+            dates,
+            replacements: Vec::new(),
+        };
         if !plan.body.is_drill {
             plan.replace_stores()?;
         }
@@ -109,7 +128,61 @@ impl Plan {
     /// Returns the index at which the new log begins, which is above every index of the lost one.
     #[must_use]
     pub fn index(&self) -> u64 {
-        u64::from(self.number) << 40
+        first_index(self.number.into())
+    }
+
+    /// Returns the changes of the cluster after the point, each with the cluster before it.
+    pub(crate) fn later_changes(&self) -> impl Iterator<Item = (&Order, &ClusterRecord)> {
+        self.chain.orders().iter().zip(&self.rosters).skip(self.point.revision as usize)
+    }
+
+    /// Returns the time at which an order was journalled, or else the plan's. It lies between the point and the plan,
+    /// whatever a site says.
+    #[must_use]
+    pub fn time_of(&self, order: &Order) -> UnixMillis {
+        let journalled = self.dates.get(&order.body.digest()).copied().unwrap_or(self.body.at);
+        journalled.min(self.body.at).max(self.point.at)
+    }
+
+    /// Returns by log index those other orders on which f + 1 journals agree.
+    pub(crate) fn agreed_orders(&self) -> BTreeMap<u64, &LostOrder> {
+        let mut witnesses = BTreeMap::<_, BTreeSet<NodeId>>::new();
+        let mut agreed = BTreeMap::new();
+        for offer in &self.body.offers {
+            for one in offer.body.journal.other_orders() {
+                let sites = witnesses.entry((one.index, one.digest, one.not_after)).or_default();
+                sites.insert(offer.node);
+                if sites.len() > self.chain.cluster().liars.into() {
+                    agreed.insert(one.index, one);
+                }
+            }
+        }
+        agreed
+    }
+
+    /// Returns the journal that each site keeps of the plan, for a second recovery from the same point. `chain` is
+    /// [`Self::signed_chain`].
+    #[must_use]
+    pub fn journal_lines(&self, chain: &RosterChain) -> Vec<JournalLine> {
+        let mut entries = Vec::new();
+        for (order, revision) in chain.orders().iter().zip(1..) {
+            let digest = order.body.digest();
+            let consents = chain.consents().iter().filter(|consent| consent.body.order == digest).cloned().collect();
+            entries.push((self.time_of(order), JournalEntry::Roster { revision, order: order.clone(), consents }));
+        }
+        let restriction = |one: &Restriction, index| {
+            (self.time_of(&one.order), JournalEntry::Restriction(Restriction { index, ..one.clone() }))
+        };
+        for one in &self.restrictions.certain {
+            let is_unexpired = one.order.body.not_after >= self.point.at;
+            entries.push(restriction(one, one.index.or_else(|| is_unexpired.then(|| self.index()))));
+        }
+        // Version 4 takes a stop that every site holds for certain, and so does this one if the stop has merely expired.
+        let stays_doubtful =
+            |one: &&Restriction| !self.follows_version_4 && self.chain.cluster().check_authority(&one.order).is_err();
+        entries.extend(self.restrictions.doubtful.iter().filter(stays_doubtful).map(|one| restriction(one, None)));
+        entries.extend(self.lost.iter().map(|one| (self.body.at, JournalEntry::Other(one.clone()))));
+        entries.into_iter().zip(1..).map(|((at, entry), number)| JournalLine { number, at, entry }).collect()
     }
 
     /// Writes the replacements. They expire at the plan's time, so that no live log takes them.
@@ -137,10 +210,20 @@ impl Plan {
     }
 }
 
-/// Returns true for the first of the replacements by which a recovery retires every store.
+/// Returns the node's new entry, if the order is one of a recovery's replacements.
 #[must_use]
-pub fn begins_recovery(order: &Order) -> bool {
-    order.body.id.as_bytes().starts_with(MARK)
+pub fn recovered_node(order: &Order) -> Option<&NodeEntry> {
+    let OrderCommand::ReplaceStore { node, store } = &order.body.command else { return None };
+    (*store == store_of(&node.identity)).then_some(node)
+}
+
+fn median_dates(offers: &[NodeSigned<Offer>]) -> BTreeMap<Sha256, UnixMillis> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for (digest, at) in offers.iter().flat_map(|offer| offer.body.journal.dates()) {
+        all.entry(digest).or_default().push(at);
+    }
+    all.values_mut().for_each(|times| times.sort_unstable());
+    all.into_iter().map(|(digest, times)| (digest, times[times.len() / 2])).collect()
 }
 
 /// Returns the identifier of the store that a recovery gives the node with this identity key.
@@ -175,7 +258,13 @@ fn check_offers(cluster: &ClusterRecord, body: &PlanBody) -> Result<(), Recovery
     for offer in &body.offers {
         let site = offer.node;
         if cluster.node(site).is_none_or(|node| offer.verify(cluster.cluster, &node.identity).is_err()) {
-            return Err(RecoveryError::Signature { site });
+            let mut retired = cluster.retired.iter().filter(|old| old.id == site);
+            let is_retired = retired.any(|old| offer.verify(cluster.cluster, &old.identity).is_ok());
+            return Err(if is_retired {
+                RecoveryError::RetiredStore { site }
+            } else {
+                RecoveryError::Signature { site }
+            });
         }
         if !sites.insert(site) {
             return Err(RecoveryError::Twice { site });

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{ClusterRecord, NodeId, Order, OrderCommand, OrderId, RecoveryFate, Refusal};
+use warifu_protocol::{ClusterRecord, Order, OrderCommand, OrderId, RecoveryFate, Refusal, Sha256};
 
 use super::{PlanBody, PointSummary, RecoveryError, Restriction};
 
@@ -11,77 +11,116 @@ use super::{PlanBody, PointSummary, RecoveryError, Restriction};
 pub struct Restrictions {
     /// In the sequence of the log.
     pub certain: Vec<Restriction>,
-    /// Irreversible orders that no log would take any more, and that only liars may have offered or that a
-    /// conversion has overtaken. They only suspend.
+    /// Irreversible orders that no log would take any more, and for which too few journals vouch. They only suspend.
     pub doubtful: Vec<Restriction>,
-    /// Orders whose approvals are invalid.
+    /// Orders that no roster since the point allows.
     pub ignored: BTreeSet<OrderId>,
 }
 
+/// Each order's valid copies by its digest, at most one of each site.
+type Copies<'a> = BTreeMap<Sha256, Vec<&'a Restriction>>;
+
 impl Restrictions {
     /// `rosters` has the cluster at each revision from the point's on.
-    pub(super) fn of(body: &PlanBody, point: &PointSummary, rosters: &[ClusterRecord]) -> Result<Self, RecoveryError> {
-        let approves = |roster: &ClusterRecord, order: &Order| {
-            order.body.cluster == roster.cluster && roster.check_approvals(order, order.body.command.class()).is_ok()
+    pub(super) fn of(
+        body: &PlanBody,
+        point: &PointSummary,
+        rosters: &[ClusterRecord],
+        follows_version_4: bool,
+    ) -> Result<Self, RecoveryError> {
+        let newest = rosters.last().expect("the point's revision is in the chain");
+        let vouchers = usize::from(newest.liars) + 1;
+        let is_vouched = |copies: &[&Restriction]| {
+            copies.iter().filter(|one| one.index.is_some() || follows_version_4).count() >= vouchers
         };
-        let is_valid = |order: &Order| {
-            order.body.command.spec().recovery == RecoveryFate::Applied
-                && rosters.iter().rev().any(|roster| approves(roster, order))
-        };
-        let (mut all, mut offered) = (Self::default(), BTreeMap::<_, BTreeMap<NodeId, &Restriction>>::new());
+        let mut all = Self::default();
+        let mut offered = all.collect(body, point, rosters);
+        for order in &body.added {
+            let added = check_added(order, point, rosters)?;
+            let digest = order.body.digest();
+            if !is_irreversible(order) || authorizes(newest, order) || follows_version_4 {
+                offered.remove(&digest);
+                all.certain.push(added);
+            } else if !offered.contains_key(&digest) {
+                all.doubtful.push(added);
+            }
+        }
+        for mut copies in offered.into_values() {
+            copies.sort_by_key(|one| one.index.unwrap_or(u64::MAX));
+            let one = copies[(copies.len() - 1) / 2];
+            let is_refused = || !copies.iter().any(|copy| authorizes(newest, &copy.order));
+            let is_stale = one.order.body.not_after < point.at && copies.len() < vouchers;
+            let is_doubtful = is_irreversible(&one.order) && !is_vouched(&copies) && (is_stale || is_refused());
+            if is_doubtful { &mut all.doubtful } else { &mut all.certain }.push(one.clone());
+        }
+        all.certain.sort_by_key(|one| one.index.unwrap_or(u64::MAX));
+        let certain = BTreeSet::from_iter(all.certain.iter().map(|one| one.order.body.digest()));
+        all.doubtful.retain(|one| !certain.contains(&one.order.body.digest()));
+        for one in all.certain.iter().chain(&all.doubtful) {
+            all.ignored.remove(&one.order.body.id);
+        }
+        Ok(all)
+    }
+
+    /// Returns the valid restrictions of the journals, and notes the others as doubtful or ignored.
+    fn collect<'a>(&mut self, body: &'a PlanBody, point: &PointSummary, rosters: &[ClusterRecord]) -> Copies<'a> {
+        let mut offered = BTreeMap::<_, BTreeMap<_, _>>::new();
         let mut overtaken = BTreeMap::new();
         for offer in &body.offers {
             for one in offer.body.journal.restrictions.iter().filter(|one| one.is_later_than(point)) {
-                if is_valid(&one.order) {
+                if is_restriction(&one.order) && rosters.iter().rev().any(|roster| authorizes(roster, &one.order)) {
                     offered.entry(one.order.body.digest()).or_default().insert(offer.node, one);
                 } else if rosters.iter().any(|roster| one.is_overtaken_in(roster)) {
                     overtaken.insert(one.order.body.digest(), one);
                 } else {
-                    all.ignored.insert(one.order.body.id);
+                    self.ignored.insert(one.order.body.id);
                 }
             }
         }
         overtaken.retain(|digest, _| !offered.contains_key(digest));
-        all.doubtful.extend(overtaken.into_values().cloned());
-        for order in &body.added {
-            let added = Restriction { order: order.clone(), index: None, summary: "added by the officers".to_owned() };
-            if !is_valid(order) || !added.is_later_than(point) {
-                return Err(RecoveryError::Added { order: order.body.id });
-            }
-            offered.remove(&order.body.digest());
-            all.certain.push(added);
-        }
-        for copies in offered.into_values() {
-            let mut copies = Vec::from_iter(copies.into_values());
-            copies.sort_by_key(|one| one.index.unwrap_or(u64::MAX));
-            let one @ Restriction { order, .. } = copies[(copies.len() - 1) / 2];
-            let is_final = matches!(
-                order.body.command,
-                OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. } | OrderCommand::Retention(_)
-            );
-            let is_doubtful = is_final
-                && rosters.last().is_some_and(|newest| {
-                    copies.len() <= newest.liars.into() && (order.body.not_after < point.at || !approves(newest, order))
-                });
-            if is_doubtful { &mut all.doubtful } else { &mut all.certain }.push(one.clone());
-        }
-        all.certain.sort_by_key(|one| one.index.unwrap_or(u64::MAX));
-        Ok(all)
+        self.doubtful.extend(overtaken.into_values().cloned());
+        offered.into_iter().map(|(digest, by_site)| (digest, by_site.into_values().collect())).collect()
     }
+}
+
+fn authorizes(roster: &ClusterRecord, order: &Order) -> bool {
+    roster.check_authority(order).is_ok()
+}
+
+fn is_restriction(order: &Order) -> bool {
+    order.body.command.spec().recovery == RecoveryFate::Applied
+}
+
+const fn is_irreversible(order: &Order) -> bool {
+    matches!(
+        order.body.command,
+        OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. } | OrderCommand::Retention(_)
+    )
+}
+
+fn check_added(order: &Order, point: &PointSummary, rosters: &[ClusterRecord]) -> Result<Restriction, RecoveryError> {
+    let id = order.body.id;
+    if matches!(order.body.command, OrderCommand::Retention(_)) {
+        return Err(RecoveryError::AddedRetention { order: id });
+    }
+    let added = Restriction { order: order.clone(), index: None, summary: "added by the officers".to_owned() };
+    if !is_restriction(order) || !added.is_later_than(point) {
+        return Err(RecoveryError::Added { order: id });
+    }
+    if !rosters.iter().rev().any(|roster| authorizes(roster, order))
+        && let Some(Err(source)) = rosters.last().map(|newest| newest.check_authority(order))
+    {
+        return Err(RecoveryError::AddedRefused { order: id, source: Box::new(source) });
+    }
+    Ok(added)
 }
 
 impl Restriction {
     /// Returns true for a held revocation that lacks only the approval which the conversion added.
     fn is_overtaken_in(&self, roster: &ClusterRecord) -> bool {
-        let body = &self.order.body;
         self.index.is_none()
             && roster.is_converted()
-            && body.cluster == roster.cluster
-            && matches!(body.command, OrderCommand::Revoke { .. })
-            && matches!(
-                roster.check_approvals(&self.order, body.command.class()),
-                Err(Refusal::ApprovalsMissing { present: 1.., .. })
-            )
+            && matches!(roster.check_authority(&self.order), Err(Refusal::RevocationIncomplete { present: 1.., .. }))
     }
 
     /// Only a stop that a site still held outlasts its expiry.

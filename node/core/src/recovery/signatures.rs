@@ -61,7 +61,8 @@ impl Plan {
     pub fn check_journal(&self, site: NodeId, journal: &Extract, demands_consent: bool) -> Result<(), RecoveryError> {
         // Where the journal is damaged, the offer has the roster and the rule of its newest point.
         let offered = &self.offer(site)?.journal;
-        let is_offered = (&offered.restrictions, &offered.others) == (&journal.restrictions, &journal.others)
+        let is_offered = offered.restrictions == journal.restrictions
+            && offered.other_orders().eq(journal.other_orders())
             && offered.roster.starts_with(&journal.roster)
             && offered.has_consent_rule >= journal.has_consent_rule;
         if !is_offered {

@@ -42,7 +42,7 @@ pub mod table {
     pub const NAME_EXPIRY: u8 = 0x6d;
     /// Cards and certificates by digest of issuer and serial.
     pub const SERIAL: u8 = 0x19;
-    /// Orders applied.
+    /// The expiry of each applied order. The value is empty for an order that a recovery has lost.
     pub const ORDER: u8 = 0x1a;
     /// Orders by end.
     pub const ORDER_EXPIRY: u8 = 0x1b;

@@ -15,6 +15,7 @@ mod history;
 mod holder_card;
 mod inbox;
 mod keys;
+mod lost_orders;
 mod names;
 mod nodes;
 mod orders;
@@ -52,13 +53,14 @@ pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use holder_card::check_holder_card;
 pub use inbox::{inbox_page, inbox_progress, inbox_revision, inbox_used_percent, may_decline, next_to_submit};
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};
+pub use orders::is_order_lost;
 pub use plan::membership_applied;
 pub use reader::{
     CeremonyMessage, Registry, ceremony_message_key, decode, encode, facility_ended_at, key, prefix_end, read,
     repair_message_key, table,
 };
 pub use records::*;
-pub use recovery::recover;
+pub use recovery::{Carried, recover};
 pub use replacements::{
     LoggedConsents, applied_consents, consent_rule, logged_consents, replacement_consents, roster_consents,
 };

@@ -3,8 +3,8 @@
 use warifu_protocol::since::NAMED_HOLDERS_SINCE;
 use warifu_protocol::wire::{Applied, ObjectRef};
 use warifu_protocol::{
-    CommandClass, Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, Sha256,
-    TerminalId, UnixMillis,
+    Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, Sha256, TerminalId,
+    UnixMillis,
 };
 
 use super::bindings::{self, BindingEvidence};
@@ -16,7 +16,7 @@ use super::crl::uploads;
 use super::crl::uploads::Announced;
 use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
-use super::store::{Overlay, StateStore};
+use super::store::{Overlay, StateStore, StateStoreError};
 use super::versions::log_version;
 use super::{credentials, evidence, inbox, names, roster, sessions};
 
@@ -35,8 +35,9 @@ pub(super) fn apply<S: StateStore>(
     if state.order_applied(digest)? {
         return Err(Refusal::OrderReplayed.into());
     }
+    check_not_lost(state, context, digest)?;
     // Before the object is looked at: what the log refuses for the object's sake was ordered by those who may.
-    check_authority(context, order)?;
+    context.cluster.check_authority(order)?;
     if let OrderObject::Existing(ObjectRef::Credential(credential)) = body.command.spec().object {
         credentials::existing(state, credential)?;
     }
@@ -59,19 +60,24 @@ pub(super) fn remember<S: StateStore>(state: &mut Overlay<'_, S>, digest: Sha256
     state.put(key(table::ORDER_EXPIRY, &[&not_after.0.to_be_bytes(), digest.as_ref()]), Vec::new());
 }
 
-/// Checks the approvals, the consents and the rules on keys.
-pub(super) fn check_authority(context: &Context<'_>, order: &Order) -> Result<(), Refusal> {
-    let class = order.body.command.class();
-    let approved = context.cluster.check_approvals(order, class);
-    if let Err(Refusal::ApprovalsMissing { needed, present, .. }) = approved
-        && class == CommandClass::Revoke
-        && context.cluster.is_strict()
-    {
-        return Err(Refusal::RevocationIncomplete { needed, present });
-    }
-    approved?;
-    context.cluster.check_consents(order, class)?;
-    context.cluster.check_key_rules(&order.body.command)
+/// Records an order as lost until it expires. It stays in the table of applied orders, so that a node of version 4
+/// refuses and forgets it as this one does.
+pub(super) fn lose<S: StateStore>(state: &mut Overlay<'_, S>, digest: Sha256, not_after: UnixMillis) {
+    remember(state, digest, not_after);
+    state.put(key(table::ORDER, &[digest.as_ref()]), Vec::new());
+}
+
+/// Returns true if a recovery has lost the order with this digest. That is known until the order expires.
+pub fn is_order_lost<S: StateStore>(state: &S, digest: Sha256) -> Result<bool, StateStoreError> {
+    Ok(state.get(&key(table::ORDER, &[digest.as_ref()]))?.is_some_and(|expiry| expiry.is_empty()))
+}
+
+pub(super) fn check_not_lost<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    digest: Sha256,
+) -> Result<(), ApplyAbort> {
+    if is_order_lost(state, digest)? { Err(Refusal::order_lost(context.cluster.is_strict()).into()) } else { Ok(()) }
 }
 
 /// Refuses an order that names a holder, if the state knows its credential as anything but that holder's newest.

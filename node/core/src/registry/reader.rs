@@ -559,7 +559,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn order_applied(&self, digest: Sha256) -> Result<bool, StateStoreError> {
-        Ok(self.get(&key(table::ORDER, &[digest.as_ref()]))?.is_some())
+        Ok(self.get(&key(table::ORDER, &[digest.as_ref()]))?.is_some_and(|expiry| !expiry.is_empty()))
     }
 
     /// A CRL on its way.

@@ -11,7 +11,8 @@ use warifu_pki::{Crl, CrlNumber};
 use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::{CredentialState, CrlPlace};
 use warifu_protocol::{
-    Command, CredentialId, Epoch, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, UnixMillis, chain_hash,
+    Command, CredentialId, Epoch, LogEntry, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, StopCommand,
+    StopId, UnixMillis, chain_hash,
 };
 
 use super::ceremony::{ending, refreshes_due, rsa};
@@ -19,9 +20,9 @@ use super::context::{ApplyAbort, Context};
 use super::{
     Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans, Overlay, Registry as _,
     SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials, decode, encode,
-    history, key, log_version, nodes, orders, plan, roster, state_root, table,
+    history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, table,
 };
-use crate::recovery::{Plan, Restrictions, store_of};
+use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
 
 /// Records that are changed at once, which bounds memory.
 const PAGE: usize = 1000;
@@ -49,8 +50,25 @@ const DROPPED: [u8; 21] = [
     table::NODE,
     table::BACKUPS,
 ];
+/// A carried order is never forgotten, because an old journal may show it as held at every later recovery.
+const FOR_EVER: UnixMillis = UnixMillis(u64::MAX);
 /// The hash in the record of a CRL that must be loaded again. Its number is then taken once more.
 pub(super) const CRL_TO_RELOAD: Sha256 = Sha256::new([0; 32]);
+
+/// An order that a recovery has carried over, for the new audit logs. It has its journalled time.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Carried {
+    Applied {
+        index: u64,
+        entry: Box<LogEntry>,
+    },
+    /// An irreversible stop has only suspended its credential.
+    Suspended {
+        at: UnixMillis,
+        stop: StopId,
+        credential: CredentialId,
+    },
+}
 
 /// Turns the registry of the plan's point into the recovered one. `chain` is [`Plan::signed_chain`], and `write` applies
 /// changes to the store.
@@ -62,7 +80,7 @@ pub fn recover<S: StateStore>(
     write: fn(&mut S, &Changes) -> Result<(), StateStoreError>,
     plan: &Plan,
     chain: &RosterChain,
-) -> Result<(), StateStoreError> {
+) -> Result<Vec<Carried>, StateStoreError> {
     let (before, cluster) = (store.cluster()?, chain.cluster());
     let applied = chain_hash(before.cluster, &store.roster_orders(0, usize::MAX)?);
     if state_root::root(store)? != plan.point.root || !chain.goes_through(applied) {
@@ -74,6 +92,9 @@ pub fn recover<S: StateStore>(
     let context = Context { index: plan.index(), now, version, cluster, verified: None };
     let mut steps = Steps { store, write };
     steps.run(|state| {
+        if !plan.follows_version_4 {
+            lost_orders::lose_unfinished(state)?;
+        }
         ending::end_open(state, |_| true)?;
         rsa::generation::cluster_revised(state, &Context { cluster: &before, ..context }, cluster)
     })?;
@@ -84,34 +105,17 @@ pub fn recover<S: StateStore>(
         })?;
     }
     steps.run(|state| admit_stores(state, &context, plan, chain))?;
-    // Nodes read destroyed credentials in pages by index, so each order gets its own.
-    let Restrictions { certain, doubtful, .. } = &plan.restrictions;
-    for (one, index) in certain.iter().zip(context.index - certain.len() as u64..) {
-        steps.run(|state| restrict(state, &Context { index, ..context }, &one.order))?;
-    }
-    for credential in doubtful.iter().filter_map(|one| one.order.body.command.credential()) {
-        steps.run(|state| match credentials::suspend(state, credential) {
-            Err(ApplyAbort::Refused(_)) => Ok(()),
-            suspended => suspended.map(drop),
-        })?;
-    }
-    let mut expiries = BTreeMap::new();
-    for one in &plan.lost {
-        expiries.entry(one.digest).and_modify(|known| *known = one.not_after.max(*known)).or_insert(one.not_after);
-    }
-    steps.run(|state| {
-        for (digest, not_after) in expiries {
-            if !state.order_applied(digest)? {
-                orders::remember(state, digest, not_after);
-            }
-        }
-        Ok(())
-    })?;
+    let carried = carry(&mut steps, &context, plan)?;
+    steps.run(|state| Ok(lost_orders::lose_later(state, plan)?))?;
 
+    let journalled = plan.agreed_orders();
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
     let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
     steps.each(table::CREDENTIAL, |state, key, value| {
         let (id, mut record): (CredentialId, CredentialRecord) = (decode(&key[1..])?, decode(value)?);
+        if !plan.follows_version_4 {
+            lost_orders::lose_pending(state, &journalled, id, &record)?;
+        }
         bindings::end_pending(state, id, &mut record, |_| true);
         (record.version, record.previous) = (version, None);
         if record.needs_shares() {
@@ -133,7 +137,8 @@ pub fn recover<S: StateStore>(
         // Released desks send a CRL only if its date differs from the active one's.
         record.this_update = record.this_update.minus(1);
         (record.hash, record.next_update) = (CRL_TO_RELOAD, record.next_update.min(plan.point.at));
-    })
+    })?;
+    Ok(carried)
 }
 
 /// Returns true if this credential, terminal or card was stopped, and a recovery has lost its record.
@@ -187,26 +192,101 @@ fn admit_stores<S: StateStore>(
     Ok(())
 }
 
-/// Applies an order whose approvals the plan has verified, whatever its object's version is.
-fn restrict<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, order: &Order) -> Result<(), ApplyAbort> {
+/// Carries the later orders over. Nodes read destroyed credentials and kept records by index, so each order gets its own,
+/// just below the new log.
+fn carry<S: StateStore>(
+    steps: &mut Steps<'_, S>,
+    context: &Context<'_>,
+    plan: &Plan,
+) -> Result<Vec<Carried>, StateStoreError> {
+    let Restrictions { certain, doubtful, .. } = &plan.restrictions;
+    let changes = plan.later_changes().map(|(order, _)| order).filter(|order| recovered_node(order).is_none());
+    let changes = Vec::from_iter(changes);
+    let first = context.index - certain.len() as u64;
+    let applied = |order: &Order, index| {
+        let entry = LogEntry::for_log(plan.time_of(order), Command::Order(order.clone()), context.version);
+        Carried::Applied { index, entry: Box::new(entry) }
+    };
+    let mut carried = Vec::new();
+    for (order, index) in changes.iter().copied().zip(first - changes.len() as u64..) {
+        if !plan.follows_version_4 {
+            steps.run(|state| {
+                orders::remember(state, order.body.digest(), order.body.not_after);
+                Ok(())
+            })?;
+        }
+        carried.push(applied(order, index));
+    }
+    for (one, index) in certain.iter().zip(first..) {
+        if steps.run(|state| restrict(state, &Context { index, ..*context }, plan, &one.order))? {
+            carried.push(applied(&one.order, index));
+        }
+    }
+    for one in doubtful {
+        carried.extend(steps.run(|state| suspend_instead(state, context, plan, &one.order))?);
+    }
+    Ok(carried)
+}
+
+/// Applies an order whose authority the plan has verified, whatever its object's version is. Returns false if the point
+/// had it already, or if it does not hold.
+fn restrict<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    plan: &Plan,
+    order: &Order,
+) -> Result<bool, ApplyAbort> {
     let (body, digest) = (&order.body, order.body.digest());
-    if state.order_applied(digest)? || (body.command.is_stopping() && super::is_stop_misnamed(&*state, order)?) {
-        return Ok(());
+    let is_known = state.order_applied(digest)? || (plan.follows_version_4 && orders::is_order_lost(state, digest)?);
+    if is_known || (body.command.is_stopping() && super::is_stop_misnamed(&*state, order)?) {
+        return Ok(false);
     }
     let mut trial = Overlay::new(&*state);
     match orders::carry_out(&mut trial, context, order) {
         Ok(_) => {
+            let at = if plan.follows_version_4 { context.now } else { plan.time_of(order) };
             let command = Command::Order(order.clone());
-            history::note(&*state, &mut trial, (context.index, context.now, context.version), Some(&command))?;
+            history::note(&*state, &mut trial, (context.index, at, context.version), Some(&command))?;
             let changes = trial.into_changes();
             state.absorb(changes);
+        }
+        Err(ApplyAbort::Refused(_)) if matches!(body.command, OrderCommand::Retention(_)) => {
+            let record = if plan.follows_version_4 { orders::remember } else { orders::lose };
+            record(state, digest, FOR_EVER);
+            return Ok(false);
         }
         Err(ApplyAbort::Refused(_)) => restrict_in_advance(state, context.now, &body.command)?,
         Err(error) => return Err(error),
     }
-    // For ever, because an old journal may show it as held at every later recovery.
-    orders::remember(state, digest, UnixMillis(u64::MAX));
-    Ok(())
+    orders::remember(state, digest, FOR_EVER);
+    Ok(true)
+}
+
+/// Suspends the credential of a doubtful order, if it has one.
+fn suspend_instead<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    plan: &Plan,
+    order: &Order,
+) -> Result<Option<Carried>, ApplyAbort> {
+    let Some(credential) = order.body.command.credential() else { return Ok(None) };
+    let at = plan.time_of(order);
+    let mut trial = Overlay::new(&*state);
+    match credentials::suspend(&mut trial, credential) {
+        Ok(_) | Err(ApplyAbort::Refused(_)) if plan.follows_version_4 => {}
+        Ok(_) => {
+            let command = Command::Order(order.clone());
+            history::note(&*state, &mut trial, (context.index, at, context.version), Some(&command))?;
+        }
+        Err(ApplyAbort::Refused(_)) => {
+            restrict_in_advance(&mut trial, context.now, &OrderCommand::Suspend { credential })?
+        }
+        Err(error) => return Err(error),
+    }
+    let changes = trial.into_changes();
+    let has_effect = !changes.is_empty();
+    state.absorb(changes);
+    Ok(has_effect.then(|| Carried::Suspended { at, stop: StopCommand::Order(order.clone()).id(), credential }))
 }
 
 /// Keeps a restriction whose object came after the point, for the day on which the desk repeats the lost orders.
@@ -246,9 +326,12 @@ struct Steps<'a, S> {
 }
 
 impl<S: StateStore> Steps<'_, S> {
-    fn run(&mut self, step: impl FnOnce(&mut Overlay<'_, S>) -> Result<(), ApplyAbort>) -> Result<(), StateStoreError> {
+    fn run<T>(
+        &mut self,
+        step: impl FnOnce(&mut Overlay<'_, S>) -> Result<T, ApplyAbort>,
+    ) -> Result<T, StateStoreError> {
         let mut state = Overlay::new(&*self.store);
-        step(&mut state).map_err(|abort| match abort {
+        let result = step(&mut state).map_err(|abort| match abort {
             ApplyAbort::Store(error) => error,
             ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. } => {
                 StateStoreError { reason: refusal.to_string() }
@@ -257,7 +340,8 @@ impl<S: StateStore> Steps<'_, S> {
         let changes = state.changes().clone();
         state_root::update(&mut state, &changes)?;
         let changes = state.into_changes();
-        (self.write)(self.store, &changes)
+        (self.write)(self.store, &changes)?;
+        Ok(result)
     }
 
     fn each(

@@ -94,8 +94,8 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
     // As in the log, time does not go back.
     let now = now.max(state.time()?);
     let context = Context { index: u64::MAX, now, version: log_version(state)?, cluster: &cluster, verified: None };
-    orders::check_cluster(&context, order)?;
-    orders::check_authority(&context, order)?;
+    cluster.check_authority(order)?;
+    orders::check_not_lost(state, &context, body.digest())?;
     if state.order_applied(body.digest())? {
         // An order that was undone later stays undone, however often it is sent.
         return if is_stopped(state, object, kind)? {

@@ -118,7 +118,7 @@ impl Disaster {
             store.write(changes);
             Ok(())
         };
-        registry::recover(&mut store, write, &plan, &chain).ok().map(|()| store)
+        registry::recover(&mut store, write, &plan, &chain).ok().map(|_| store)
     }
 
     fn recover(mut self) -> World {

@@ -327,7 +327,9 @@ fn detail(event: &AuditEvent, labels: &Labels) -> String {
         AuditEvent::EntryApplied { .. } | AuditEvent::RecordRecovered { .. } if !labels.officers.is_empty() => {
             let many =
                 if labels.credentials > 1 { format!("{} credentials, ", labels.credentials) } else { String::new() };
-            format!("{many}approved by {}", joined(&labels.officers, ", "))
+            let was_carried = event.record().is_some_and(|(index, _)| warifu_core::recovery::is_carried(index));
+            let carried = if was_carried { "carried over by a recovery, " } else { "" };
+            format!("{carried}{many}approved by {}", joined(&labels.officers, ", "))
         }
         AuditEvent::CallRefused {
             call,

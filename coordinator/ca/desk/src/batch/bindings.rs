@@ -28,6 +28,8 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
         orders.iter().flatten().map(|(_, binding)| Lookup::Credential(binding.credential)).collect();
     let mut rows = sites.look_up(&keys).await?.into_iter();
     let taken = taken_cards(&draft.desk.cluster, sites, &orders).await?;
+    let digests = Vec::from_iter(orders.iter().flatten().map(|(order, _)| order.0.body.digest()));
+    let lost = sites.lost_orders(&digests).await;
     let (mut by_credential, mut by_card) = (BTreeMap::<_, Mention>::new(), BTreeMap::<_, Mention>::new());
     for (input, order) in inputs.iter().zip(orders) {
         let mut line = Line::of(&input.name);
@@ -48,7 +50,11 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
             if [&row.cards, &row.suspended_cards, &row.pending_cards].iter().any(|cards| cards.contains(&card)) {
                 return Ok(Changes::default());
             }
-            let order = current(draft, order, &row)?;
+            let mut order = current(draft, order, &row)?;
+            // A key that was imported again after a recovery can reach the version that the lost order names.
+            if lost.contains(&order.0.body.digest()) {
+                order = draft.order(order.0.body.command, row.version).for_row(&row);
+            }
             if taken.contains(&card) {
                 return Err(Reason::CardTaken);
             }

@@ -159,6 +159,22 @@ impl Sites {
         Some(true)
     }
 
+    /// Returns those of the orders that t nodes show as lost in a recovery. An order that is not returned may be lost too,
+    /// since nodes of version 4 cannot say; the log refuses it then.
+    pub async fn lost_orders(&self, orders: &[Sha256]) -> BTreeSet<Sha256> {
+        let mut lost = BTreeSet::new();
+        let was_recovered =
+            |trust: &Arc<Trust>| trust.roster.orders().iter().any(warifu_core::recovery::begins_recovery);
+        let Some(trust) = self.trust().filter(was_recovered) else { return lost };
+        for part in orders.chunks(QUESTIONS_MAX) {
+            let questions = Vec::from_iter(part.iter().copied().map(Question::Lost));
+            let Ok(answers) = from_any(&self.client, |one| self.ask_one(one, &trust, &questions)).await else { break };
+            let shown = part.iter().zip(answers).filter(|(_, answer)| *answer == Answer::Lost(true));
+            lost.extend(shown.map(|(order, _)| *order));
+        }
+        lost
+    }
+
     /// Returns the answer that t nodes have signed for each question, or `None` after a fallback.
     pub(crate) async fn ask(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
         let mut all = Vec::with_capacity(questions.len());

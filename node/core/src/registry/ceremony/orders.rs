@@ -21,7 +21,11 @@ impl Kept {
         key(table::CEREMONY_ORDER, &[id.as_ref(), &[self as u8]])
     }
 
-    pub(super) fn read<S: StateStore>(self, state: &S, id: CeremonyId) -> Result<Option<Order>, StateStoreError> {
+    pub(in crate::registry) fn read<S: StateStore>(
+        self,
+        state: &S,
+        id: CeremonyId,
+    ) -> Result<Option<Order>, StateStoreError> {
         read(state, &self.key(id))
     }
 

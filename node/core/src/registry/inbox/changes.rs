@@ -11,7 +11,7 @@ use warifu_protocol::{
 use super::{entries, new_keys};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
-use crate::registry::orders::{check_cluster, check_time};
+use crate::registry::orders::{check_cluster, check_not_lost, check_time};
 use crate::registry::reader::{Registry as _, encode};
 use crate::registry::replacements::logged_consents;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -28,6 +28,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
         InboxCommand::Post(postings) => bounded(postings)?.iter().try_for_each(|one| post(state, context, one))?,
         InboxCommand::Endorse(endorsements) => {
             for Endorsement { order, approvals, consents } in bounded(endorsements)? {
+                check_not_lost(state, context, *order)?;
                 let found = existing(state, *order)?;
                 endorse(state, context, found, approvals, consents)?;
             }
@@ -83,6 +84,7 @@ fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, postin
         return endorse(state, context, found, &order.approvals, &order.consents);
     }
     check_time(context, order)?;
+    check_not_lost(state, context, digest)?;
     context.cluster.check_key_rules(&order.body.command)?;
     if state.order_applied(digest)? {
         return Err(refused(format!("order {} was applied already", order.body.id)));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::recovery::begins_recovery;
+use warifu_core::recovery::{begins_recovery, is_carried};
 use warifu_pages::text;
 use warifu_protocol::audit_query::{Filter, Records};
 use warifu_protocol::{
@@ -68,8 +68,14 @@ fn applied_once<'a>(reader: &Reader<'_>, entries: &'a [FoundEntry]) -> Vec<&'a F
     let confirmed: BTreeSet<_> =
         chosen.iter().filter(|(_, is_confirmed)| *is_confirmed).filter_map(|(found, _)| found.labels.order).collect();
     let mut once = Vec::new();
+    let mut seen = BTreeSet::new();
     for (found, is_confirmed) in chosen {
         if !is_confirmed && found.labels.order.is_some_and(|order| confirmed.contains(&order)) {
+            continue;
+        }
+        // A log from before a recovery may have the order too.
+        let is_repeated = found.labels.order.is_some_and(|order| !seen.insert(order));
+        if is_repeated && found.entry.event.record().is_some_and(|(index, _)| is_carried(index)) {
             continue;
         }
         if !is_confirmed && reader.auditor.is_live() && found.entry.at >= reader.period.from {
