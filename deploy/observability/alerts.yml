@@ -360,7 +360,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "The node at site {{ $labels.site }} is running but not confirmed, so it is not signing."
+          summary: "The node at site {{ $labels.site }} is running but not confirmed, so it is not signing. It may lack its peers or its journal; /readyz says why."
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuStoreFailed

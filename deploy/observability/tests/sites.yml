@@ -41,7 +41,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, site: "2" }
             exp_annotations:
-              summary: "The node at site 2 is running but not confirmed, so it is not signing."
+              summary: "The node at site 2 is running but not confirmed, so it is not signing. It may lack its peers or its journal; /readyz says why."
               runbook: "deploy/runbooks/node-unconfirmed.md"
       - { eval_time: 1m, alertname: WarifuKekAway }
       - eval_time: 2m

@@ -11,6 +11,7 @@ mod flooding;
 mod founding;
 mod health;
 mod imports;
+mod journal_check;
 mod kek;
 mod keys;
 mod lost_shares;

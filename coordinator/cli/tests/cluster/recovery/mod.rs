@@ -2,6 +2,7 @@
 
 mod backups;
 mod conversion;
+mod journal_check;
 mod routine;
 mod sites;
 

@@ -1,0 +1,114 @@
+//! Machines that start without their journals: after recoveries, and during an upgrade.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use warifu_testkit::{ensure_contains, eventually, node};
+use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
+
+use super::sites::with_journals;
+use super::{DOCTOR, says};
+use crate::cluster::{READY, Running};
+
+const SITES: [u8; 3] = [1, 2, 3];
+
+/// Cuts the power, and changes the ending in the names of every site's stores and keys.
+fn rename_disks(run: &mut Running, from: &str, to: &str) -> anyhow::Result<()> {
+    run.cluster.kill_all_nodes();
+    for site in SITES {
+        let directory = run.cluster.node_directory(node(site));
+        for part in ["data", "keys"] {
+            fs::rename(directory.join(format!("{part}{from}")), directory.join(format!("{part}{to}")))?;
+        }
+    }
+    Ok(())
+}
+
+async fn until_waiting(run: &Running, site: u8, reason: &str) -> anyhow::Result<()> {
+    eventually(async || {
+        let status = run.admin(site, "status")?["status"].take();
+        ensure!(status["confirmed"] == false && status["reasons"].to_string().contains(reason), "{status}");
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoveries() -> anyhow::Result<()> {
+    let mut run = with_journals(3, 2).await?;
+    let doctor = run.holder("doctor", DOCTOR).await?;
+    run.complete_point(&SITES).await?;
+    rename_disks(&mut run, "", "-founded")?;
+    run.approved_plan("first", &run.collect(&SITES, "offer", "offer")?)?;
+    run.recover_at(1, 0, "consent --yes --plan first --old-machine disconnected")?;
+    says(&run.recover_at(2, 0, "consent --yes --plan first")?, "--old-machine")?;
+    run.finish(&SITES, "first")?;
+    run.come_back(&SITES).await?;
+    run.sign_as(&doctor, "recovered").await?;
+    ensure_contains!(run.admin(1, "audit")?.to_string(), "old machine: disconnected");
+    ensure_contains!(run.admin(2, "audit")?.to_string(), "old machine: unknown");
+
+    rename_disks(&mut run, "", "-recovered")?;
+    run.approved_plan("second", &run.collect(&SITES, "offer", "offer")?)?;
+    run.finish(&SITES, "second")?;
+    for site in SITES {
+        run.recover_at(site, 0, "apply --plan final.json")?;
+    }
+    rename_disks(&mut run, "", "-never-started")?;
+
+    // Site 1 has a bare mount point, site 2 has empty files, and site 3 has removed the setting.
+    let bare = run.desk().path("bare");
+    fs::create_dir(&bare)?;
+    for path in run.files("vault-2/journal", ".journal")? {
+        fs::write(bare.join(path.file_name().context("a name")?), "")?;
+    }
+    for site in SITES {
+        run.cluster.configure_node(node(site), |config| config.node.journal = (site < 3).then(|| bare.clone()))?;
+    }
+    for disks in ["-founded", "-recovered", "-never-started", "-founded"] {
+        rename_disks(&mut run, disks, "")?;
+        for site in SITES {
+            run.cluster.start_node(node(site))?;
+        }
+        for (site, reason) in SITES.into_iter().zip(["is missing", "has only 0", "no longer set"]) {
+            until_waiting(&run, site, reason).await?;
+        }
+        rename_disks(&mut run, "", disks)?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
+async fn an_upgrade_needs_only_the_own_journal_and_released_peers_vouch_for_nothing() -> anyhow::Result<()> {
+    let (directory, options) = Running::options(3, 2)?;
+    let unpacked = tempfile::tempdir()?;
+    let released = crate::released::unpack("51cd4c6", &unpacked);
+    let mut cluster = LocalCluster::found(&LocalClusterOptions { key_rules: None, ..options })?;
+    for id in SITES.map(node) {
+        fs::create_dir_all(cluster.node_directory(id).join("journal"))?;
+        cluster.configure_node(id, |config| config.node.journal = Some("journal".into()))?;
+        let path = cluster.node_directory(id).join("config.toml");
+        let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
+        config.remove("background");
+        fs::write(path, toml::to_string(&config)?)?;
+        let launcher = vec!["sh".into(), "-c".into(), r#"shift; exec "$0" "$@""#.into(), released.clone().into()];
+        cluster.move_node(id, cluster.node_http(id).context("an address")?, launcher);
+    }
+    let mut run = Running::start(cluster, directory).await?;
+    let upgrade = |cluster: &mut LocalCluster, site: u8| {
+        cluster.stop_node(node(site));
+        cluster.move_node(node(site), cluster.node_http(node(site)).context("an address")?, Vec::new());
+        anyhow::Ok(cluster.start_node(node(site))?)
+    };
+    upgrade(&mut run.cluster, 1)?;
+    run.cluster.wait_ready(READY).await?;
+    fs::remove_dir_all(run.cluster.node_directory(node(2)).join("journal"))?;
+    upgrade(&mut run.cluster, 2)?;
+    until_waiting(&run, 2, "1 of the required 2").await?;
+    let audit = run.admin(3, "audit --limit 1000")?.to_string();
+    ensure!(!audit.contains("Malformed"), "a released node got a call that it cannot read: {audit}");
+    upgrade(&mut run.cluster, 3)?;
+    Ok(run.cluster.wait_ready(READY).await?)
+}

@@ -1,0 +1,153 @@
+//! A start needs the node's journal or those of its peers, and the marker of a recovery stops a node for good.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+use warifu_core::recovery::store_of;
+use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::keys::NodeKeys;
+use warifu_node::recovery::BackupRequest;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
+use warifu_protocol::{AuditEvent, BootId, NodeId, OrderCommand, Policy};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, until};
+
+use crate::cluster::corrupt_members::client;
+use crate::cluster::replacements::{fails, start_fails};
+use crate::cluster::signing::{csr, enrol, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, name, node_id};
+
+async fn with_journals() -> anyhow::Result<(TestCluster, [NodeId; 3])> {
+    let mut cluster = TestCluster::found(3, 2, Policy::default())?;
+    let nodes = [1, 2, 3].map(node_id);
+    for node in nodes {
+        let directory = volume(&cluster, node);
+        fs::create_dir(&directory)?;
+        cluster.config_mut(node).node.journal = Some(directory);
+    }
+    cluster.start_all().await?;
+    for node in nodes {
+        until_written(&cluster, node).await?;
+    }
+    Ok((cluster, nodes))
+}
+
+fn volume(cluster: &TestCluster, node: NodeId) -> PathBuf {
+    cluster.directory.path().join(format!("journal-{node}"))
+}
+
+fn journal(cluster: &TestCluster, node: NodeId) -> anyhow::Result<PathBuf> {
+    Ok(fs::read_dir(volume(cluster, node))?.next().context("no journal")??.path())
+}
+
+fn marker(cluster: &TestCluster, node: NodeId) -> anyhow::Result<PathBuf> {
+    let entry = cluster.genesis.node(node).context("no such node")?;
+    Ok(volume(cluster, node).join(format!("retired-{}", store_of(&entry.identity))))
+}
+
+async fn until_written(cluster: &TestCluster, node: NodeId) -> anyhow::Result<()> {
+    let has_line = |path: PathBuf| path.metadata().is_ok_and(|file| file.len() > 1);
+    until("the journal has a line", async || Ok(journal(cluster, node).is_ok_and(has_line))).await
+}
+
+async fn restart(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<()> {
+    cluster.stop_node(node).await?;
+    cluster.start_node(node, false);
+    Ok(())
+}
+
+async fn until_closed(cluster: &TestCluster, node: NodeId, reason: &str) -> anyhow::Result<()> {
+    cluster.until(node, reason, |status| !status.confirmed && status.reasons.concat().contains(reason)).await.map(drop)
+}
+
+async fn alarms(cluster: &TestCluster, node: NodeId, part: &str) -> anyhow::Result<usize> {
+    let events = cluster.events(node).await?;
+    Ok(events.iter().filter(|event| matches!(event, AuditEvent::Alarm { text } if text.contains(part))).count())
+}
+
+fn overrule(cluster: &TestCluster, node: NodeId, options: &[&str]) -> anyhow::Result<()> {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_warifu-node"));
+    command.args(["admin", "--socket"]).arg(cluster.config(node).admin_socket());
+    let output = command.arg("overrule-journal").args(options).output()?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrator() -> anyhow::Result<()> {
+    let (mut cluster, [first, second, third]) = with_journals().await?;
+    let credential = enrol(&cluster).await?;
+    until_generated_at(&cluster, &[first, second, third]).await?;
+    fails(overrule(&cluster, first, &["--yes"]), "does not wait for its journal")?;
+
+    let lost = journal(&cluster, first)?;
+    fs::remove_file(&lost)?;
+    restart(&mut cluster, first).await?;
+    cluster.until_confirmed(&[first]).await?;
+    // A journal that fails later stops nothing.
+    fs::remove_dir_all(volume(&cluster, second))?;
+    csr(&cluster, &credential, &[first, second]).await?;
+
+    cluster.stop_node(first).await?;
+    fs::write(&lost, "")?;
+    cluster.start_node(first, false);
+    until_closed(&cluster, first, "1 of the required 2").await?;
+    ensure_eq!(lost.metadata()?.len(), 0);
+    ensure!(cluster.status(second).await?.confirmed);
+    cluster.config_mut(second).node.journal = None;
+    restart(&mut cluster, second).await?;
+    until_closed(&cluster, second, "no longer set").await?;
+
+    fails(overrule(&cluster, first, &[]), "keys that were revoked")?;
+    overrule(&cluster, first, &["--yes"])?;
+    // The first journal begins again, which lets the second node end its own.
+    cluster.until_confirmed(&[first, second]).await?;
+    until_written(&cluster, first).await?;
+    ensure_eq!(alarms(&cluster, first, "overruled").await?, 1);
+
+    // A node that keeps no journal vouches for nobody, and needs nobody's.
+    let unmounted = cluster.directory.path().join("unmounted");
+    fs::rename(volume(&cluster, first), &unmounted)?;
+    restart(&mut cluster, first).await?;
+    until_closed(&cluster, first, "1 of the required 2").await?;
+    restart(&mut cluster, second).await?;
+    cluster.until_confirmed(&[second]).await?;
+    fs::rename(&unmounted, volume(&cluster, first))?;
+    cluster.until_confirmed(&[first]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -> anyhow::Result<()> {
+    let (mut cluster, [running, stopped, other]) = with_journals().await?;
+    cluster.stop_node(stopped).await?;
+    fs::write(marker(&cluster, stopped)?, "")?;
+    start_fails(&mut cluster, stopped, "has retired").await?;
+    fs::remove_file(marker(&cluster, stopped)?)?;
+    start_fails(&mut cluster, stopped, "has retired").await?;
+    cluster.until(other, "led", |status| status.leader.is_some_and(|leader| leader != stopped)).await?;
+
+    fs::write(marker(&cluster, running)?, "")?;
+    until_closed(&cluster, running, "stopped for good").await?;
+    fs::remove_file(marker(&cluster, running)?)?;
+    until("the stop is audited", async || Ok(alarms(&cluster, running, "stopped for good").await? == 1)).await?;
+    let order = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic") }, 1);
+    fails(cluster.propose(running, warifu_protocol::Command::Order(order)).await, "stopped for good")?;
+    let peer = client(&cluster, &NodeKeys::load(&cluster.config(stopped).node.keys)?.tls)?;
+    let question = JournalFound { boot: BootId::new([9; 16]), round: 1 };
+    let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question))?;
+    let reply = peer.call(running, Role::Ceremony, &request, CALL).await?;
+    ensure_eq!(postcard::from_bytes::<CeremonyReply>(&reply)?, CeremonyReply::NotYet);
+    fails(overrule(&cluster, running, &["--yes"]), "stopped for good")?;
+    for request in [AdminRequest::SendBackup, AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
+        ensure_matches!(admin::ask(&cluster.config(running).admin_socket(), &request).await?, AdminReply::Error(_));
+    }
+    cluster.until(other, "without a majority", |status| status.leader.is_none()).await?;
+    let reasons = cluster.status(running).await?.reasons;
+    ensure_eq!(reasons.len(), 1);
+    ensure_contains!(reasons.concat(), "retired-");
+
+    cluster.stop_node(running).await?;
+    start_fails(&mut cluster, running, "stopped for good").await
+}
