@@ -248,6 +248,7 @@ impl Node {
             orders: Arc::clone(&orders),
             journal,
             slot,
+            checker: crate::recovery::SiteChecker::open(config.clone(), context.local.meta().store),
             data: data.clone(),
         });
         let journal_watch = Arc::new(JournalWatch::new(context.clone(), config.node.journal.clone()));

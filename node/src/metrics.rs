@@ -85,7 +85,9 @@ pub struct NodeMetrics {
     pub backup_missing: IntGauge,
     /// Age of the backup point from which the cluster could be recovered; -1 without one.
     pub recovery_point_age: IntGauge,
-    /// 1 when this site has stored the complete backup point.
+    /// 1 for the present answer to whether the cluster could be recovered.
+    pub recoverable: IntGaugeVec,
+    /// 1 when this site has the complete backup point, and counts for a recovery.
     pub recovery_point_stored: IntGauge,
     /// Age of this site's last successful recovery drill; -1 without one.
     pub recovery_drill_age: IntGauge,
@@ -354,9 +356,14 @@ impl NodeMetrics {
                 "recovery_point_age_seconds",
                 "Age of the backup point from which the cluster could be recovered; -1 without one",
             ),
+            recoverable: gauges(
+                "recoverable",
+                "1 for the present answer to whether the cluster could be recovered",
+                &["state"],
+            ),
             recovery_point_stored: gauge(
                 "recovery_point_stored",
-                "1 when this site has stored the complete backup point",
+                "1 when this site has the complete backup point, and counts for a recovery",
             ),
             recovery_drill_age: gauge(
                 "recovery_drill_age_seconds",

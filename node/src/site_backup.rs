@@ -1,22 +1,21 @@
 //! `warifu-node backup`, which backs up everything of a site that may be restored.
 
 use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use rustix::fs::stat;
 use serde::Serialize;
 use warifu_archive::Archive;
 use warifu_archive::atomic_file::sync_parent;
+use warifu_protocol::backup::BackupFault;
 use warifu_protocol::{ClusterId, StoreId, UnixMillis};
 
 use crate::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use crate::backup_command::{OlderNode, ask};
 use crate::config::{KekSource, NodeConfig};
-use crate::kek::FileKek;
-use crate::local::{BackupSummary, check_backup};
-use crate::recovery::{BackupRequest, BackupStatus, PointFiles, SavedKeys};
+use crate::local::{BackupError, BackupSummary};
+use crate::recovery::{BackupOutcome, BackupRequest, BackupStatus, PointFiles, SavedKeys, is_on_data_disk};
 use crate::{backup_command, durable, start_files};
 
 /// The number of backups of one store's shares that are kept.
@@ -55,6 +54,18 @@ pub struct SiteBackup {
 pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Result<SiteBackup> {
     start_files::refuse_root(config)?;
     let cluster = start_files::read_genesis(&config.node.genesis)?.cluster();
+    let socket = config.admin_socket();
+    for path in [to, keys_to] {
+        if fs::read_dir(path).is_err() {
+            // The error below says more than a failure to report it.
+            let _ = report(&socket, BackupOutcome::Unreachable(absolute(path)?)).await;
+        }
+    }
+    let passed = BackupOutcome::Passed {
+        to: absolute(to)?,
+        keys_to: absolute(keys_to)?,
+        is_on_data_disk: is_on_data_disk(config, to) || is_on_data_disk(config, keys_to),
+    };
     let (to, keys_to) = (destination(config, to)?, destination(config, keys_to)?);
     ensure!(
         !keys_to.starts_with(&to) && !to.starts_with(&keys_to),
@@ -63,6 +74,34 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
     let lock = File::open(&to).with_context(|| format!("cannot open {}", to.display()))?;
     lock.try_lock().with_context(|| format!("another backup is writing to {}", to.display()))?;
 
+    let backup = back_up(config, cluster, to, keys_to, passed).await;
+    if let Err(error) = &backup {
+        let fault = if error.is::<KeysUnusable>() { BackupFault::KeysUnusable } else { BackupFault::BackupFailed };
+        // A node that does not take this has usually caused the failure.
+        let _ = report(&socket, BackupOutcome::Failed(fault)).await;
+    }
+    backup
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("this site's saved keys are unusable, so it does not count for a recovery")]
+struct KeysUnusable;
+
+async fn report(socket: &Path, outcome: BackupOutcome) -> anyhow::Result<()> {
+    match ask(socket, BackupRequest::Checked(outcome)).await {
+        Err(error) if !error.is::<OlderNode>() => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Makes the backup, and reports `passed` once everything is read back.
+async fn back_up(
+    config: &NodeConfig,
+    cluster: ClusterId,
+    to: PathBuf,
+    keys_to: PathBuf,
+    passed: BackupOutcome,
+) -> anyhow::Result<SiteBackup> {
     let socket = config.admin_socket();
     let (file, shares) = back_up_shares(&socket, &to).await?;
     let site = Destinations { config, cluster, store: shares.store, to: &to, keys_to: &keys_to };
@@ -71,7 +110,9 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
         status => status?.has_journal,
     };
     if has_journal {
-        site.save_keys_of(&file, &site.prune().await?)?;
+        let status = site.prune().await?;
+        site.save_keys_of(&file, &status)?;
+        site.open_complete_point(&status).await?;
     }
     backup_command::note_kept(&socket, &shares).await?;
     // The point comes before the archive, whose copy must have the proofs and bindings of all its keys.
@@ -94,19 +135,23 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
             PointFiles::new(&config.node.data.join(POINT_DIRECTORY), site.store, point.index)
                 .copy_to(&copy, point.digests)?;
             site.save_keys_of(&copy.shares, status)?;
+            report(&socket, passed).await?;
             ask(&socket, BackupRequest::Stored { point: point.index }).await
         }
-        other => other,
+        other => {
+            if has_journal {
+                report(&socket, passed).await?;
+            }
+            other
+        }
     };
     match stored {
         Err(error) if !has_journal => backup.notes.push(format!("{UNCOUNTED}: {error}")),
         stored => backup.describe(config, &site.prune().await?, stored.err()),
     }
-    let data_device = stat(&config.node.data)?.st_dev;
-    let is_with_data = |path: &PathBuf| stat(path).is_ok_and(|found| found.st_dev == data_device);
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
     let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
-    backup.notes.splice(..0, places.filter(is_with_data).map(note));
+    backup.notes.splice(..0, places.filter(|path| is_on_data_disk(config, path)).map(note));
     Ok(backup)
 }
 
@@ -146,13 +191,30 @@ impl Destinations<'_> {
         SavedKeys::new(self.keys_to, self.config.node.id, self.store)
     }
 
-    /// Saves the node's keys, and opens every share of a backup with the copies. Only the node logs in to a token.
+    /// Saves the node's keys, and opens every share of a backup with the copies.
     fn save_keys_of(&self, shares: &Path, status: &BackupStatus) -> anyhow::Result<()> {
-        self.keys().save(self.config, status.generation_kept)?;
-        let KekSource::File(saved) = self.keys().kek(self.config)? else { return Ok(()) };
-        check_backup(&durable::open(shares)?, self.cluster, self.config.node.id, &FileKek::open(&saved)?, |_| {})
-            .with_context(|| format!("{} does not open with the keys in {}", shares.display(), saved.display()))
-            .map(drop)
+        self.keys().save(self.config, status.generation_kept).context(KeysUnusable)?;
+        self.keys().open_or_mend(self.config, self.cluster, shares).context(KeysUnusable)
+    }
+
+    /// Opens the complete point, which may need an older KEK generation than a new backup does.
+    async fn open_complete_point(&self, status: &BackupStatus) -> anyhow::Result<()> {
+        let point = status.points_kept[0];
+        let shares = PointFiles::new(self.to, self.store, point).shares;
+        if !shares.exists() {
+            return Ok(());
+        }
+        match self.keys().open_or_mend(self.config, self.cluster, &shares) {
+            // Only a new point helps, so the backup must go on.
+            Err(error)
+                if error
+                    .downcast_ref::<BackupError>()
+                    .is_some_and(|error| !matches!(error, BackupError::File { .. })) =>
+            {
+                ask(&self.config.admin_socket(), BackupRequest::Missing { point }).await.map(drop)
+            }
+            opened => opened,
+        }
     }
 
     /// Deletes the points and keys that no recovery needs. An earlier store's stay until this one has a complete point.

@@ -174,7 +174,14 @@ fn newness(view: Option<&View>) -> u64 {
         Some(View::Revocations(views)) => {
             1 + views.iter().filter_map(|view| view.fresh_until).max().map_or(0, |at| at.0)
         }
-        Some(View::OrderApplied(_) | View::RsaKeys(_) | View::Facts(_) | View::Generation(_) | View::Backups(_)) => 1,
+        Some(
+            View::OrderApplied(_)
+            | View::RsaKeys(_)
+            | View::Facts(_)
+            | View::Generation(_)
+            | View::Backups(_)
+            | View::RecoveryLight(_),
+        ) => 1,
         Some(View::SignerRevocations(views)) => {
             1 + views.iter().filter_map(|view| view.fresh_until).max().map_or(0, |at| at.0)
         }

@@ -22,6 +22,8 @@ pub enum BackupStep {
     Lost { point: u64 },
     /// The site has seen a drill succeed with its own offer of this time.
     Drilled { at: UnixMillis },
+    /// The site's check has a new result. `after` is the index of its last one, or 0, so that it cannot be replayed.
+    Checked { after: u64, check: SiteCheck },
 }
 
 impl NodeStatement for BackupStep {
@@ -37,8 +39,58 @@ impl BackupStep {
             Self::Stored { .. } => "backup-stored",
             Self::Lost { .. } => "backup-lost",
             Self::Drilled { .. } => "recovery-drilled",
+            Self::Checked { .. } => "backup-checked",
         }
     }
+}
+
+/// What a site last found when it checked its point, its saved keys and its journal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct SiteCheck {
+    pub fault: Option<BackupFault>,
+    pub placement: Placement,
+    /// True if its KEK is in a token, and so not among the saved keys.
+    pub needs_token: bool,
+}
+
+/// Each site's last check, with its index in the log. A site that never kept a journal has none.
+pub type SiteChecks = BTreeMap<NodeId, (u64, SiteCheck)>;
+
+/// Where a site keeps its point, its saved keys and its journal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub enum Placement {
+    /// No backup of version 5 has run.
+    #[default]
+    Unchecked,
+    /// None of them is on the device of the store.
+    Apart,
+    /// The site's setting is logged as it is written, because a conversion changes its default.
+    DataDisk { is_allowed: Option<bool> },
+}
+
+/// The reason why a site does not count for a recovery.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum BackupFault {
+    /// It has not stored the point.
+    NotStored,
+    /// It has lost the point for good, and needs the next.
+    PointLost,
+    /// Its journal is no longer configured.
+    NoJournal,
+    /// Its journal cannot be written.
+    JournalFailing,
+    /// Files of its last backup are gone, cut or out of reach.
+    FilesMissing,
+    /// Its keys cannot be saved, or do not open its backups.
+    KeysUnusable,
+    /// Its last backup failed for another reason.
+    BackupFailed,
+    /// Its point, keys or journal are on the device of its store.
+    OnDataDisk,
+    /// It has not checked on which device they are.
+    Unchecked,
 }
 
 /// One point.
@@ -72,12 +124,6 @@ impl Backups {
     #[must_use]
     pub fn latest(&self) -> Option<&BackupPoint> {
         self.open.as_ref().or(self.complete.as_ref())
-    }
-
-    /// Returns the complete point, if enough sites still have it.
-    #[must_use]
-    pub fn recoverable(&self, cluster: &ClusterRecord) -> Option<&BackupPoint> {
-        self.complete.as_ref().filter(|point| point.stored.len() >= cluster.backup_quorum())
     }
 }
 

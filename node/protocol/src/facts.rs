@@ -70,6 +70,9 @@ pub enum Question {
     /// Did a recovery lose the order with this digest? Since version 5.
     #[cfg(feature = "version-5")]
     Lost(Sha256),
+    /// Could the cluster be recovered now, and to when? Since version 5.
+    #[cfg(feature = "version-5")]
+    RecoveryLight,
 }
 
 /// A node's answer to a question.
@@ -95,7 +98,7 @@ pub enum Answer {
     Crls(Vec<CrlIssue>),
     /// Absent if there is no such credential.
     Origin(Option<crate::Origin>),
-    /// Absent if the cluster has no backup point that was ever complete.
+    /// Absent if no node keeps a journal, and no backup point was ever complete.
     BackedUp(Option<bool>),
     /// Absent as for `backed-up`. Only true makes a fact, and only from as many nodes as a stop needs.
     Journalled(Option<bool>),
@@ -109,6 +112,9 @@ pub enum Answer {
     /// True if the order is lost. Nodes remember that at least until it expires.
     #[cfg(feature = "version-5")]
     Lost(bool),
+    /// The state of the backups.
+    #[cfg(feature = "version-5")]
+    RecoveryLight(crate::recovery_light::RecoveryLight),
 }
 
 /// How far a cluster is on its way to being strict.
@@ -118,7 +124,7 @@ pub enum Answer {
 pub enum ConversionStage {
     /// The log is below version 5.
     NeedsUpgrade,
-    /// The cluster has no complete backup point.
+    /// The cluster has no complete backup point that would count in a strict cluster.
     NeedsBackup,
     /// The order can be written.
     Possible,

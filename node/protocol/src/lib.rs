@@ -41,6 +41,7 @@ pub mod policy;
 pub mod printable;
 #[cfg(feature = "transport")]
 pub mod probe;
+pub mod recovery_light;
 pub mod refresh;
 pub mod refusal;
 pub mod repair;

@@ -54,6 +54,9 @@ pub const REPLACEMENT_CONSENTS_SINCE: u16 = 4;
 /// Version of log entries from whose use on sites can open [backup points](crate::backup).
 pub const BACKUP_POINTS_SINCE: u16 = 4;
 
+/// Version of log entries from whose use on sites log [the checks of their backups](crate::backup::SiteCheck).
+pub const BACKUP_CHECKS_SINCE: u16 = 5;
+
 /// Version of log entries from whose use on nodes refuse a [void binding](crate::Binding::void_note). It goes by the version
 /// in use.
 pub const VOID_BINDINGS_SINCE: u16 = 4;
@@ -156,6 +159,7 @@ impl Command {
             }
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
             Self::RsaGeneration(_) => 4,
+            Self::Backup(step) if matches!(step.body, crate::backup::BackupStep::Checked { .. }) => BACKUP_CHECKS_SINCE,
             Self::Backup(_) => BACKUP_POINTS_SINCE,
             Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => REPLACEMENT_CONSENTS_SINCE,
             Self::NodeStarted(_)
@@ -222,6 +226,9 @@ impl Read {
             Self::Facts(query) if query.questions.contains(&crate::facts::Question::Conversion) => 5,
             #[cfg(feature = "version-5")]
             Self::Facts(query) if query.questions.iter().any(|one| matches!(one, crate::facts::Question::Lost(_))) => 5,
+            #[cfg(feature = "version-5")]
+            Self::Facts(query) if query.questions.contains(&crate::facts::Question::RecoveryLight) => 5,
+            Self::RecoveryLight => 5,
             Self::Facts(_)
             | Self::RosterConsents { .. }
             | Self::ConsentRule

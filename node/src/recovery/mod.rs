@@ -13,6 +13,7 @@ mod point_files;
 mod points;
 mod saved_keys;
 mod site;
+mod site_check;
 
 pub(crate) use command::RecoverCommand;
 pub(crate) use fence::{refuse_retired, refuse_retired_start, refuse_stopped};
@@ -23,3 +24,5 @@ pub(crate) use point_files::PointFiles;
 pub(crate) use points::PointSlot;
 pub use points::{BackupRequest, BackupService, BackupStatus, PreparedPoint};
 pub(crate) use saved_keys::SavedKeys;
+pub use site_check::BackupOutcome;
+pub(crate) use site_check::{SiteChecker, is_on_data_disk};

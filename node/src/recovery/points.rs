@@ -17,10 +17,12 @@ use tokio::sync::{Notify, watch};
 use warifu_core::recovery::{JournalEntry, PointSummary};
 use warifu_core::registry;
 use warifu_metrics::whole;
-use warifu_protocol::backup::{BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
-use warifu_protocol::since::BACKUP_POINTS_SINCE;
+use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
+use warifu_protocol::since::{BACKUP_CHECKS_SINCE, BACKUP_POINTS_SINCE};
 use warifu_protocol::{Command, LogEntry, NodeId, Sha256, UnixMillis};
 
+use super::site_check::{BackupOutcome, Needed, SiteChecker};
 use super::{Journal, PointFiles};
 use crate::local::{BackupSummary, FrozenShares, LocalStore, Mark};
 use crate::raft::{AppliedEntry, AppliedPayload};
@@ -31,6 +33,8 @@ use crate::{blocking, clock, durable};
 
 /// The interval at which the node looks whether it needs a backup.
 const TICK: Duration = Duration::from_secs(2);
+/// The interval at which the node looks whether its backups are still there.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The time for which sites wait for the others to store a point: a day, and the spread of their timers.
 const OPEN_MILLIS_MAX: u64 = 26 * 3_600_000;
 /// The shortest and longest pause after a complete point before changes ask for the next.
@@ -47,6 +51,8 @@ pub enum BackupRequest {
     SharesKept(BackupSummary),
     /// Opens a point, unless one waits to be stored or the latest is up to date.
     Prepare,
+    /// A backup has read everything back, or has failed.
+    Checked(BackupOutcome),
     /// The prepared point is in place, with its keys and the archive.
     Stored {
         point: u64,
@@ -70,6 +76,9 @@ pub enum BackupRequest {
 pub struct BackupStatus {
     /// The time of the point from which the cluster could be recovered now.
     pub recoverable_from: Option<UnixMillis>,
+    /// Whether the cluster could be recovered; unknown at an older node.
+    #[serde(default)]
+    pub recovery: RecoveryLight,
     pub latest: Option<BackupPoint>,
     /// The number of sites that must store a point.
     pub sites_needed: usize,
@@ -147,6 +156,7 @@ pub struct BackupService {
     pub(crate) orders: Arc<OrderService>,
     pub(crate) journal: Option<Arc<Journal>>,
     pub(crate) slot: Arc<PointSlot>,
+    pub(crate) checker: Arc<SiteChecker>,
     pub(crate) data: PathBuf,
 }
 
@@ -167,6 +177,7 @@ enum Need {
     Rotated { generation: u64 },
     Prune { generation: u64, complete: u64 },
     NewPoint { after: u64 },
+    Check,
 }
 
 impl BackupService {
@@ -180,7 +191,14 @@ impl BackupService {
                 let _ = tokio::time::timeout(TICK, self.slot.filled.notified()).await;
             }
         };
+        let checks = async {
+            loop {
+                self.check().await;
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
+        };
         tokio::select! {
+            () = checks => {}
             _ = stop.wait_for(|stop| *stop) => {}
             () = work => {}
         }
@@ -199,7 +217,11 @@ impl BackupService {
                     self.log(BackupStep::Open { after: status.latest.map_or(0, |point| point.index) }).await?;
                 }
             }
+            BackupRequest::Checked(outcome) => self.note_outcome(outcome).await?,
             BackupRequest::Stored { point } => {
+                // A point that this site completed would make the others delete one that counts.
+                let grade = self.checker.found().unwrap_or_default().grade(self.context.current.cluster().is_strict());
+                grade.map_err(|fault| anyhow::anyhow!(fault.text().en))?;
                 let prepared =
                     status.prepared.filter(|one| one.index == point).context("a newer point has superseded it")?;
                 self.note_stored(prepared).await?;
@@ -211,10 +233,7 @@ impl BackupService {
                 // The KEK's manager reports a failure, and tries again.
                 tokio::spawn(async move { local.resume_rotation().await });
             }
-            BackupRequest::Missing { point } => {
-                self.on_disk(move |this| this.note_missing(point)).await?;
-                self.log(BackupStep::Lost { point }).await?;
-            }
+            BackupRequest::Missing { point } => self.give_up(point).await?,
             BackupRequest::Drilled { at } => self.log(BackupStep::Drilled { at }).await?,
         }
         let Review { status, need, .. } = self.on_disk(Self::review).await?;
@@ -288,7 +307,72 @@ impl BackupService {
         .await
     }
 
+    /// Takes a backup's result, and tells the cluster before the command ends.
+    async fn note_outcome(self: &Arc<Self>, outcome: BackupOutcome) -> anyhow::Result<()> {
+        let Some(journal) = &self.journal else { return Ok(()) };
+        // An older log takes no check, so there the site can only give its points up.
+        let gives_up_all = outcome == BackupOutcome::Failed(BackupFault::KeysUnusable)
+            && self.context.current.log_version() < BACKUP_CHECKS_SINCE;
+        let record = move |this: &Self| {
+            this.checker.record(outcome);
+            let Backups { complete, open, .. } = registry::backups(&this.context.state.view()?)?;
+            let own = open.into_iter().chain(complete).filter(|one| one.stored.contains(&this.context.identity.node()));
+            anyhow::Ok(Vec::from_iter(own.map(|point| point.index)))
+        };
+        let points = self.on_disk(record).await?;
+        self.check().await;
+        let lost = if gives_up_all {
+            points
+        } else if journal.sync().await.is_ok() {
+            self.on_disk(move |this| this.checker.not_journalled(points)).await?
+        } else {
+            Vec::new()
+        };
+        for point in lost {
+            self.give_up(point).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks this site, and logs the result if it is new. The next check tries again if that fails.
+    async fn check(self: &Arc<Self>) {
+        let _turn = self.checker.turn.lock().await;
+        let check = async {
+            let journal = match &self.journal {
+                Some(journal) => journal.sync().await.map_err(|_| BackupFault::JournalFailing),
+                None => Err(BackupFault::NoJournal),
+            };
+            let mut checks = self.on_disk(|this| Ok(registry::site_checks(&this.context.state.view()?)?)).await?;
+            let (after, logged) = checks.remove(&self.context.identity.node()).unzip();
+            if self.journal.is_none() && logged.is_none() {
+                return Ok(());
+            }
+            let status = self.on_disk(Self::review).await?.status;
+            let needed = Needed { point: status.points_kept[0], oldest_generation: status.generation_kept };
+            let check = self.checker.look(needed, journal).await;
+            if logged != Some(check) && self.context.current.log_version() >= BACKUP_CHECKS_SINCE {
+                self.log(BackupStep::Checked { after: after.unwrap_or(0), check }).await?;
+            }
+            anyhow::Ok(())
+        };
+        if let Err(error) = check.await {
+            tracing::debug!("cannot log the check of the backups: {error:#}");
+        }
+    }
+
+    /// Returns the cluster's light. This site's own check counts even while the log cannot take it.
+    fn light(&self, backups: &Backups) -> anyhow::Result<RecoveryLight> {
+        let mut checks = registry::site_checks(&self.context.state.view()?)?;
+        checks.extend(self.checker.found().map(|check| (self.context.identity.node(), (0, check))));
+        Ok(RecoveryLight::of(backups, &checks, &self.context.current.cluster()))
+    }
+
     /// Gives up a point. An older one that is complete still counts.
+    async fn give_up(self: &Arc<Self>, point: u64) -> anyhow::Result<()> {
+        self.on_disk(move |this| this.note_missing(point)).await?;
+        self.log(BackupStep::Lost { point }).await
+    }
+
     fn note_missing(&self, point: u64) -> anyhow::Result<()> {
         let (local, mut stage) = (&self.context.local, self.slot.stage.lock());
         if matches!(&*stage, Stage::Prepared(one) if one.index == point) {
@@ -366,15 +450,20 @@ impl BackupService {
             (!is_current && age >= rest && is_able && local.share_count()? > 0)
                 .then_some(Need::NewPoint { after: latest.index })
         };
+        let needs_check = !kek.rotating && !is_preparing && self.checker.needs_backup(stored.0 > 0);
+        let need = need.or_else(|| needs_check.then_some(Need::Check));
+        let recovery = self.light(&backups)?;
         let status = BackupStatus {
-            recoverable_from: backups.recoverable(&cluster).map(|point| point.at),
+            recoverable_from: recovery.recoverable_from,
+            recovery,
             sites_needed: cluster.backup_quorum(),
             sites_lacking: cluster.node_ids().into_iter().filter(|node| !latest.stored.contains(node)).collect(),
             latest: backups.latest().cloned(),
             trouble: self
                 .journal()
                 .map_or_else(|error| Some(error.to_string()), |journal| journal.trouble())
-                .or(failure),
+                .or(failure)
+                .or_else(|| Some(self.checker.found()?.grade(cluster.is_strict()).err()?.text().en)),
             is_preparing,
             has_journal: self.journal.is_some(),
             prepared,
@@ -393,7 +482,10 @@ impl BackupService {
         metrics.recovery_point_age.set(age(status.recoverable_from));
         metrics
             .recovery_point_stored
-            .set(backups.complete.as_ref().is_some_and(|point| point.stored.contains(&own)).into());
+            .set((backups.complete.is_some() && status.recovery.counted.contains(&own)).into());
+        for (state, label) in Recoverable::LABELS {
+            metrics.recoverable.with_label_values(&[label]).set((state == status.recovery.state).into());
+        }
         metrics.recovery_drill_age.set(age(backups.drills.get(&own).copied()));
     }
 

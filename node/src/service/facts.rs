@@ -8,6 +8,7 @@ use warifu_protocol::since::FACTS_SINCE;
 use warifu_protocol::{NodeSigned, Sha256, chain_hash};
 
 use super::context::NodeContext;
+use crate::local::Mark;
 use crate::state::StateView;
 
 /// Signs facts. It keeps the hash of the roster chain, which changes a few times a year.
@@ -40,6 +41,14 @@ impl FactSigner {
             return Ok(None);
         };
         let mut answers = answers.ok_or("it is still building its search index")?;
+        // The log learns of a journal only some seconds after the start, and not at all before version 5.
+        if context.local.mark(Mark::JournalLines).map_err(|error| error.to_string())? > 0 {
+            for answer in &mut answers {
+                if let Answer::BackedUp(known) | Answer::Journalled(known) = answer {
+                    known.get_or_insert(false);
+                }
+            }
+        }
         for pair in query.questions.iter().zip(&mut answers) {
             if let (Question::Journalled(order), Answer::Journalled(Some(has))) = pair {
                 *has = context.local.has_journalled(*order);

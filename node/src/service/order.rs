@@ -348,6 +348,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }
         Read::Backups => Some(View::Backups(registry::backups(state)?)),
+        Read::RecoveryLight => Some(View::RecoveryLight(registry::recovery_light(state, &state.cluster()?)?)),
         Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),

@@ -342,6 +342,7 @@ impl World {
             | Read::RosterConsents { .. }
             | Read::ConsentRule
             | Read::Backups
+            | Read::RecoveryLight
             | Read::SignerRevocations(_)
             | Read::SessionWithCredential(_)
             | Read::Generation

@@ -1,10 +1,11 @@
-//! Whether a cluster is strict, as far as this machine can verify. The status and the console's overview show it.
+//! Whether a cluster is strict and recoverable, as far as this machine can verify. The status and the console show it.
 
 use std::time::Duration;
 
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
 use warifu_protocol::description::legacy_notice;
+use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::{ClusterId, ConsentRule};
 
 use crate::error::FactsError;
@@ -13,7 +14,7 @@ use crate::sites::Sites;
 /// The time for the roster and its facts. The status is most wanted during an outage, and then does without them.
 const ASSESSMENT_DEADLINE: Duration = Duration::from_secs(5);
 
-/// What this machine has verified of a cluster's roster.
+/// What this machine has verified of a cluster's roster and backups.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Assessment {
     /// Absent if it could not be verified.
@@ -24,6 +25,7 @@ pub struct Assessment {
     pub unchecked: Option<String>,
     /// See [`warifu_client::cluster::Trust::warnings`].
     pub warnings: Vec<Text>,
+    pub recovery: RecoveryLight,
 }
 
 impl Assessment {
@@ -42,8 +44,13 @@ impl Assessment {
 }
 
 impl Sites {
-    /// Verifies the roster of the cluster that a coordinator reports on.
+    /// Verifies the roster and the backups of the cluster that a coordinator reports on.
     pub async fn assess(&self, reported: ClusterId) -> Assessment {
+        let (found, recovery) = tokio::join!(self.assess_roster(reported), self.recovery_light());
+        if found.refusal.is_some() { found } else { Assessment { recovery, ..found } }
+    }
+
+    async fn assess_roster(&self, reported: ClusterId) -> Assessment {
         let mut found = Assessment::default();
         let Some(trust) = self.trust() else { return found };
         if trust.genesis.cluster() != reported {

@@ -96,8 +96,8 @@ impl Sites {
         self.typed(ids, Question::Shares, nodes).await
     }
 
-    /// Returns for each credential whether the complete backup point has its key. That is absent if the cluster never had
-    /// such a point, and the whole is `None` after a fallback.
+    /// Returns for each credential whether the complete backup point has its key. That is absent in a cluster without
+    /// journals, and the whole is `None` after a fallback.
     pub async fn backed_up(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Option<bool>>>>, FactsError> {
         let is_in = |answer| if let Answer::BackedUp(is_in) = answer { Some(Fact(is_in)) } else { None };
         self.typed(ids, Question::BackedUp, is_in).await

@@ -99,7 +99,13 @@ impl SignedReport {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let criteria = judge(&facts);
         // The result equals what is read back from its file.
-        let facts = Facts { replacements_need_consent: None, backups: None, roster: RosterFacts::default(), ..facts };
+        let facts = Facts {
+            replacements_need_consent: None,
+            backups: None,
+            recovery_light: None,
+            roster: RosterFacts::default(),
+            ..facts
+        };
         let report = Report { program, criteria, facts, roster_orders };
         Self { format: report.format().to_owned(), report, attestations: Vec::new() }
     }

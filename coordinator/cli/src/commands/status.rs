@@ -13,6 +13,7 @@ use warifu_desk::generation::QueueNote;
 use warifu_protocol::ConsentRule;
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
+use warifu_protocol::recovery_light::RecoveryLight;
 
 use crate::args::{ConnectionArgs, TrustArgs};
 use crate::console::{Console, table};
@@ -37,6 +38,7 @@ struct Output<'a> {
     strict: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     roster_refused: Option<&'a str>,
+    recovery: &'a RecoveryLight,
 }
 
 /// Prints the status that a coordinator reports. Returns true if signing is possible.
@@ -82,6 +84,7 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
         generation,
         strict: roster.is_strict,
         roster_refused: roster.refusal.as_deref(),
+        recovery: &roster.recovery,
     };
     console.data(&output, || text(&status, consent_rule, &roster) + &queue);
     Ok(status.reasons.is_empty())
@@ -114,6 +117,7 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) 
     lines.push(roster.line(rule).en);
     let strict_rule = ConsentRule { holds: true, demanded_by: Vec::new() };
     lines.push(consent_rule(if roster.is_strict == Some(true) { Some(&strict_rule) } else { rule }, status));
+    lines.extend(roster.recovery.lines(warifu_client::clock::now()).into_iter().map(|line| line.en));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
             "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are \

@@ -515,7 +515,11 @@ impl Sites {
                 let roster = self.roster.lock();
                 Some(View::RosterConsents(vec![(roster.orders.len() as u64, roster.consents.clone())]))
             }
-            Read::Backups | Read::SignerRevocations(_) | Read::Generation | Read::OriginProofs(_) => None,
+            Read::Backups
+            | Read::RecoveryLight
+            | Read::SignerRevocations(_)
+            | Read::Generation
+            | Read::OriginProofs(_) => None,
             Read::ConsentRule => {
                 Some(View::ConsentRule(warifu_protocol::ConsentRule { holds: true, demanded_by: Vec::new() }))
             }

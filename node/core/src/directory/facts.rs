@@ -9,8 +9,8 @@ use warifu_protocol::{CredentialChange, Sha256};
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
-    Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after, inbox_progress,
-    replacement_consents,
+    Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after, expects_backups, inbox_progress,
+    recoverable_point, recovery_light, replacement_consents,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -47,13 +47,15 @@ pub fn answer_all(
                 Answer::Order(progress)
             }
             Question::BackedUp(id) => {
-                let (backups, record) = (crate::registry::backups(state)?, state.credential(*id)?);
-                let made = record.filter(|record| record.key.is_some()).map(|record| record.epoch_made.index);
-                let is_in = backups.recoverable(&cluster).zip(made).is_some_and(|(point, made)| made < point.index);
-                Answer::BackedUp(backups.complete.map(|_| is_in))
+                let point = recoverable_point(state, &cluster, cluster.is_strict())?;
+                let made =
+                    state.credential(*id)?.filter(|record| record.key.is_some()).map(|record| record.epoch_made.index);
+                let is_in = point.zip(made).is_some_and(|(point, made)| made < point);
+                Answer::BackedUp(expects_backups(state)?.then_some(is_in))
             }
             // The node knows its journal, and corrects this.
-            Question::Journalled(_) => Answer::Journalled(crate::registry::backups(state)?.complete.map(|_| false)),
+            Question::Journalled(_) => Answer::Journalled(expects_backups(state)?.then_some(false)),
+            Question::RecoveryLight => Answer::RecoveryLight(recovery_light(state, &cluster)?),
             Question::Cards(id) => Answer::Cards(Cards {
                 enrolled_at: state.history(*id)?.first().map(|event| event.at),
                 cards: state

@@ -1,7 +1,10 @@
 //! The record of backup points. A cluster has none until a site opens the first.
 
-use warifu_protocol::backup::{BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::backup::{
+    BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS, SiteCheck, SiteChecks,
+};
 use warifu_protocol::facts::ConversionStage;
+use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{ClusterRecord, NodeId, NodeSigned, Refusal};
@@ -15,6 +18,36 @@ pub fn backups<S: StateStore>(state: &S) -> Result<Backups, StateStoreError> {
     Ok(read(state, &[table::BACKUPS])?.unwrap_or_default())
 }
 
+/// The key of the sites' checks.
+const CHECKS: [u8; 2] = [table::BACKUPS, 2];
+
+/// Returns each site's last check.
+pub fn site_checks<S: StateStore>(state: &S) -> Result<SiteChecks, StateStoreError> {
+    Ok(read(state, &CHECKS)?.unwrap_or_default())
+}
+
+/// Returns whether the cluster could be recovered now.
+pub fn recovery_light<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Result<RecoveryLight, StateStoreError> {
+    Ok(RecoveryLight::of(&backups(state)?, &site_checks(state)?, cluster))
+}
+
+/// Returns the index of the complete point, if enough sites count by the rules of a strict or a legacy cluster.
+pub(crate) fn recoverable_point<S: StateStore>(
+    state: &S,
+    cluster: &ClusterRecord,
+    is_strict: bool,
+) -> Result<Option<u64>, StateStoreError> {
+    let record = backups(state)?;
+    let light = RecoveryLight::under_rules(&record, &site_checks(state)?, cluster, is_strict);
+    Ok(light.recoverable_from.and(record.complete).map(|point| point.index))
+}
+
+/// Returns true if the sites mean to be recoverable: one keeps a journal, or a point has been complete.
+pub(crate) fn expects_backups<S: StateStore>(state: &S) -> Result<bool, StateStoreError> {
+    let has_journal = site_checks(state)?.values().any(|(_, check)| check.fault != Some(BackupFault::NoJournal));
+    Ok(has_journal || backups(state)?.complete.is_some())
+}
+
 /// The key of the conversion's log index. A recovery drops it with the points, and every later point has the conversion.
 const CONVERTED_AT: [u8; 2] = [table::BACKUPS, 1];
 
@@ -25,7 +58,8 @@ pub(super) fn note_conversion<S: StateStore>(state: &mut Overlay<'_, S>, index: 
 /// Returns how far the cluster is converted. A site journals its roster before it reports a point as stored, so the sites
 /// of a later point have journalled the conversion too.
 pub fn conversion_stage<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Result<ConversionStage, StateStoreError> {
-    let point = backups(state)?.recoverable(cluster).map(|point| point.index);
+    // A conversion cannot be undone, so the point must still count after it.
+    let point = recoverable_point(state, cluster, true)?;
     let converted_at: Option<u64> = read(state, &CONVERTED_AT)?;
     Ok(if cluster.is_converted() && point <= converted_at {
         ConversionStage::Applied
@@ -47,6 +81,9 @@ pub(super) fn apply<S: StateStore>(
     signed: &NodeSigned<BackupStep>,
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, signed)?;
+    if let BackupStep::Checked { after, check } = signed.body {
+        return note_check(state, context, signed.node, after, check);
+    }
     let (node, now) = (signed.node, context.now);
     let is_changed = change(state, |record| match signed.body {
         BackupStep::Open { after } => {
@@ -67,6 +104,7 @@ pub(super) fn apply<S: StateStore>(
             }
         }
         BackupStep::Lost { point } => points(record).filter(|one| one.index == point).for_each(|one| lose(one, node)),
+        BackupStep::Checked { .. } => {}
         BackupStep::Drilled { at } => {
             if at <= now.plus(context.cluster.policy.clock_skew_millis_max) && record.drills.get(&node) < Some(&at) {
                 record.drills.insert(node, at);
@@ -74,6 +112,22 @@ pub(super) fn apply<S: StateStore>(
         }
     })?;
     if is_changed { Ok(Applied::Done) } else { Err(Refusal::OrderReplayed.into()) }
+}
+
+fn note_check<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    node: NodeId,
+    after: u64,
+    check: SiteCheck,
+) -> Result<Applied, ApplyAbort> {
+    let mut checks = site_checks(state)?;
+    let (index, last) = checks.insert(node, (context.index, check)).unzip();
+    if after != index.unwrap_or(0) || last == Some(check) {
+        return Err(Refusal::OrderReplayed.into());
+    }
+    state.put(CHECKS.to_vec(), encode(&checks));
+    Ok(Applied::Done)
 }
 
 /// Notes whether a command has changed something that a recovery from the latest point would lose.
@@ -89,6 +143,10 @@ pub(super) fn note_changes<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<
 
 /// Stops counting the copies of a store that is retired, because its journal ends.
 pub(super) fn leave<S: StateStore>(state: &mut Overlay<'_, S>, gone: NodeId) -> Result<(), StateStoreError> {
+    let mut checks = site_checks(state)?;
+    if checks.remove(&gone).is_some() {
+        state.put(CHECKS.to_vec(), encode(&checks));
+    }
     let forget = |record: &mut Backups| {
         points(record).for_each(|point| lose(point, gone));
         record.opened.remove(&gone);

@@ -1,8 +1,11 @@
 //! The record of backup points.
 
-use warifu_core::registry::{Registry as _, backups};
+use warifu_core::directory::{HolderIndex, answer_all};
+use warifu_core::registry::{Registry as _, backups, recovery_light, site_checks};
 use warifu_protocol::Command;
-use warifu_protocol::backup::{BackupStep, POINT_PATIENCE_MILLIS};
+use warifu_protocol::backup::{BackupFault, BackupStep, POINT_PATIENCE_MILLIS, Placement, SiteCheck};
+use warifu_protocol::facts::{Answer, ConversionStage, Question};
+use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
 use warifu_testkit::{DAY, World, identity, node};
 
 use crate::inbox::upgraded;
@@ -19,7 +22,38 @@ pub(crate) fn open(world: &mut World, site: u8) -> u64 {
 }
 
 fn recoverable(world: &World) -> Option<u64> {
-    backups(&world.store).unwrap().recoverable(&world.store.cluster().unwrap()).map(|point| point.index)
+    light(world).recoverable_from.and(backups(&world.store).unwrap().complete).map(|point| point.index)
+}
+
+fn light(world: &World) -> RecoveryLight {
+    recovery_light(&world.store, &world.store.cluster().unwrap()).unwrap()
+}
+
+const APART: SiteCheck = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
+
+const fn on_data_disk(is_allowed: Option<bool>) -> SiteCheck {
+    SiteCheck { placement: Placement::DataDisk { is_allowed }, ..APART }
+}
+
+fn checked(world: &World, site: u8, check: SiteCheck) -> Command {
+    let after = site_checks(&world.store).unwrap().get(&node(site)).map_or(0, |(index, _)| *index);
+    step(world, site, BackupStep::Checked { after, check })
+}
+
+/// Completes a point at sites 1 to 4, of which the last has logged no check.
+fn with_point(mut world: World) -> World {
+    let point = open(&mut world, 1);
+    for site in 1..=4 {
+        world.must(step(&world, site, BackupStep::Stored { point }));
+    }
+    for site in 1..=3 {
+        world.must(checked(&world, site, APART));
+    }
+    world
+}
+
+fn answer(world: &World, question: Question) -> Answer {
+    answer_all(&world.store, &HolderIndex::default(), &[question]).unwrap().unwrap().remove(0)
 }
 
 #[test]
@@ -53,4 +87,70 @@ fn one_node_can_neither_supersede_every_point_nor_speak_for_another() {
     world.refuses("another's name", "signature-invalid", Command::Backup(forged));
     world.now = world.now.plus(POINT_PATIENCE_MILLIS);
     open(&mut world, 1);
+}
+
+#[test]
+fn the_data_disk_is_never_green_and_counts_in_a_strict_cluster_only_for_trials() {
+    for (check, legacy, strict) in [
+        (Some(APART), Recoverable::Yes, Recoverable::Yes),
+        (Some(on_data_disk(None)), Recoverable::OnDataDisk, Recoverable::No),
+        (Some(on_data_disk(Some(true))), Recoverable::Trial, Recoverable::Trial),
+        (Some(on_data_disk(Some(false))), Recoverable::No, Recoverable::No),
+        (None, Recoverable::Unchecked, Recoverable::No),
+    ] {
+        let mut world = with_point(upgraded(World::founded()));
+        if let Some(check) = check {
+            world.must(checked(&world, 4, check));
+        }
+        assert_eq!(light(&world).state, legacy, "{check:?}");
+        let stage = if strict == Recoverable::No { ConversionStage::NeedsBackup } else { ConversionStage::Possible };
+        assert_eq!(answer(&world, Question::Conversion), Answer::Conversion(stage), "{check:?}");
+        world.convert();
+        assert_eq!(light(&world).state, strict, "{check:?}");
+        assert_eq!(recoverable(&world).is_some(), strict != Recoverable::No);
+    }
+}
+
+#[test]
+fn a_spare_site_on_its_data_disk_and_a_token_are_named_under_a_green_light() {
+    let mut world = with_point(upgraded(World::founded()));
+    world.must(step(&world, 5, BackupStep::Stored { point: recoverable(&world).unwrap() }));
+    world.must(checked(&world, 4, on_data_disk(None)));
+    world.must(checked(&world, 5, SiteCheck { needs_token: true, ..APART }));
+    assert!(light(&world).is_green(world.now));
+    let lines = light(&world).lines(world.now);
+    assert!(lines[1].en.starts_with("Site 4") && lines[1].en.contains("data disk"), "{lines:?}");
+    assert!(lines[2].en.starts_with("Site 5") && lines[2].en.contains("token"), "{lines:?}");
+}
+
+#[test]
+fn only_a_new_check_of_the_same_store_undoes_a_failed_one() {
+    let mut world = with_point(upgraded(World::founded()));
+    let passed = checked(&world, 4, APART);
+    world.must(passed.clone());
+    world.refuses("the same result", "order-replayed", checked(&world, 4, APART));
+    world.must(checked(&world, 4, SiteCheck { fault: Some(BackupFault::KeysUnusable), ..APART }));
+    world.refuses("a replay", "order-replayed", passed);
+    let lacking = [(4, BackupFault::KeysUnusable), (5, BackupFault::NotStored)];
+    assert_eq!(light(&world).lacking, lacking.map(|(site, reason)| LackingSite { node: node(site), reason }));
+    assert_eq!(light(&world).state, Recoverable::No);
+    world.must(checked(&world, 4, APART));
+    assert_eq!(light(&world).state, Recoverable::Yes);
+    world.must_order(replacement(4, 1));
+    assert!(!site_checks(&world.store).unwrap().contains_key(&node(4)));
+}
+
+#[test]
+fn with_a_journal_a_key_is_backed_up_only_in_a_point_that_counts() {
+    let (world, [holder, _]) = World::generated();
+    let mut world = upgraded(world);
+    let backed_up = |world: &World| answer(world, Question::BackedUp(holder.credential));
+    assert_eq!(backed_up(&world), Answer::BackedUp(None));
+    world.must(checked(&world, 5, SiteCheck::default()));
+    assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
+    assert_eq!(answer(&world, Question::Journalled([1; 32].into())), Answer::Journalled(Some(false)));
+    let mut world = with_point(world);
+    assert_eq!(backed_up(&world), Answer::BackedUp(Some(true)));
+    world.must(checked(&world, 4, on_data_disk(Some(false))));
+    assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
 }

@@ -66,7 +66,8 @@ pub fn is_kind(name: &str) -> bool {
 
 /// The kinds that are not those of orders.
 const KINDS: &str = "\
-    alarm archive-keys-destroyed backed-up backup-lost backup-point backup-stored call-refused ceremony-abort \
+    alarm archive-keys-destroyed backed-up backup-checked \
+    backup-lost backup-point backup-stored call-refused ceremony-abort \
     ceremony-accused ceremony-confirm ceremony-overdue ceremony-round1 ceremony-round2-hash certificate-listed \
     checkpoint-witnessed cluster-recovered command-refused confirmed consent-demanded consented crl-chunk csr \
     dealing-overdue destruction-receipt epoch-received epoch-retired hold-ended import-aborted import-confirmed \

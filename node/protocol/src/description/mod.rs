@@ -9,6 +9,7 @@ mod fact;
 mod holders;
 mod legacy;
 mod orders;
+mod recovery_light;
 mod sources;
 #[cfg(feature = "version-5")]
 mod strict;

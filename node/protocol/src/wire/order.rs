@@ -99,6 +99,8 @@ pub enum Read {
     SignerRevocations(Vec<RevocationQuery>),
     /// A session and its credential, which is all that a coordinator needs for a signature.
     SessionWithCredential(SessionId),
+    /// Whether the cluster could be recovered.
+    RecoveryLight,
 }
 
 /// By what a credential is looked for.
@@ -291,4 +293,6 @@ pub enum View {
     SignerRevocations(Vec<SignerRevocation>),
     /// A session and its credential.
     SessionWithCredential(Box<SessionView>, Box<CredentialView>),
+    /// Whether the cluster could be recovered.
+    RecoveryLight(crate::recovery_light::RecoveryLight),
 }

@@ -11,6 +11,7 @@ use warifu_desk::facts::Assessment;
 use warifu_desk::generation::QueueNote;
 use warifu_pages::{Explain as _, Language, text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
+use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
 use warifu_protocol::{ClusterRecord, ConsentRule, UnixMillis};
 
 use super::problems::{CrlAge, Problem, node_state, problems, remedy};
@@ -54,7 +55,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
             let generation = generation.ok().flatten().as_ref().map(QueueNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures };
-            html! { (roster_view(&page, &roster, rule.ok().flatten().as_ref())) (view(&page, &overview)) }
+            html! { (roster_view(&page, &roster, rule.ok().flatten().as_ref())) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
         }
         Err(error) => {
             let text = text!(
@@ -89,6 +90,17 @@ pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&Consen
         }
         @for text in &roster.warnings { (warning(text)) }
     }
+}
+
+/// Shows whether the cluster could be recovered.
+pub(super) fn recovery_view(page: &Page, light: &RecoveryLight) -> Markup {
+    let tone = match light.state {
+        Recoverable::No => Tone::Bad,
+        _ if light.is_green(page.now) => Tone::Good,
+        _ => Tone::Warning,
+    };
+    let lines = light.lines(page.now);
+    banner(tone, &html! { @for line in &lines { div { (page.say(line)) } } (runbooks::link(page, "restore")) })
 }
 
 pub(super) fn view(

@@ -20,7 +20,9 @@ use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
 use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
+use warifu_protocol::backup::BackupFault;
 use warifu_protocol::health::RefreshProgress;
+use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
 use warifu_protocol::{
     ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState,
@@ -448,6 +450,25 @@ fn overview_names_a_legacy_cluster_and_a_refused_roster() {
         let shown = overview::roster_view(&page(Language::Japanese, ""), &roster, None).into_string();
         assert!(shown.contains(words), "{shown}");
         japanese_text(&shown);
+    }
+}
+
+#[test]
+fn overview_is_green_only_for_a_fresh_point_apart_from_the_data_disks() {
+    for (state, at, tone, japanese, english) in [
+        (Recoverable::Yes, Some(NOW), "good", "復旧できます", "can be recovered"),
+        (Recoverable::Yes, Some(NOW.minus(3 * 86_400_000)), "warning", "2 日以上前", "TWO DAYS OLD"),
+        (Recoverable::OnDataDisk, Some(NOW), "warning", "データ用ディスク上", "on the data disk"),
+        (Recoverable::Trial, Some(NOW), "warning", "試用向け", "FOR TRIALS"),
+        (Recoverable::No, None, "bad", "拠点 3：ジャーナル", "Site 3: the journal"),
+        (Recoverable::Unknown, None, "warning", "確認できていません", "UNKNOWN"),
+    ] {
+        let lacking = vec![LackingSite { node: warifu_testkit::node(3), reason: BackupFault::JournalFailing }];
+        let light = RecoveryLight { state, recoverable_from: at, lacking, ..RecoveryLight::default() };
+        let [ja, en] = [Language::Japanese, Language::English]
+            .map(|language| overview::recovery_view(&page(language, ""), &light).into_string());
+        assert!(japanese_text(&ja).contains(japanese), "{ja}");
+        assert!(en.contains(english) && en.contains(tone), "{en}");
     }
 }
 

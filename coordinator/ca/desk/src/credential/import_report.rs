@@ -24,11 +24,11 @@ pub struct ImportedFile {
 /// The state of an imported key in the cluster.
 #[derive(PartialEq, Eq, Debug)]
 pub enum Standing {
-    /// Only in this state is the file safe to destroy. A cluster without backup points waits for none.
+    /// Only in this state is the file safe to destroy. A cluster without journals waits for no backup point.
     InUse {
         is_backed_up: bool,
     },
-    /// The key is newer than the complete backup point.
+    /// No backup point that counts has the key.
     NotBackedUp,
     NotHeld,
     Uncertified,

@@ -16,8 +16,8 @@ messages! {
             "ログがバージョン 5 になるまで、移行できません。全拠点のノードを更新して起動してください。",
             "the cluster cannot be made strict before its log is at version 5: every site must upgrade and start its node";
         NeedsBackup =>
-            "完全なバックアップポイントがないため、移行できません。各拠点でバックアップを取ってください。",
-            "the cluster cannot be made strict without a complete backup point: the sites must back up first (runbooks/restore.md)";
+            "完全なバックアップポイントがないため、移行できません。各拠点で、データ用ディスクとは別のストレージにバックアップを取ってください。",
+            "the cluster cannot be made strict without a complete backup point: the sites must back up first, to other storage than their data disks (runbooks/restore.md)";
         Unanswered { reason: Text } =>
             "移行の状況を拠点の署名で確認できません。ノードとコーディネーターの更新を確認してください。{reason}",
             "the sites do not sign how far the conversion is, which needs version 0.5.0 at nodes and coordinators: {reason}";

@@ -4,6 +4,7 @@ use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
+use warifu_protocol::recovery_light::Recoverable;
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
 use warifu_testkit::{MockTls, NOW, World, name, trial_key_pair};
 
@@ -184,6 +185,21 @@ async fn csr_needs_the_key_and_the_subject() {
         let one = Coordinator::of(&world, &tls).with(|script| script.csr = Some(answer));
         let taken = desk(&world, &tls, &[&one]).sites().expect("a client").csr_of(credential).await;
         assert_eq!(taken.ok().map(|csr| pem::parse(csr.pem).expect("PEM").into_contents()), is_taken.then_some(der));
+    }
+}
+
+#[tokio::test]
+async fn recovery_light_is_unknown_without_fresh_signatures_of_the_reported_cluster() {
+    let (tls, world) = (MockTls::default(), World::founded());
+    for (facts, reported, expected) in [
+        (Facts::Relayed, world.cluster(), Recoverable::No),
+        (Facts::Relayed, warifu_protocol::ClusterId::new([9; 32]), Recoverable::Unknown),
+        (Facts::OfAnotherNonce, world.cluster(), Recoverable::Unknown),
+        (Facts::Unknown, world.cluster(), Recoverable::Unknown),
+    ] {
+        let one = Coordinator::of(&world, &tls).with(|script| script.facts = facts);
+        let found = desk(&world, &tls, &[&one]).sites().expect("a client").assess(reported).await;
+        assert_eq!(found.recovery.state, expected, "{facts:?}");
     }
 }
 

@@ -5,7 +5,7 @@ use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_core::registry::{Registry as _, backups, conversion_stage};
 use warifu_pages::Explain as _;
-use warifu_protocol::backup::BackupStep;
+use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::{
     Command, KeyRule, NamedHolder, ObjectVersion, OfficerEntry, OfficerRole, OrderCommand, RosterChain, StoreId,
@@ -28,7 +28,10 @@ fn open_point(world: &mut World) -> u64 {
 }
 
 fn store_point(world: &mut World, point: u64) {
+    let check = SiteCheck { placement: Placement::Apart, ..SiteCheck::default() };
     for site in 1..=4 {
+        // The log takes only the first.
+        world.apply(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Checked { after: 0, check })));
         world.must(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Stored { point })));
     }
 }

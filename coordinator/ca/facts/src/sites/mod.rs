@@ -15,6 +15,7 @@ use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
+use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256};
 
 pub use self::rosters::served_roster;
@@ -27,6 +28,8 @@ const REPEATS_MAX: u32 = 3;
 const REPEAT_PAUSE: Duration = Duration::from_millis(300);
 /// The time for the journals' answer, which only comments on orders that are already in force.
 const JOURNALS_DEADLINE: Duration = Duration::from_secs(2);
+/// The time for the answer on backups. The status is most wanted during an outage, and then does without it.
+const LIGHT_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The sites of one cluster, as reached through its coordinators. Clones share what they have learnt.
 #[derive(Clone, Debug)]
@@ -173,6 +176,20 @@ impl Sites {
             lost.extend(shown.map(|(order, _)| *order));
         }
         lost
+    }
+
+    /// Returns whether the cluster could be recovered. It is unknown unless t nodes sign the same answer in time.
+    pub async fn recovery_light(&self) -> RecoveryLight {
+        let ask = async {
+            self.recall_chain().ok()?;
+            let trust = self.trust()?;
+            let questions = [Question::RecoveryLight];
+            from_any(&self.client, |one| self.ask_one(one, &trust, &questions)).await.ok()?.pop()
+        };
+        match tokio::time::timeout(LIGHT_DEADLINE, Box::pin(ask)).await {
+            Ok(Some(Answer::RecoveryLight(light))) => light,
+            _ => RecoveryLight::default(),
+        }
     }
 
     /// Returns the answer that t nodes have signed for each question, or `None` after a fallback.

@@ -166,17 +166,10 @@ pub(super) fn copies(facts: &Facts, found: &mut Findings) {
         "期間内に書き出したシェアのバックアップファイル: {backups} 件（1 回の実行で最大 2 件）、復元: {restores} 回。",
         "Backup files of shares written in the period, up to two in a run: {backups}; restores: {restores}."
     ));
+    for line in facts.recovery_light.iter().flat_map(|light| light.lines(facts.prepared_at)) {
+        found.note(line);
+    }
     if let Some(backups) = &facts.backups {
-        found.note(match backups.recoverable(&facts.cluster).map(|point| japan_time(point.at)) {
-            Some(at) => text!(
-                "各拠点の報告では、{at} のバックアップからクラスターを復旧できる。",
-                "The sites report that the cluster can be recovered from the backups of {at}."
-            ),
-            None => text!(
-                "クラスターを復旧できるバックアップはない。",
-                "No backups exist from which the cluster could be recovered."
-            ),
-        });
         let (drilled, all) = (backups.drills.len(), facts.cluster.nodes.len());
         found.note(match backups.drills.values().min().copied().map(japan_time) {
             Some(at) => text!(

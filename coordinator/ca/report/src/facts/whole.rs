@@ -41,6 +41,9 @@ pub struct Facts {
     /// The backup points and drills, which only the findings keep too.
     #[serde(skip)]
     pub backups: Option<warifu_protocol::backup::Backups>,
+    /// Whether the cluster could be recovered, which only the findings keep too.
+    #[serde(skip)]
+    pub recovery_light: Option<warifu_protocol::recovery_light::RecoveryLight>,
     /// The replacements and the conversion, which only the findings keep too.
     #[serde(skip)]
     pub roster: RosterFacts,

@@ -89,6 +89,7 @@ pub(super) fn facts() -> Facts {
         refresh: Some(RefreshProgress::default()),
         replacements_need_consent: Some(true),
         backups: None,
+        recovery_light: None,
         roster: RosterFacts::default(),
         keys: Some(Keys {
             groups: vec![

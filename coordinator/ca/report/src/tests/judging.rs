@@ -1,5 +1,6 @@
 //! The criteria follow the facts.
 
+use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
 use warifu_protocol::{Threshold, UnixMillis};
 use warifu_testkit::{NOW, node};
 
@@ -55,6 +56,13 @@ fn a_sound_cluster_fails_only_the_certified_module() {
     assert_eq!(with_status(facts(), Status::NotMet), "K5");
     assert_eq!(with_status(facts(), Status::Met), "K2 K3 K4 K6 K8 R4 R5 A2");
     assert_eq!(with_status(facts(), Status::ToAttest), "K1 K7 K9 R1 R2 R3 A1 A3 A4 A5");
+}
+
+#[test]
+fn the_findings_have_the_recovery_light() {
+    let light = RecoveryLight { state: Recoverable::OnDataDisk, recoverable_from: Some(NOW), ..Default::default() };
+    let said = format!("{:?}", unsigned(Facts { recovery_light: Some(light), ..facts() }).report.criteria);
+    assert!(said.contains("on the data disk") && !said.contains("can be recovered"), "{said}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use warifu_desk::Desk;
 use warifu_desk::credential::{ImportedFile, Standing, standings};
 use warifu_desk::orders::OrderError;
+use warifu_protocol::recovery_light::RecoveryLight;
 
 use crate::console::Console;
 use crate::error::CommandError;
@@ -48,6 +49,8 @@ pub(crate) async fn report_import(
     };
     if standings.contains(&Standing::InUse { is_backed_up: false }) {
         console.warn("the cluster has no complete backup point, so its keys are lost if most sites lose their disks");
+    } else if standings.iter().any(|one| matches!(one, Standing::InUse { .. } | Standing::NotBackedUp)) {
+        show_light(&desk.sites()?.recovery_light().await, console);
     }
     let waiting = standings.iter().filter(|standing| **standing == Standing::NotBackedUp).count();
     let (mut safe, mut failed) = (0, 0);
@@ -89,4 +92,12 @@ pub(crate) async fn report_import(
         files.len() + skipped.len()
     ));
     dealing.and_then(|()| if failed == 0 { Ok(()) } else { Err(CommandError::NotInUse { count: failed }) })
+}
+
+/// Says on which backups the report rests.
+fn show_light(light: &RecoveryLight, console: Console) {
+    let now = warifu_client::clock::now();
+    for line in light.lines(now) {
+        if light.is_green(now) { console.print(line.en) } else { console.warn(line.en) }
+    }
 }

@@ -70,7 +70,7 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     ensure!(backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     fs::rename(&away, &journal)?;
     run.journalled(&[1], "credential-suspended: dr-1").await?;
-    ensure!(is_recoverable()?);
+    until("the sites count again", async || is_recoverable()).await?;
 
     fs::write(&journal, "")?;
     fs::write(run.files("vault-3/journal", ".journal")?.remove(0), "")?;

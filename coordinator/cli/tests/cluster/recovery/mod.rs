@@ -3,6 +3,7 @@
 mod backups;
 mod conversion;
 mod journal_check;
+mod light;
 mod routine;
 mod sites;
 

@@ -10,6 +10,7 @@ use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
+use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::wire::{CredentialView, CrlDetails, Read, View};
 use warifu_protocol::{CredentialId, LogId, Origin, Retention, Sha256};
 use warifu_report::facts::{KeyCensus, Keys, RetentionYears, Site, SiteStatus};
@@ -88,6 +89,14 @@ pub(super) async fn replacements_need_consent(auditor: &Auditor) -> Option<bool>
 pub(super) async fn backups(auditor: &Auditor) -> Option<Backups> {
     let view = agreed(auditor, Read::Backups, &crate::Silent).await.ok()??;
     if let View::Backups(backups) = view { Some(backups) } else { None }
+}
+
+/// Returns nothing for copies of archives, and an unknown light if the sites do not answer alike.
+pub(super) async fn recovery_light(auditor: &Auditor) -> Option<RecoveryLight> {
+    match agreed(auditor, Read::RecoveryLight, &crate::Silent).await {
+        Ok(Some(View::RecoveryLight(light))) => Some(light),
+        _ => auditor.is_live().then(RecoveryLight::default),
+    }
 }
 
 pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<Option<Vec<CrlDetails>>, AuditError> {
