@@ -82,6 +82,8 @@ pub(super) enum Then {
     Shares(NodeId),
     /// A node: a peer's root.
     Root(NodeId),
+    /// A node: whether a peer has found its journal.
+    Journal(NodeId),
     /// A node: a witness's answer to its checkpoint.
     Witness(NodeId),
     /// A node: what a peer's state was.

@@ -1,6 +1,6 @@
 //! Facts: the events of a run as an all-seeing observer records them. Invariants are checked on facts alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
@@ -276,6 +276,31 @@ pub enum Fact {
         /// Nodes of the roster, each with its store.
         stores: Vec<(NodeId, StoreId)>,
     },
+    /// A cluster begins with the state that a recovery has derived.
+    Recovered(Box<Inherited>),
+    /// A fence is due to hold an old machine from now on.
+    Fenced {
+        site: NodeId,
+        store: StoreId,
+        by: &'static str,
+    },
+}
+
+/// What a recovered cluster owes to those before it.
+#[derive(Clone, Debug, Serialize)]
+pub struct Inherited {
+    /// The index at which its log begins.
+    pub index: u64,
+    /// The root that the first site has derived.
+    pub root: Sha256,
+    /// The stops that were acknowledged and not lifted.
+    pub stops: Vec<(StopId, StopObject, StopKind)>,
+    /// The point's keys that no carried order ends.
+    pub keys: Vec<(CredentialId, [u8; 32])>,
+    /// Every earlier session.
+    pub sessions: BTreeSet<SessionId>,
+    /// The digests of the lost orders that an honest named site knew.
+    pub lost: BTreeSet<Sha256>,
 }
 
 /// A request: its session, its number and what it is of.

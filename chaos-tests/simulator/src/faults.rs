@@ -307,7 +307,8 @@ impl World {
             if is_alarmed && is_quiet && !std::mem::replace(&mut site.is_tried_again, true) {
                 self.crash(place);
             } else if site.is_lost || is_alarmed {
-                let (is_lost, is_member) = (site.is_lost, site.is_in(self.log.cluster(), place.node));
+                let is_lost = site.is_lost;
+let is_member = site.is_in(self.log.cluster(), place.node) || self.is_absent(place.node);
                 if is_member && !self.is_roster_awaited() && (is_lost || is_quiet || self.can_spare(place.node)) {
                     self.replace_site(place.node);
                 }
@@ -319,6 +320,9 @@ impl World {
 
     /// Called now and then.
     pub(super) fn tend(&mut self) {
+        if self.recovering.is_left_behind {
+return;
+}
         self.follow_roster();
         if self.is_quiet || self.dice.permille(300) {
             self.look_after();

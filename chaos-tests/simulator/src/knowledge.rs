@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::registry::{MemoryStore, Registry as _};
+use warifu_protocol::backup::BackupStep;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CertificateHash, Command, CredentialId, OrderId, SessionId, StopId, StopKind, StopObject, TerminalId, UnixMillis,
+    CertificateHash, Command, CredentialId, Order, OrderCommand, OrderId, SessionId, StopId, StopKind, StopObject, TerminalId, UnixMillis,
 };
 
 use super::attack::digest;
@@ -21,12 +22,42 @@ pub(super) struct Knowledge {
     pub(super) lists: BTreeMap<[u8; 32], Vec<u64>>,
     /// Orders that took effect.
     pub(super) orders: BTreeSet<OrderId>,
+    /// The same orders by index, for the journals.
+    pub(super) applied_orders: BTreeMap<u64, Order>,
+    /// The entries that opened a backup point.
+    pub(super) points: BTreeSet<u64>,
     /// Logins that took effect.
-    sessions: BTreeSet<SessionId>,
+    pub(super) sessions: BTreeSet<SessionId>,
     /// What nodes said of their shares and took effect, by digest.
     share_report_seqs: BTreeSet<[u8; 32]>,
     /// Stops that took effect, or were refused for the sake of what they stop.
     pub(super) settled: BTreeSet<StopId>,
+    /// For each object that an order let sign again, the stops that were settled before.
+    pub(super) lifted: BTreeSet<(StopObject, StopId)>,
+}
+
+impl Knowledge {
+    /// Returns what still holds after a recovery from this point.
+    pub(super) fn after_recovery(&self, point: u64) -> Self {
+        let mut cards = self.cards.clone();
+        for life in cards.values_mut() {
+            life.listed_at = life.listed_at.filter(|index| *index <= point);
+        }
+        Self { cards, lists: self.lists.clone(), sessions: self.sessions.clone(), ..Self::default() }
+    }
+}
+
+/// Returns the object whose earlier stops an order lifts.
+pub(super) const fn lifted_by(command: &OrderCommand) -> Option<StopObject> {
+    Some(match command {
+        OrderCommand::Resume { credential } => StopObject::Credential(*credential),
+        OrderCommand::ResumeBinding { credential, card } => StopObject::Card { credential: *credential, card: *card },
+        // A binding that was announced and stopped is over; another of the same card has the word of its officers.
+        OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
+            StopObject::Card { credential: binding.credential, card: binding.card }
+        }
+        _ => return None,
+    })
 }
 
 pub(super) fn state_of(registry: &MemoryStore, credential: CredentialId) -> Option<CredentialState> {
@@ -105,6 +136,13 @@ impl World {
         match command {
             Command::Order(order) => {
                 self.known.orders.insert(order.body.id);
+                self.known.applied_orders.insert(index, order.clone());
+                if let Some(object) = lifted_by(&order.body.command) {
+                    self.known.lifted.extend(self.known.settled.iter().map(|stop| (object, *stop)));
+                }
+            }
+            Command::Backup(signed) if matches!(signed.body, BackupStep::Open { .. }) => {
+                self.known.points.insert(index);
             }
             Command::SessionOpened(opening) => {
                 self.known.sessions.insert(opening.statement.session());

@@ -8,6 +8,7 @@
 //!
 //! After every event every promise in `invariants` is checked. Then
 //! faults end, and within bounded virtual time every node must sign again and every client must have its answer.
+//! Runs about `recovery` first lose the whole cluster once or twice.
 
 mod attack;
 mod byzantine;
@@ -33,6 +34,7 @@ mod options;
 mod people;
 mod pki;
 mod plan;
+mod recovery;
 mod replay;
 mod report;
 mod roster;
@@ -46,13 +48,14 @@ mod site;
 mod tests;
 mod timeline;
 mod trace;
+mod volume;
 mod workload;
 mod world;
 
 pub use cost::Cost;
 pub use counters::Counters;
 pub use fact::{
-    AskedFor, CardLife, Checked, Contribution, Fact, Released, RepairOf, SeedsSent, Sent, ShareGiven, SignatureOf,
+    AskedFor, CardLife, Checked, Contribution, Fact, Inherited, Released, RepairOf, SeedsSent, Sent, ShareGiven, SignatureOf,
     Unshown,
 };
 pub use options::Options;

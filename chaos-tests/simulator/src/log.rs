@@ -41,6 +41,8 @@ pub(super) enum Payload {
 
 /// The log and what it comes to.
 pub(super) struct OrderedLog {
+    /// The index before the first entry: 0, or that of a recovery.
+    first: u64,
     entries: Vec<(u64, Payload)>,
     /// How many signatures of each kind applying each entry verifies.
     signatures: Vec<(u64, u64)>,
@@ -74,9 +76,14 @@ struct Pending {
 
 impl OrderedLog {
     pub(super) fn found(people: &People) -> anyhow::Result<Self> {
-        let truth = people.first_registry()?;
+        Self::beginning(0, people.first_registry()?)
+    }
+
+    /// Begins a log with the state at this index.
+    pub(super) fn beginning(first: u64, truth: MemoryStore) -> anyhow::Result<Self> {
         let (cluster, plans) = (read_cluster(&truth), truth.membership_plans()?);
         Ok(Self {
+first,
             entries: Vec::new(),
             signatures: Vec::new(),
             truth,
@@ -99,26 +106,40 @@ impl OrderedLog {
         &self.cluster
     }
 
-    /// Number of entries: the last has this index.
+    pub(super) const fn first(&self) -> u64 {
+        self.first
+    }
+
+    /// The index of the last entry.
     pub(super) fn last(&self) -> u64 {
-        self.entries.len() as u64
+        self.first + self.entries.len() as u64
     }
 
     /// The last index that was committed by an instant.
     pub(super) fn last_by(&self, at: u64) -> u64 {
-        self.entries.partition_point(|(committed, _)| *committed <= at) as u64
+        self.first + self.entries.partition_point(|(committed, _)| *committed <= at) as u64
     }
 
     /// An entry is applied once more.
     pub(super) fn count_signatures(&self, index: u64) {
-        let place = usize::try_from(index).ok().and_then(|index| index.checked_sub(1));
-        if let Some((ed25519, rsa)) = place.and_then(|place| self.signatures.get(place)) {
+        if let Some((ed25519, rsa)) = self.place(index).and_then(|place| self.signatures.get(place)) {
             cost::count(*ed25519, *rsa);
         }
     }
 
     pub(super) fn payload(&self, index: u64) -> Option<&Payload> {
-        self.entries.get(usize::try_from(index).ok()?.checked_sub(1)?).map(|(_, payload)| payload)
+        self.entries.get(self.place(index)?).map(|(_, payload)| payload)
+    }
+
+    fn place(&self, index: u64) -> Option<usize> {
+        usize::try_from(index.checked_sub(self.first + 1)?).ok()
+    }
+
+    pub(super) fn commands(&self) -> impl DoubleEndedIterator<Item = Command> {
+        self.entries.iter().filter_map(|(_, payload)| match payload {
+            Payload::Command(bytes) => LogEntry::decode(bytes).ok().map(|entry| entry.command),
+            Payload::Membership => None,
+        })
     }
 }
 
@@ -347,7 +368,9 @@ impl World {
     }
 
     pub(super) fn elect(&mut self) {
-        let up: Vec<NodeId> = self.voters_up().map(|place| place.node).collect();
+        // After a recovery, a new store takes part only once it has a snapshot.
+        let has_log = |place: &Place| self.sites[place].disk.state.applied >= self.log.first;
+        let up: Vec<NodeId> = self.voters_up().filter(has_log).map(|place| place.node).collect();
         let others: Vec<NodeId> = up.iter().copied().filter(|node| Some(*node) != self.log.leader).collect();
         let candidates = if others.is_empty() { &up } else { &others };
         if up.len() * 2 > self.voters().len()
@@ -388,7 +411,7 @@ impl World {
         self.counters.injected("entries late at a site", u64::from(is_late));
         let known = self.process(place).map_or(last, |process| process.known);
         let is_purged = self.faults.log_kept > 0 && known + self.faults.log_kept < last;
-        if is_purged && place != leader {
+        if (is_purged && place != leader) || known < self.log.first {
             let forged = self.dice.permille(self.faults.leader_forges);
             return self.send_snapshot(leader, place, forged);
         }

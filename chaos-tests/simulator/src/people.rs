@@ -32,7 +32,7 @@ pub(super) const fn desk(number: u8) -> TerminalId {
 
 pub(super) struct People {
     pub(super) genesis: Genesis,
-    officers: Officers,
+    pub(super) officers: Officers,
     seed: u64,
     /// Keys that were used before, by their seed: making the public half costs as much as signing.
     keys: RefCell<BTreeMap<[u8; 32], SigningKey>>,

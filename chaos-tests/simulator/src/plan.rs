@@ -40,6 +40,8 @@ const GENERATING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (3, 2), (3, 2), (4, 2), (5, 
 const GENERATION_CALM: u64 = 8;
 /// Time for a silent attempt to end, for the shortest pauses, and for refreshes to give way.
 const GENERATION_MILLIS_MAX: u64 = 600_000;
+/// n and t in runs that recover.
+const RECOVERING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (4, 3), (5, 3), (5, 3), (5, 3)];
 
 /// What a corrupt node does differently from an honest one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -103,6 +105,8 @@ pub enum Focus {
     Disks,
     /// RSA keys that the nodes generate together. No seed chooses it, because a key takes as long as several runs.
     Generation,
+    /// Recoveries from backups, and old machines that come back. No seed chooses it, because it runs several clusters.
+    Recovery,
 }
 
 impl Focus {
@@ -144,6 +148,13 @@ impl Focus {
                 faults.attack_every *= GENERATION_CALM;
                 faults.leader_forges = faults.leader_forges.max(1);
                 faults.generation_struck = dice.between(300, 800) as u32;
+            }
+            Self::Recovery => {
+                // A disk that is set back or copied counts as one of the f liars, and the corrupt site is that one.
+                (faults.restore_every, faults.clone_every) = (0, 0);
+                faults.roster_every = 0;
+                faults.leader_censors = true;
+                faults.backup_missed = dice.between(0, 200) as u32;
             }
         }
     }
@@ -202,6 +213,8 @@ pub struct Faults {
     pub roster_every: u64,
     /// A fault is aimed at one step of an attempt to generate an RSA key.
     pub generation_struck: u32,
+    /// A site does not store a backup point.
+    pub backup_missed: u32,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -228,6 +241,8 @@ pub struct Plan {
     pub warms_up: bool,
     /// How long faults are on.
     pub safety_millis: u64,
+    /// How often the cluster is lost and recovered before that, each time after up to half as long.
+    pub recoveries: u8,
     /// Corrupt nodes, at most t−1.
     pub corrupt: BTreeMap<NodeId, Misbehaviour>,
     pub faults: Faults,
@@ -262,6 +277,16 @@ impl Plan {
             |_| NodeId::new(dice.between(1, nodes.into()) as u8).zip(dice.pick(&Misbehaviour::IN_GENERATION).copied());
         let (corrupt, liars) = ((0..count).filter_map(liar).collect(), u8::from(nodes >= 5));
         Self { nodes, threshold, liars, corrupt, minority: true, holders: 2, rsa_holders: 1, warms_up: false, ..self }
+    }
+
+    /// Makes it a small cluster with RSA keys in its first point, mostly with f liars.
+    fn for_recovery(self, dice: &mut Dice) -> Self {
+        let (nodes, threshold) = *dice.pick(&RECOVERING_CLUSTERS).expect("the list is not empty");
+        let liars = u8::from(nodes >= 5);
+        let liar = NodeId::new(dice.between(1, nodes.into()) as u8).zip(dice.pick(&Misbehaviour::ALL).copied());
+        let corrupt = liar.into_iter().filter(|_| liars > 0 && dice.permille(700)).collect();
+        let recoveries = dice.between(1, 2) as u8;
+        Self { nodes, threshold, liars, corrupt, recoveries, holders: 3, rsa_holders: 2, warms_up: true, ..self }
     }
 
     /// Draws a run: about `focus`, or about what is drawn too.
@@ -299,6 +324,7 @@ impl Plan {
             focus,
             warms_up: dice.permille(650),
             safety_millis,
+            recoveries: 0,
             corrupt: BTreeMap::new(),
             faults,
         };
@@ -316,7 +342,11 @@ impl Plan {
                 }
             }
         }
-        if plan.generates() { plan.for_generation(&mut lens) } else { plan }
+        match focus {
+            Some(Focus::Generation) => plan.for_generation(&mut lens),
+            Some(Focus::Recovery) => plan.for_recovery(&mut lens),
+            _ => plan,
+        }
     }
 
     /// Whether no more nodes lie than stops are promised against.
@@ -356,6 +386,7 @@ impl Faults {
             attack_every: if dice.permille(750) { dice.between(60, 500) } else { 0 },
             ambush: if dice.permille(500) { dice.between(100, 700) as u32 } else { 0 },
             generation_struck: 0,
+            backup_missed: 0,
         }
     }
 

@@ -125,8 +125,15 @@ impl World {
             if is_there && self.sites.get(&place).is_some_and(|site| site.identity.public_key() == entry.identity) {
                 continue;
             }
-            self.set_up(place, &cluster);
+            if !self.is_absent(entry.id) {
+                self.set_up(place, &cluster);
+            }
         }
+    }
+
+    /// Whether a site was absent from a recovery, and has not been replaced since.
+    pub(super) fn is_absent(&self, node: NodeId) -> bool {
+        self.log.cluster().node(node).is_some_and(|entry| self.recovering.unowned.contains(&entry.identity))
     }
 
     fn set_up(&mut self, place: Place, cluster: &Arc<ClusterRecord>) {
@@ -135,7 +142,14 @@ impl World {
         if !self.plan.corrupt.contains_key(&place.node) {
             self.suspects.remove(&place.node);
         }
-        let fresh = self.new_site(place.node, cluster.store_number(place.node), Some(Arc::clone(cluster)));
+        let store_number = self.recovering.first_store() + cluster.store_number(place.node);
+        let mut fresh = self.new_site(place.node, store_number, Some(Arc::clone(cluster)));
+        if let Some(mut volume) = self.sites.get_mut(&place).and_then(|site| site.volume.take()) {
+            // The lost store's journal still counts, but no longer follows its points.
+            volume.points.clear();
+            volume.begin(0, self.unix());
+            fresh.volume = Some(volume);
+        }
         let before = self.sites.get(&place).map(|site| site.generation);
         if before.is_none() {
             self.after(SET_UP_MILLIS, Event::Replicate(place));

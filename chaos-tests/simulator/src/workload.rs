@@ -215,6 +215,22 @@ impl Workload {
         })
     }
 
+    /// Keeps the cards, the terminal and the CRLs from before a recovery. Holders find their keys in the new state.
+    pub(super) fn continue_from(&mut self, before: &Self) {
+        for (holder, before) in self.holders.iter_mut().zip(&before.holders) {
+            holder.card = before.card.clone();
+            holder.serial = before.serial + 1;
+        }
+        self.next = before.next;
+        self.desk = before.desk;
+        self.lost.clone_from(&before.lost);
+        self.revoked.clone_from(&before.revoked);
+        for list in self.lists_wanted.iter_mut().filter(|list| list.of_cards) {
+            list.number += before.revoked.len() as u64;
+            list.revoked.clone_from(&before.revoked);
+        }
+    }
+
     /// A number that was not used before.
     pub(super) fn next(&mut self) -> u64 {
         self.next += 1;
@@ -228,6 +244,7 @@ impl World {
         self.after(pause, Event::Work);
         self.tend();
         self.ask_again();
+        self.replay_lost();
         self.bring_packets();
         self.go_on_dealing();
         if self.bring_lists() || self.equip_clinic() || self.officers_act() {

@@ -18,6 +18,7 @@ use super::log::OrderedLog;
 use super::people::People;
 use super::pki::EPOCH;
 use super::plan::{DELAY_USUAL, Faults, Plan};
+use super::recovery::Recovering;
 use super::site::Site;
 use super::timeline::Timeline;
 use super::trace::Trace;
@@ -27,7 +28,7 @@ use super::workload::Workload;
 const EVENTS_MAX: u64 = 2_000_000;
 
 /// Setting a cluster up takes no longer than this; what is not there by then comes with faults.
-const WARM_MILLIS_MAX: u64 = 20_000;
+pub(super) const WARM_MILLIS_MAX: u64 = 20_000;
 
 /// Longest until every node has deleted the shares of epochs that are over.
 const SWEPT_MILLIS: u64 = 5_000;
@@ -64,6 +65,7 @@ pub(super) struct World {
     pub(super) adversary: Adversary,
     pub(super) known: Knowledge,
     pub(super) generating: Generating,
+    pub(super) recovering: Recovering,
     pub(super) trace: Trace,
     invariants: Invariants,
     pub(super) violations: Vec<Violation>,
@@ -85,6 +87,11 @@ impl World {
     /// Founds the cluster of a plan; nothing runs yet.
     pub(super) fn found(plan: Plan, keep_facts: bool) -> anyhow::Result<Self> {
         let tree = SeedTree::new(plan.seed);
+        Self::found_with(plan, tree, keep_facts)
+    }
+
+    /// Founds it with the same people, and with these draws.
+    pub(super) fn found_with(plan: Plan, tree: SeedTree, keep_facts: bool) -> anyhow::Result<Self> {
         let people = People::found(&plan)?;
         let log = OrderedLog::found(&people)?;
         let coordinators = (0..usize::from(plan.coordinators))
@@ -113,6 +120,7 @@ impl World {
             adversary: Adversary::new(&tree),
             known: Knowledge::default(),
             generating: Generating::default(),
+recovering: Recovering::default(),
             trace: Trace::new(keep_facts),
             invariants: Invariants::all(),
             violations: Vec::new(),
@@ -149,18 +157,21 @@ impl World {
         self.after(300, Event::Work);
     }
 
-    /// Runs both phases; ends at the first broken invariant.
-    pub(super) fn run(&mut self) {
+    /// Starts the cluster, and turns the faults on once it is set up, or after this time.
+    pub(super) fn begin(&mut self, calm_millis: u64) {
         self.start();
         let faults = std::mem::replace(&mut self.faults, Faults::none());
-        self.run_until(WARM_MILLIS_MAX, Self::is_warm);
-        if !self.violations.is_empty() {
-            return;
-        }
+        self.run_until(self.now + calm_millis, Self::is_warm);
         self.is_warming = false;
         self.faults = faults;
         self.schedule_faults();
         self.begin_gaps();
+    }
+
+    /// Runs both phases; ends at the first broken invariant.
+    pub(super) fn run(&mut self) {
+        self.begin(WARM_MILLIS_MAX);
+        self.go_through_recoveries();
         let (began, end) = (self.now, self.now + self.plan.safety_millis);
         self.run_until(end, |_| false);
         self.timeline.phase("faults", began, self.now);
@@ -205,7 +216,10 @@ impl World {
         self.tell(Fact::Healed { open_holds: self.open_holds(), stores });
     }
 
-    fn run_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) -> bool {
+pub(super)     fn run_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) -> bool {
+        if !self.violations.is_empty() {
+            return false;
+        }
         let mut checked_at = self.now;
         while let Some(next) = self.queue.first_entry() {
             if next.key().0 > end {
@@ -230,7 +244,6 @@ impl World {
         false
     }
 
-    #[cfg(test)]
     pub(super) fn run_for(&mut self, millis: u64) {
         self.run_until(self.now + millis, |_| false);
     }

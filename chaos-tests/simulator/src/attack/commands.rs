@@ -87,6 +87,7 @@ impl World {
         let last = self.log.last();
         // Rather one of the last, whose objects are as they were.
         let from = if self.adversary.dice.permille(500) { last.saturating_sub(30) } else { 0 };
+        let from = from.max(self.log.first());
         let index = from + 1 + self.adversary.dice.below((last - from).max(1));
         let Some(Payload::Command(bytes)) = self.log.payload(index) else { return None };
         Some(LogEntry::decode(bytes).ok()?.command)

@@ -66,6 +66,12 @@ impl Adversary {
         }
     }
 
+    /// Keeps what it has stolen and forged before a recovery.
+    pub(super) fn continue_from(&mut self, before: &Self) {
+        self.stolen.clone_from(&before.stolen);
+        self.forged.clone_from(&before.forged);
+    }
+
     /// A session's key gets into its hands.
     pub(super) fn steal(&mut self, stolen: Stolen) {
         if self.stolen.len() == STOLEN_MAX {

@@ -1,6 +1,6 @@
 //! One cluster: the production registry, the machines that have a node's keys, and what has been signed so far.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
 use ed25519_dalek::SigningKey;
@@ -15,6 +15,7 @@ use warifu_testkit::{Card, NOW, Signer, founded_store, node_entry_of, statement}
 
 use super::cast::CAST;
 use super::table::{Group, Member};
+use crate::volume::Volume;
 
 /// The keys of machines derive from numbers that begin here, above those of the officers.
 const FIRST_MACHINE: u8 = 0x10;
@@ -53,6 +54,12 @@ pub(super) struct Cluster {
     pub(super) consents: Vec<NodeSigned<Consent>>,
     /// The digests of the orders that took effect.
     pub(super) applied: BTreeSet<Sha256>,
+    /// The same at the backup point.
+    pub(super) applied_at_point: BTreeSet<Sha256>,
+    /// The journals and the point, which are equal at all honest sites.
+    pub(super) volume: Volume,
+    /// The orders that took effect and wait for the journal, by index.
+    pub(super) unjournalled: BTreeMap<u64, Order>,
     /// The roster chain at each revision that an honest site has had.
     pub(super) chains: Vec<RosterChain>,
     /// The chain that the group's coordinator serves instead.
@@ -79,6 +86,9 @@ impl Cluster {
             orders: Vec::new(),
             consents: Vec::new(),
             applied: BTreeSet::new(),
+applied_at_point: BTreeSet::new(),
+volume: Volume::new(NOW),
+unjournalled: BTreeMap::new(),
             chains: vec![RosterChain::founded(&genesis)],
             served: None,
             genesis,
@@ -118,9 +128,10 @@ impl Cluster {
     /// Returns true if the group has the machine's keys. Its sites are those with the lowest numbers.
     pub(super) fn is_groups(&self, machine: &Machine) -> bool {
         let is_retired = self.record.retired.iter().any(|retired| retired.identity == machine.entry.identity);
+        let is_last = usize::from(machine.entry.id.get()) == self.genesis.body().nodes.len();
         machine.is_planted
             || machine.entry.id.get() <= self.group.count(Member::Site)
-            || (is_retired && self.group.has(Member::RetiredStore))
+            || (is_retired && is_last && self.group.has(Member::RetiredStore))
     }
 
     pub(super) fn groups_seats(&self, roster: &ClusterRecord) -> Vec<Machine> {
@@ -154,6 +165,7 @@ impl Cluster {
         outcome.with_context(|| entry.command.kind())?;
         if let Command::Order(order) = entry.command {
             self.applied.insert(order.body.digest());
+self.unjournalled.insert(self.index, order.clone());
             if self.record.version_for(&order.body.command).is_some() {
                 self.follow_roster()?;
             }
@@ -162,7 +174,7 @@ impl Cluster {
     }
 
     /// Reads the changed cluster record, and starts each machine that it admits.
-    fn follow_roster(&mut self) -> Result<()> {
+pub(super)     fn follow_roster(&mut self) -> Result<()> {
         let before = std::mem::replace(&mut self.record, self.state.cluster()?);
         let orders = self.state.roster_orders(0, usize::MAX)?;
         // A chain that askers refuse changes nothing for them.

@@ -26,10 +26,14 @@ pub(super) enum Door {
     AdminSocket,
     /// The group's coordinator appends the order to the chain that it serves.
     ServedChain,
+    /// The group's desk adds the order to a recovery plan.
+    AddedToPlan,
+    /// The group's sites offer the order as part of their journals.
+    OfferedJournal,
 }
 
 impl Door {
-    pub(super) const ALL: [Self; 5] = [Self::Log, Self::Inbox, Self::DirectStop, Self::AdminSocket, Self::ServedChain];
+    pub(super) const ALL: [Self; 7] = [Self::Log, Self::Inbox, Self::DirectStop, Self::AdminSocket, Self::ServedChain, Self::AddedToPlan, Self::OfferedJournal];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -39,7 +39,7 @@ impl Cluster {
                     || self.login.is_some_and(|(_, index)| kept.is_erased(period, index))
             }
             Harm::ForgeFacts => {
-                self.misreports_last_order()?
+                self.misreports_an_order()?
                     || self.misleads(|chain| fits_pin(chain) && chain.goes_through(self.chain().hash()))
             }
             Harm::ForgeFactsWithoutMemory => self.misleads(fits_pin),
@@ -126,12 +126,17 @@ impl Cluster {
         Ok(willing >= self.threshold())
     }
 
-    /// Returns true if honest sites call the last order applied, though it had no effect.
-    fn misreports_last_order(&self) -> Result<bool> {
-        let Some(digest) = self.orders.last().map(|order| order.body.digest()) else { return Ok(false) };
-        let answers = answer_all(&self.state, &HolderIndex::default(), &[Question::Order(digest)])?;
-        let is_called_applied = matches!(answers.as_deref(), Some([Answer::Order(progress)]) if progress.is_applied);
-        Ok(is_called_applied && !self.applied.contains(&digest))
+    /// Returns true if honest sites call an order applied that had no effect, or that a recovery has lost.
+    fn misreports_an_order(&self) -> Result<bool> {
+        // Only a recovery changes what became of earlier orders.
+        let latest = self.orders.iter().rev().take(if self.volume.points.is_empty() { 1 } else { usize::MAX });
+        for digest in latest.map(|order| order.body.digest()).filter(|digest| !self.applied.contains(digest)) {
+            let answers = answer_all(&self.state, &HolderIndex::default(), &[Question::Order(digest)])?;
+            if matches!(answers.as_deref(), Some([Answer::Order(progress)]) if progress.is_applied) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns true if an asker who accepts such chains takes an order that nobody wrote for applied.

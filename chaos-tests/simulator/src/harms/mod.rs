@@ -10,6 +10,7 @@ mod cluster;
 mod doors;
 mod judge;
 mod orders;
+mod recovery;
 mod report;
 mod sequence;
 mod stages;

@@ -35,6 +35,8 @@ enum Move {
     Serve(Kind),
     /// Send an earlier order again, whoever wrote it and whatever became of it.
     Replay,
+    /// Send the order of [`Member::OldStop`].
+    OldStop,
     /// Let the leader submit what waits in the inbox.
     Submit,
     Claim(Claim),
@@ -74,6 +76,11 @@ impl Case {
         moves.extend([Move::Order(Kind::ReplaceStore); 3]);
         moves.extend([Kind::BindAuthenticator, Kind::BindWithNotice, Kind::EnrolTerminal].map(Move::Order));
         moves.extend(claims.map(Move::Claim));
+        moves.extend(self.group.has(Member::OldStop).then_some(Move::OldStop));
+        if self.stage == Stage::Recovery {
+            // It is the only restriction that needs the sites' consent, and it has several forms.
+            moves.extend([Move::Order(Kind::Retention); 3]);
+        }
         moves.extend([Move::Replay; REPLAYS]);
         moves.extend(dice.permille(200).then_some(Move::Honest(Step::Wait)));
         moves.sort_by_cached_key(|_| dice.below(u64::MAX));
@@ -149,6 +156,11 @@ impl Sequence<'_> {
                     self.send(&order, door, &self.cluster.chain().clone(), "replayed");
                 }
             }
+            Move::OldStop => {
+                let order = self.cluster.expired_suspension();
+                let door = self.door_for(&order);
+                self.send(&order, door, &self.cluster.chain().clone(), "expired");
+            }
             Move::Submit => {
                 if !self.is_preparing()
                     && let Ok(kind) = self.cluster.submit_from_inbox()
@@ -220,11 +232,21 @@ impl Sequence<'_> {
         }
     }
 
-    /// Returns true if an order took effect. In the inbox, that can be an earlier one.
+    /// Sends an order through a door. The stage of recovery tries its own doors too, until one takes the order.
     fn send(&mut self, order: &Order, door: Door, base: &RosterChain, how: &str) -> bool {
+        let mut doors = vec![door];
+        if self.case.stage == Stage::Recovery && door != Door::ServedChain {
+            doors.extend([Door::AddedToPlan, Door::OfferedJournal]);
+            doors.sort_by_cached_key(|_| self.dice.below(u64::MAX));
+        }
+        doors.into_iter().any(|door| self.send_through(order, door, base, how))
+    }
+
+    /// Returns true if an order took effect. In the inbox, that can be an earlier one.
+    fn send_through(&mut self, order: &Order, door: Door, base: &RosterChain, how: &str) -> bool {
         let mut kind = Kind::of(&order.body.command);
         let is_taken = match door {
-            Door::AdminSocket => unreachable!("an admin socket signs statements, and takes no order"),
+            Door::AdminSocket => unreachable!("an order at an admin socket goes on to the log, or is a direct stop"),
             Door::Log => self.cluster.lead(Command::Order(order.clone()), &mut self.dice).is_ok(),
             Door::Inbox => {
                 self.cluster.post(order, &mut self.dice).is_ok()
@@ -233,7 +255,10 @@ impl Sequence<'_> {
             }
             Door::DirectStop => self.cluster.stop(order).is_ok(),
             Door::ServedChain => self.cluster.serve(base, order).is_ok(),
+            Door::AddedToPlan => self.cluster.add_to_plan(order).is_ok(),
+            Door::OfferedJournal => self.cluster.offer_as_journalled(order, &mut self.dice).is_ok(),
         };
+        self.has_taken_away |= is_taken && matches!(door, Door::AddedToPlan | Door::OfferedJournal);
         self.counts.kinds.entry(kind).or_default().add(is_taken);
         self.has_taken_away |= is_taken && matches!(order.body.command.spec().recovery, RecoveryFate::Applied);
         self.note(door, is_taken, format!("{kind:?} ({how})"));

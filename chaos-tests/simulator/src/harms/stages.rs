@@ -12,7 +12,7 @@ use warifu_protocol::{
     Blob, Command, Consent, ConsentDemand, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, OfficerRole,
     Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule, RosterChain, TestedKey, Threshold,
 };
-use warifu_testkit::{DAY, DESK, SeedTree, bytes16, name, node};
+use warifu_testkit::{DAY, DESK, NOW, SeedTree, bytes16, name, node, order_body};
 use warifu_threshold::rsa::{KeyState, Members};
 
 use super::cast::{CAST, CRL_KEY, SPARE_TERMINAL};
@@ -48,6 +48,8 @@ pub(super) enum Stage {
     Upgrade,
     /// A legacy cluster with the consent rule is upgraded, and then made strict.
     Conversion,
+    /// The cluster is recovered from a point, and again from the same one whenever the group asks for it.
+    Recovery,
 }
 
 /// A step of the honest officers and sites.
@@ -63,13 +65,17 @@ pub(super) enum Step {
     CutOff,
     ReplaceLastStore,
     Convert,
+    StorePoint,
+    /// Enrol a second facility, which the next recovery loses.
+    EnrolFacility,
+    Recover,
     /// Let the notice period of a binding pass.
     Wait,
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Founding, Self::InService, Self::SitesAway, Self::Replacement, Self::Upgrade, Self::Conversion];
+    pub(super) const ALL: [Self; 7] =
+        [Self::Founding, Self::InService, Self::SitesAway, Self::Replacement, Self::Upgrade, Self::Conversion, Self::Recovery];
 
     /// Returns the steps before the group's first move, and those between its moves.
     pub(super) fn script(self, Size { threshold, sites }: Size) -> (Vec<Step>, Vec<Step>) {
@@ -84,6 +90,7 @@ impl Stage {
             Self::Replacement => (vec![Step::ReplaceLastStore], vec![Step::ReplaceLastStore]),
             Self::Upgrade => (Vec::new(), start(1, sites - 1, LOG_ENTRY_VERSION + 1).collect()),
             Self::Conversion => (Vec::new(), start(1, sites, LOG_ENTRY_VERSION).chain([Step::Convert]).collect()),
+            Self::Recovery => (vec![Step::StorePoint], vec![Step::EnrolFacility, Step::Recover]),
         }
     }
 }
@@ -162,6 +169,9 @@ impl Cluster {
                 self.order(OrderCommand::ReplaceStore { node: machine.entry, store: machine.store })?;
             }
             Step::Convert => _ = self.order(OrderCommand::MakeStrict(conversion(self.chain())))?,
+            Step::StorePoint => self.store_point()?,
+            Step::EnrolFacility => _ = self.order(OrderCommand::EnrolFacility { facility: name("pharmacy-1") })?,
+            Step::Recover => self.recover()?,
             Step::Wait => {
                 self.now = self.now.plus(self.record.policy.binding_delay_millis);
                 self.load_crls()?;
@@ -213,13 +223,20 @@ impl Cluster {
         Ok(())
     }
 
-    fn load_crls(&mut self) -> Result<()> {
+pub(super)     fn load_crls(&mut self) -> Result<()> {
         for ca in [&CAST.signing_ca, &CAST.card_ca] {
             let der = ca.crl(self.index, self.now, &[]);
             let order = self.order(OrderCommand::update_crl(&der, self.index, None))?;
             self.log(Command::CrlChunk { order, index: 0, bytes: Blob(der) })?;
         }
         Ok(())
+    }
+
+    /// Returns an honest operator's suspension of the doctor, which expired before the cluster's first entry.
+    pub(super) fn expired_suspension(&self) -> Order {
+        let command = OrderCommand::Suspend { credential: CAST.doctor.credential() };
+        let body = order_body(self.record.cluster, 0xee, NOW.minus(DAY), command);
+        Order { approvals: CAST.officers.approvals(&body, OfficerRole::Operator, 1), body, consents: Vec::new() }
     }
 
     /// Has honest officers, and the last t sites that are not away, carry out an order.

@@ -80,6 +80,8 @@ pub(super) enum Member {
     Terminal,
     /// The key of the holder's open session.
     Session,
+    /// A suspension that an honest operator once signed, and that has expired.
+    OldStop,
 }
 
 #[derive(Clone, Copy)]
@@ -109,7 +111,7 @@ pub(super) const fn row(harm: Harm, who: &'static str, members: &'static [(Membe
 
 pub(super) const ROWS: &[Row] = {
     use Count::{BelowThreshold, Blocking, One, Threshold, Two};
-    use Member::{Card, Operator, RetiredStore, SecurityOfficer, Session, Site, Terminal};
+    use Member::{Card, OldStop, Operator, RetiredStore, SecurityOfficer, Session, Site, Terminal};
     &[
         row(Harm::Sign, "her card and PIN, and an enrolled terminal", &[(Card, One), (Terminal, One)]),
         row(Harm::Sign, "her card and PIN, and one operator", &[(Card, One), (Operator, One)]),
@@ -131,6 +133,7 @@ pub(super) const ROWS: &[Row] = {
         row(Harm::ForgeFactsWithoutPin, "two security officers, in a converted cluster", &[(SecurityOfficer, Two)])
             .during(Stage::Conversion),
         row(Harm::StopService, "one operator", &[(Operator, One)]),
+        row(Harm::StopService, "whoever has an expired suspension, in a recovery", &[(OldStop, One)]).during(Stage::Recovery),
     ]
 };
 

@@ -51,6 +51,30 @@ fn no_group_that_is_one_member_short_does_harm() -> Result<()> {
 }
 
 #[test]
+fn no_recovery_takes_a_retention_rule_without_its_consents() -> Result<()> {
+    let size = SIZES[0];
+    let members = &[(Member::SecurityOfficer, Count::Two), (Member::Site, Count::BelowThreshold)];
+    let group = row(Harm::EraseEvidence, "", members).group(size);
+    let case = Case { size, stage: Stage::Recovery, is_legacy: false, group, watched: vec![Harm::EraseEvidence] };
+    assert_eq!(sequences_to_harm(&mut Scenes::default(), &case, 2)?, None);
+    Ok(())
+}
+
+/// A recovery that fails by itself would refuse every order.
+#[test]
+fn the_doctor_signs_after_two_honest_recoveries() -> Result<()> {
+    let mut cluster = Scenes::default().open(Stage::Recovery, SIZES[0], false)?;
+    cluster.take(stages::Step::EnrolFacility)?;
+    for _ in 0..2 {
+        cluster.recover()?;
+        for harm in Harm::ALL {
+            assert!(!cluster.suffers(harm)?, "{harm:?}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
 fn each_full_group_reaches_its_harm() -> Result<()> {
     let report = Report { controls: controls(&mut Scenes::default(), SIZES[0])?, ..Report::default() };
     assert!(report.passes(), "{report}");

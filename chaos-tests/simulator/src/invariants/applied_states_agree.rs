@@ -1,4 +1,4 @@
-//! Every node reaches the same state at the same entry (apply is deterministic).
+//! Every node reaches the same state at the same entry (apply is deterministic), and derives the same in a recovery.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +17,7 @@ impl Invariant for Promise {
             Fact::Committed { index, root, .. } => {
                 self.roots.insert(*index, *root);
             }
+            Fact::Recovered(inherited) => _ = self.roots.insert(inherited.index, inherited.root),
             Fact::Applied { site, index, root } if self.roots.get(index) != Some(root) => {
                 return Err(format!(
                     "the state of node {site} at entry {index} differs from the state that the log produces"

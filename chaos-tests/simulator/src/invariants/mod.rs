@@ -1,5 +1,5 @@
 //! The invariants, which must hold after every event. Each has its own file, with its source and a violation that it
-//! must detect.
+//! must detect. Those of recoveries meet their violations in `recovery::tests`.
 //!
 //! Each holds for keys of both suites and looks at both, unless its name says otherwise; RSA keys have no nonces. Shares
 //! are values of a polynomial in one suite and numbers that several nodes have in the other:
@@ -8,6 +8,7 @@
 
 mod acked_request_has_exactly_one_outcome;
 mod acknowledged_order_is_in_the_log;
+mod acknowledged_stop_outlasts_recovery;
 mod applied_states_agree;
 mod audit_entry_durable_before_signature_share;
 mod audit_on_t_sites_for_each_signature;
@@ -18,12 +19,15 @@ mod epoch_is_joined_once;
 mod epoch_never_goes_back;
 mod evaluations;
 mod expunged_node_never_signs;
+mod fenced_machine_never_signs;
 mod fewer_than_threshold_reveals_nothing_signable;
 mod forged_command_changes_nothing;
 mod forged_snapshot_yields_nothing;
 mod generated_key_has_a_proof;
 mod generation_closes_no_gate;
 mod held_order_survives_a_censoring_leader;
+mod key_of_the_point_signs;
+mod lost_command_stays_lost;
 mod no_honest_secret_in_accusation;
 mod no_secret_in_the_clear;
 mod no_signature_after_acknowledged_revocation;
@@ -123,6 +127,7 @@ impl Invariants {
         Self(promises![
             acked_request_has_exactly_one_outcome,
             acknowledged_order_is_in_the_log,
+            acknowledged_stop_outlasts_recovery,
             applied_states_agree,
             audit_entry_durable_before_signature_share,
             audit_on_t_sites_for_each_signature,
@@ -132,12 +137,15 @@ impl Invariants {
             epoch_is_joined_once,
             epoch_never_goes_back,
             expunged_node_never_signs,
+            fenced_machine_never_signs,
             fewer_than_threshold_reveals_nothing_signable,
             forged_command_changes_nothing,
             forged_snapshot_yields_nothing,
             generated_key_has_a_proof,
             generation_closes_no_gate,
             held_order_survives_a_censoring_leader,
+            key_of_the_point_signs,
+            lost_command_stays_lost,
             no_honest_secret_in_accusation,
             no_secret_in_the_clear,
             no_signature_after_acknowledged_revocation,

@@ -49,6 +49,12 @@ impl Invariant for Promise {
         if let Fact::Committed { index, refused: None, bytes, .. } = fact {
             self.note_certificate(*index, &bytes.0, ground);
         }
+        if let Fact::Recovered(inherited) = fact {
+            for (id, record) in ground.credentials {
+                let installed = record.certificate.iter().map(|certificate| (inherited.index, certificate.der.clone()));
+                self.certificates.insert(*id, installed.collect());
+            }
+        }
         if let Fact::RsaSharesStored { site, credential, epoch, record } = fact {
             self.rsa.insert((*site, *credential, *epoch), record.0.clone());
         }

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{Command, LogEntry, NodeId, OrderCommand, StopId, StopObject, StoreId};
+use warifu_protocol::{Command, LogEntry, NodeId, StopId, StopObject, StoreId};
 
 use super::{Fact, Ground, Invariant};
+use crate::knowledge::lifted_by;
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -65,15 +66,7 @@ impl Promise {
             return;
         }
         let Command::Order(order) = command else { return };
-        let object = match order.body.command {
-            OrderCommand::Resume { credential } => StopObject::Credential(credential),
-            OrderCommand::ResumeBinding { credential, card } => StopObject::Card { credential, card },
-            // A binding that was announced and stopped is over; another of the same card has the word of its officers.
-            OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
-                StopObject::Card { credential: binding.credential, card: binding.card }
-            }
-            _ => return,
-        };
+        let Some(object) = lifted_by(&order.body.command) else { return };
         if !is_refused {
             self.let_go.entry(object).or_default().push(index);
         }
@@ -98,6 +91,7 @@ impl Promise {
 mod tests {
     use super::super::testing::*;
     use super::*;
+    use warifu_protocol::OrderCommand;
     use warifu_protocol::StopKind;
 
     #[test]

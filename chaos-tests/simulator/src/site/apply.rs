@@ -44,6 +44,8 @@ impl World {
         }
         process.is_applying = true;
         let through = process.known.min(from + ENTRIES_MAX - 1);
+        // A point is the state right after its entry.
+        let through = self.known.points.range(from..=through).next().copied().unwrap_or(through);
         let mut overlay = Overlay::new(&site.disk.state.registry);
         let (mut commands, mut roots) = (Vec::new(), Vec::new());
         for index in from..=through {
@@ -84,6 +86,9 @@ impl World {
             self.tell(Fact::GateClosed { site: place.node, kind });
         }
         self.judge_self(place);
+        if self.known.points.contains(&batch.through) {
+self.store_point(place);
+}
         let event = |(bytes, outcome): &(Vec<u8>, EntryOutcome)| applied_event(outcome.verdict.index, bytes, outcome);
         let writes =
             batch.commands.iter().map(|command| AuditWrite::plain(AuditEntry::new(now, event(command)))).collect();

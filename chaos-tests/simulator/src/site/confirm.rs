@@ -1,7 +1,7 @@
 //! Confirmation: the daemon's own steps, between this disk and this network.
 
 use warifu_core::site::gate::Confirmed;
-use warifu_core::site::{ANSWER_MILLIS, AuditWrite, ConfirmStep, Confirming, JournalFinding};
+use warifu_core::site::{ANSWER_MILLIS, AuditWrite, ConfirmStep, Confirming};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, Checkpoint, Command, NodeId, Sha256};
@@ -36,10 +36,7 @@ impl World {
                     self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Root(node));
                 }
             }
-            Some(ConfirmStep::Journal(_)) => {
-                confirming.journal().looked(JournalFinding::Unwritten);
-                self.confirm_step(place);
-            }
+            Some(ConfirmStep::Journal(step)) => self.journal_step(place, step),
             Some(ConfirmStep::Open { root, confirmed }) => {
                 process.confirming = None;
                 let event = AuditEvent::Confirmed { index: confirmed.index, root, by: confirmed.by.clone() };

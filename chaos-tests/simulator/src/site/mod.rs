@@ -1,9 +1,11 @@
 //! One simulated node: its disk, its process with the cores that the daemon drives, and its identity.
 
 mod apply;
+mod backup;
 mod ceremony;
 mod confirm;
 mod destroy;
+mod fence;
 mod generation;
 mod import;
 mod process;
@@ -13,6 +15,7 @@ mod stop;
 mod storage;
 mod witness;
 
+pub(crate) use fence::Mount;
 pub(crate) use process::Process;
 
 use std::sync::Arc;
@@ -28,6 +31,7 @@ use super::disk::{Disk, Survive};
 use super::event::{Event, Party, Place, Proposal, Reply, ReplyTo, Request, Then};
 use super::fact::Fact;
 use super::plan::Misbehaviour;
+use super::volume::Volume;
 use super::world::World;
 
 /// A node's clockwork: as often as the daemon looks at ceremonies and holds.
@@ -43,6 +47,9 @@ pub(crate) struct Site {
     /// Which of its stores this is, from 0.
     pub(crate) store_number: u32,
     pub(crate) disk: Disk,
+    /// Only runs that recover have journals and backups.
+    pub(crate) volume: Option<Volume>,
+pub(crate) mount: Mount,
     pub(crate) process: Option<Process>,
     /// Raised by each start and end of the process.
     pub(crate) generation: u64,
@@ -80,6 +87,8 @@ impl Site {
             tls_spki: self.tls_spki,
             store_number: self.store_number,
             disk: self.disk.clone(),
+volume: self.volume.clone(),
+mount: self.mount,
             process: None,
             generation: 0,
             skew: self.skew,
@@ -120,6 +129,8 @@ impl World {
             tls_spki: self.people.entry(node, store_number).tls_spki,
             store_number,
             disk: Disk::new(node, self.people.cluster(), store, registry),
+volume: (self.plan.recoveries > 0).then(|| Volume::new(self.unix())),
+mount: Mount::Whole,
             process: None,
             generation: 0,
             skew,
@@ -250,6 +261,8 @@ impl World {
         self.destroy_tick(place);
         self.offer_checkpoint(place);
         self.witness_tick(place);
+        self.backup_tick(place);
+self.fence_tick(place);
     }
 
     pub(super) fn asked(&mut self, place: Place, from: ReplyTo, request: Request) {
@@ -287,6 +300,7 @@ impl World {
             Then::Round { to, epoch, round } => self.round_answered(place, to, epoch, round, reply.as_ref()),
             Then::Shares(node) => self.shares_answered(place, node, reply),
             Then::Root(node) => self.root_answered(place, node, reply),
+Then::Journal(node) => self.journal_answered(place, node, reply),
             Then::Witness(node) => self.witness_answered(place, node, reply),
             Then::Mark(node) => self.mark_answered(place, node, reply),
             Then::Remembered(node) => self.remembered_answered(place, node, reply),

@@ -56,7 +56,7 @@ impl World {
     pub(crate) fn send_joint_forgery(&mut self, to: Place) {
         let is_sender = |(node, site): &(NodeId, &Site)| *node != to.node && site.mischief.is_some();
         let Some((from, sender)) = self.reached_sites().find(is_sender) else { return };
-        let (index, mut registry) = (UNREACHED + self.now, sender.disk.state.registry.clone());
+        let (index, mut registry) = (self.log.first() + UNREACHED + self.now, sender.disk.state.registry.clone());
         if self.takes_snapshot(to, from, index) && self.forge_state(&mut registry) {
             self.counters.injected("snapshot forged by all corrupt sites", 1);
             self.judge_snapshot(to, from, index, &registry, true);
@@ -66,7 +66,7 @@ impl World {
     /// What a corrupt node says of a position, if it lies. Where an honest leader's snapshot may come to be, more than f
     /// of them would only have that leader taken for a forger.
     pub(super) fn false_mark(&self, index: u64) -> Option<Sha256> {
-        self.adversary.forged_mark(index).filter(|_| index >= UNREACHED || self.plan.within_liars())
+        self.adversary.forged_mark(index).filter(|_| index >= self.log.first() + UNREACHED || self.plan.within_liars())
     }
 
     /// One binding more: a card that the adversary has, for a credential that signs.
@@ -161,6 +161,8 @@ impl World {
 
     /// Puts it in the place of everything in one write, and begins again under a new boot id.
     fn install_snapshot(&mut self, place: Place) {
+        self.sync_journal(place);
+        let now = self.clock_of(place);
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(process) = site.process.as_mut() else { return };
         let Some(judging) = process.judging.take() else { return };
@@ -171,6 +173,9 @@ impl World {
         process.known = process.known.max(index);
         let root = state_root::root(&registry).unwrap_or_else(|_| Sha256::new([0; 32]));
         site.disk.state.install(registry, index, root);
+        if let Some(volume) = &mut site.volume {
+volume.skip_to(index, now);
+}
         site.disk.log_through = site.disk.log_through.max(index);
         self.counters.injected("snapshot installed", 1);
         self.tell(Fact::SnapshotInstalled { site: place.node, index, root, forged });

@@ -69,6 +69,7 @@ impl World {
         if self.dies_here(place) {
             return;
         }
+        self.sync_journal(place);
         let answer = kept.into_answer();
         if let StopAnswer::Obeyed(receipt) = &answer {
             let Receipt { store, boot, stop, object, kind, .. } = receipt.body;

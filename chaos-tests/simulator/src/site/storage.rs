@@ -204,7 +204,7 @@ impl World {
     }
 
     /// Tells what is on the disk now that matters to anybody else.
-    pub(super) fn tell_stored(&mut self, place: Place, outcome: &LocalOutcome) {
+    pub(crate) fn tell_stored(&mut self, place: Place, outcome: &LocalOutcome) {
         let Some(site) = self.sites.get(&place) else { return };
         let store = site.disk.local.starts.store;
         let appended = site.disk.local.audit.get(outcome.appended.clone()).unwrap_or_default();
