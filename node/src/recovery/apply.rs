@@ -9,7 +9,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use warifu_archive::Archive;
-use warifu_core::recovery::{Plan, PlanFile, store_of};
+use warifu_core::recovery::{JournalEntry, JournalLine, Plan, PlanFile, store_of};
 use warifu_core::registry::Carried;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuditEntry, AuditEvent, Retention, RosterChain, Sha256, StopObject, StoreId};
@@ -132,6 +132,7 @@ impl Site {
         let local = LocalStore::open_locked(database, node, cluster)?;
         futures::executor::block_on(local.record_applied(first_audit_entries(plan, carried), plan.index()))?;
         self.audit_old_machine(plan, chain, &local)?;
+        self.begin_store_journal(plan, store)?;
         journal::create(&self.journal, node, &local)?;
         // Destruction receipts wait until the old stores' saved keys are gone.
         local.set_mark(Mark::SavedGeneration, 1)?;
@@ -163,6 +164,15 @@ impl Site {
             )?;
         }
         Ok(())
+    }
+
+    /// A store that never starts must not look like one whose journal was lost.
+    fn begin_store_journal(&self, plan: &Plan, store: StoreId) -> anyhow::Result<()> {
+        let path = journal::path(&self.journal, self.config.node.id, store);
+        let Some(entry) = JournalEntry::of_recovered_store(plan.index()).filter(|_| !path.exists()) else {
+            return Ok(());
+        };
+        durable::write(&path, &journal::encode(&JournalLine { number: 1, at: plan.body.at, entry }))
     }
 
     /// Journals what the other sites have contributed, for a second recovery from the same point.

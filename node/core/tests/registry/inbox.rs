@@ -35,7 +35,7 @@ fn endorsement(world: &World, order: &Order, officers: &[&str], sites: &[u8]) ->
     Endorsement { order: order.body.digest(), approvals, consents }
 }
 
-fn endorse(world: &World, order: &Order, officers: &[&str], sites: &[u8]) -> Command {
+pub(crate) fn endorse(world: &World, order: &Order, officers: &[&str], sites: &[u8]) -> Command {
     Command::Inbox(InboxCommand::Endorse(vec![endorsement(world, order, officers, sites)]))
 }
 

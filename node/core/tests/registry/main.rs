@@ -28,6 +28,7 @@ mod order_descriptions;
 mod orders;
 mod rebinding;
 mod recovery;
+mod recovery_orders;
 mod refresh;
 mod refreshes_due;
 mod renaming;

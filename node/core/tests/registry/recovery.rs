@@ -17,19 +17,19 @@ use warifu_testkit::{DAY, DESK, Holder, World, identity, name, node, node_entry_
 use crate::roster::replacement;
 
 /// A cluster after its last backup point. Sites 2 and 3 journal its orders, and site 1 hides them.
-struct Disaster {
-    world: World,
-    point: MemoryStore,
-    journal: Vec<JournalEntry>,
+pub(crate) struct Disaster {
+    pub(crate) world: World,
+    pub(crate) point: MemoryStore,
+    pub(crate) journal: Vec<JournalEntry>,
 }
 
-fn ready() -> (World, [Holder; 2]) {
+pub(crate) fn ready() -> (World, [Holder; 2]) {
     let (mut world, holders) = World::ready();
     world.upgrade();
     (world, holders)
 }
 
-fn lines(entries: &[JournalEntry]) -> Vec<Option<JournalLine>> {
+pub(crate) fn lines(entries: &[JournalEntry]) -> Vec<Option<JournalLine>> {
     entries
         .iter()
         .cloned()
@@ -38,26 +38,26 @@ fn lines(entries: &[JournalEntry]) -> Vec<Option<JournalLine>> {
         .collect()
 }
 
-fn read(lines: Vec<Option<JournalLine>>) -> Journals {
+pub(crate) fn read(lines: Vec<Option<JournalLine>>) -> Journals {
     let mut journals = Journals::default();
     journals.read(lines);
     journals
 }
 
 impl Disaster {
-    fn after(mut world: World) -> Self {
+    pub(crate) fn after(mut world: World) -> Self {
         crate::backups::open(&mut world, 1);
         Self { point: world.store.clone(), world, journal: Vec::new() }
     }
 
-    fn order(&mut self, command: OrderCommand) -> Order {
+    pub(crate) fn order(&mut self, command: OrderCommand) -> Order {
         let order = self.world.order(command);
         self.world.must(Command::Order(order.clone()));
         self.note(&order, Some(self.world.entries.len() as u64));
         order
     }
 
-    fn note(&mut self, order: &Order, index: Option<u64>) {
+    pub(crate) fn note(&mut self, order: &Order, index: Option<u64>) {
         self.journal.push(if JournalEntry::records(&order.body.command) {
             JournalEntry::of_order(&self.world.store, order.clone(), index).unwrap()
         } else {
@@ -66,12 +66,12 @@ impl Disaster {
         });
     }
 
-    fn successor(&self, site: u8) -> NodeIdentity {
+    pub(crate) fn successor(&self, site: u8) -> NodeIdentity {
         NodeIdentity::new(node(site), self.world.cluster(), node_key(site + 20))
     }
 
     /// `edit` changes the offer of site 1.
-    fn body(&self, edit: impl Fn(&mut Offer)) -> PlanBody {
+    pub(crate) fn body(&self, edit: impl Fn(&mut Offer)) -> PlanBody {
         let (cluster, point) = (self.world.cluster(), PointSummary::of(&self.point).unwrap());
         let offer = |site| {
             let successor =
@@ -94,7 +94,7 @@ impl Disaster {
         }
     }
 
-    fn signed(&self, body: PlanBody) -> (Plan, PlanFile) {
+    pub(crate) fn signed(&self, body: PlanBody) -> (Plan, PlanFile) {
         let plan = Plan::of(&self.world.genesis, body.clone()).unwrap();
         let orders = Vec::from_iter(plan.replacements().map(|order| self.world.officers.approve(order.clone(), &[])));
         let approvals =
@@ -110,7 +110,7 @@ impl Disaster {
         self.recover_by(self.body(|_| {}), store)
     }
 
-    fn recover_by(&self, body: PlanBody, mut store: MemoryStore) -> Option<MemoryStore> {
+    pub(crate) fn recover_by(&self, body: PlanBody, mut store: MemoryStore) -> Option<MemoryStore> {
         let (plan, file) = self.signed(body);
         let chain = plan.signed_chain(&self.world.genesis, &file).unwrap();
         chain.check_pin(chain_hash(self.world.cluster(), &[])).unwrap();
@@ -121,7 +121,7 @@ impl Disaster {
         registry::recover(&mut store, write, &plan, &chain).ok().map(|_| store)
     }
 
-    fn recover(mut self) -> World {
+    pub(crate) fn recover(mut self) -> World {
         self.world.store = self.recover_from(self.point.clone()).unwrap();
         assert_eq!(state_root::root(&self.world.store).unwrap(), rebuilt_root(&self.world.store));
         self.world.now = self.world.now.plus(1);
@@ -217,7 +217,7 @@ fn nothing_of_the_lost_log_can_be_used_again() {
     assert!(world.session(session).closed && world.store.generation().unwrap().queued == 0);
     assert_eq!(world.store.dealing_epoch().unwrap().0, 1 << 24);
     world.refuses("an order that no journal has", "object-version-moved", Command::Order(resumption));
-    world.refuses("a lost order", "order-replayed", Command::Order(facility));
+    world.refuses("a lost order", "inbox-refused", Command::Order(facility));
     world.refuses_order("a retired terminal", "terminal-exists", enrol_terminal);
     world.refuses_order("a revoked credential", "credential-exists", OrderCommand::Enrol { enrolments: vec![queued] });
     let fresh = world.statement(holder.credential);

@@ -156,6 +156,30 @@ async fn order_that_the_sites_do_not_show_is_unconfirmed() {
 }
 
 #[tokio::test]
+async fn lost_binding_is_called_lost_and_a_batch_writes_it_again() {
+    let tls = MockTls::default();
+    let (mut world, [physician, _]) = World::certified();
+    let mut replacement = super::rosters::replacements(&mut world, 1).remove(0).body;
+    replacement.id = OrderId::new(*b"recovery--------");
+    let chain = [world.officers.approve(replacement, &[])];
+    world.now = warifu_client::clock::now();
+    let binding = world.binding(physician.credential, &physician.card, None);
+    let lost = world.order(binding);
+    world.put(warifu_core::registry::table::ORDER, lost.body.digest().as_ref(), Vec::new());
+    let coordinator = super::rosters::replaced(&world, &tls, &chain);
+
+    let files = vec![Input { name: "card.json".to_owned(), bytes: serde_json::to_vec(&lost).expect("JSON") }];
+    let batch = approved(&world, &desk(&world, &tls, &[&coordinator]), BatchRequest::Bindings { files }).await;
+    let written = &batch.plan.orders()[0].0.body;
+    assert!(written.command == lost.body.command && written.id != lost.body.id);
+
+    let mut desk = desk(&world, &tls, &[&coordinator]);
+    desk.connection.timeout = std::time::Duration::from_secs(5);
+    let confirmed = desk.sites().expect("a client").confirm(&[Claim::Applied(lost.body.digest())]).await;
+    assert!(matches!(confirmed, Err(crate::facts::FactsError::OrderLost { .. })), "{confirmed:?}");
+}
+
+#[tokio::test]
 async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
     let (tls, (world, [physician, _])) = (MockTls::default(), World::ready());
     let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::OfAnotherNonce);

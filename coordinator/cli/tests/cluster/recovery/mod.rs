@@ -35,6 +35,9 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.sign_as(&doctor, "before").await?;
     run.complete_point(&[1, 2, 3]).await?;
     run.certified("late", DOCTOR).await?;
+    run.desk().json(&words("facility enrol 1310000077 --order-out lost.json"))?;
+    run.desk().approve("lost.json", &[0])?;
+    run.desk().json(&words("officer submit --order lost.json"))?;
     run.sign_as(&doctor, "unrecorded").await?;
     run.cluster.order(OrderCommand::Revoke { credential: revoked }, None).await?;
     run.journalled(&[1, 2], "credential-revoked").await?;
@@ -69,7 +72,10 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.desk().json(&words(&format!("recover plan {offers} --out unapproved")))?;
     says(&run.recover_at(1, 1, "consent --yes --plan unapproved")?, "approvals")?;
     let first = run.approved_plan("first", "offer-1.json offer-2.json")?;
-    ensure!(first["lost"] == json!(["dealing-ordered: late", "certificate-installed: late"]), "{first}");
+    ensure!(
+        first["lost"][0] == "dealing-ordered: late" && first["lost"][1] == "certificate-installed: late",
+        "{first}"
+    );
     run.finish(&[1, 2], "first")?;
     says(&run.at(1, 1, "--exit-with-stdin")?, "has retired")?;
     run.approved_plan("rival", &offers)?;
@@ -98,6 +104,12 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     let report =
         run.desk().by("security-1", 3, "audit report --from yesterday --to now --out recovered.json --officer")?;
     ensure_eq!(report.out.matches("Sites whose consent was verified: 1, 2, 3.").count(), 3);
+    ensure_contains!(fs::read_to_string(run.desk().path("recovered.json"))?.replace(' ', ""), r#""kind":"revocation""#);
+    says(&run.desk().by("security-1", 3, "audit search --holder revoked --officer")?, "carried over by a recovery")?;
+    says(&run.desk().ends(1, &words("officer submit --order lost.json"))?, "lost in the recovery")?;
+    // The new store's journal continues the old point's.
+    let offered = run.recover_at(1, 0, "offer --drill")?;
+    ensure!(!offered.err.contains("GAP"), "{}", offered.err);
     says(&run.desk().by("security-1", 3, "audit search --holder doctor --officer")?, "and the recovery at")?;
     run.desk().by("security-1", 3, "audit prove unrecorded --out nothing --officer")?;
     run.complete_point(&[1, 2, 3]).await?;
@@ -109,6 +121,7 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.finish(&[1, 2], "third")?;
     says(&run.recover_at(1, 1, "apply --plan earlier.json")?, "an earlier recovery")?;
     run.come_back(&[1, 2]).await?;
+    says(&run.desk().ends(1, &words("officer submit --order lost.json"))?, "lost in the recovery")?;
     run.bring_back(3, &[1, 2]).await?;
     run.cluster.stop_node(node(1));
     eventually(async || run.desk().json(&words("credential csr doctor")).map(drop)).await

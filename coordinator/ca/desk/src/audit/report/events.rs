@@ -278,4 +278,28 @@ mod tests {
         assert!(reader.into_gaps()[0].iter().any(|gap| gap.reason.en.contains("an order about retention")));
         Ok(())
     }
+
+    #[tokio::test]
+    async fn a_carried_order_counts_once() -> Result<(), AuditError> {
+        let auditor = Auditor::of_archives(&Officers::default().found(|_| {}), &[], &Silent).await?;
+        let reader = Reader::new(&auditor, Period { from: NOW, to: NOW.plus(1) });
+        let found = [9, (1 << 40) - 1].map(|index| FoundEntry {
+            log: LogId { node: node(1), store: 0 },
+            position: 0,
+            bytes: Blob::default(),
+            entry: AuditEntry::new(
+                NOW,
+                AuditEvent::EntryApplied {
+                    index,
+                    entry: Sha256::new([1; 32]),
+                    kind: "log-erased".to_owned(),
+                    refusal: None,
+                },
+            ),
+            labels: Labels { order: Some([1; 16].into()), ..Labels::default() },
+            record: Record::NotAsked,
+        });
+        assert_eq!([&found[..], &found[1..]].map(|entries| applied_once(&reader, entries).len()), [1, 1]);
+        Ok(())
+    }
 }

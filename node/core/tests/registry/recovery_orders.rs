@@ -1,0 +1,374 @@
+//! What a recovery does with each order: who may give it, what the plan shows, and what the sites say of it afterwards.
+
+use warifu_core::directory::{HolderIndex, answer_all};
+use warifu_core::identity::NodeIdentity;
+use warifu_core::recovery::{
+    JournalEntry, JournalLine, Journals, LostOrder, Offer, Plan, PlanBody, PlanFile, RecoveryError, Restriction,
+    is_carried,
+};
+use warifu_core::registry::{self, Carried, MemoryStore, Registry as _};
+use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{
+    Command, CredentialId, KeyRules, LogEntry, NodeEntry, Order, OrderCommand, Period, RecoveryFate, Refusal,
+    RetentionOrder, RetentionRule, StopCommand, UnixMillis,
+};
+use warifu_testkit::{Card, Holder, World, apply_to, assert_each_variant, golden, name, node, node_entry_of, node_key};
+
+use crate::inbox::{endorse, post};
+use crate::new_keys::new_keys;
+use crate::recovery::{Disaster, lines, read, ready};
+use crate::support::enrolment;
+
+/// A log index after every point of these tests.
+const LATER: Option<u64> = Some(1_000);
+const NO_CARDS: OrderCommand =
+    OrderCommand::Retention(RetentionOrder::Set { rule: RetentionRule { log_years: 10, card_years: 0 } });
+
+fn every_kind() -> Vec<OrderCommand> {
+    let command =
+        |entry: LogEntry| if let Command::Order(order) = entry.command { Some(order.body.command) } else { None };
+    let mut commands = Vec::from_iter(golden::<LogEntry>().into_iter().filter_map(command));
+    commands.sort_by_key(OrderCommand::kind);
+    commands.dedup_by_key(|command| command.kind());
+    assert_each_variant::<OrderCommand>(&commands, "");
+    commands
+}
+
+fn legacy_and_strict() -> [Disaster; 2] {
+    let mut legacy = World::founded();
+    legacy.upgrade();
+    [legacy, World::strict(KeyRules::default())].map(Disaster::after)
+}
+
+fn plan(disaster: &Disaster, added: &[Order]) -> Result<Plan, RecoveryError> {
+    Plan::of(&disaster.world.genesis, PlanBody { added: added.to_vec(), ..disaster.body(|_| {}) })
+}
+
+fn text(disaster: &Disaster) -> String {
+    plan(disaster, &[]).unwrap().describe().join("\n")
+}
+
+fn derive(disaster: &Disaster, (plan, file): &(Plan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
+    let chain = plan.signed_chain(&disaster.world.genesis, file).unwrap();
+    let write = |store: &mut MemoryStore, changes: &_| {
+        store.write(changes);
+        Ok(())
+    };
+    let mut store = disaster.point.clone();
+    let carried = registry::recover(&mut store, write, plan, &chain).unwrap();
+    (store, carried)
+}
+
+/// Returns what the sites sign of an order.
+fn fact(store: &MemoryStore, order: &Order) -> &'static str {
+    let questions = [Question::Order(order.body.digest()), Question::Lost(order.body.digest())];
+    match answer_all(store, &HolderIndex::default(), &questions).unwrap().unwrap().as_slice() {
+        [Answer::Order(progress), Answer::Lost(false)] if progress.is_applied => "applied",
+        [Answer::Order(progress), Answer::Lost(true)] if !progress.is_applied => "lost",
+        [_, Answer::Lost(false)] => "unknown",
+        answers => panic!("{answers:?}"),
+    }
+}
+
+fn refusal(world: &World, command: Command) -> Option<Refusal> {
+    apply_to(&mut world.store.clone(), 2_000, &world.entry(command)).verdict.outcome.err()
+}
+
+/// Returns the order as it should be signed, and with each kind of wrong signers.
+fn signings(world: &mut World, command: OrderCommand) -> Vec<Order> {
+    let right = world.order(command);
+    let by =
+        |officers: &[&str]| Order { consents: right.consents.clone(), ..world.approve(right.body.clone(), officers) };
+    let unconsented = Order { consents: Vec::new(), ..right.clone() };
+    let mut forged = right.clone();
+    forged.approvals[0].signature.0[0] ^= 1;
+    vec![
+        by(&["op-1"]),
+        by(&["op-1", "op-2"]),
+        by(&["so-1"]),
+        world.consent(unconsented.clone(), &[1, 2]),
+        unconsented,
+        forged,
+        right,
+    ]
+}
+
+#[test]
+fn log_and_plan_agree_on_who_may_give_each_kind_of_order() {
+    const OF_AUTHORITY: [&str; 6] =
+        ["approval", "consent", "officer-", "signature-invalid", "revocation-incomplete", "key-rule"];
+    for mut disaster in legacy_and_strict() {
+        let orders =
+            Vec::from_iter(every_kind().into_iter().flat_map(|command| signings(&mut disaster.world, command)));
+        let mut verdicts = Vec::new();
+        let mut journal = Vec::new();
+        for order in orders {
+            let refused = refusal(&disaster.world, Command::Order(order.clone()));
+            let is_allowed =
+                refused.as_ref().is_none_or(|one| !OF_AUTHORITY.iter().any(|start| one.code().starts_with(start)));
+            let case = format!("{}: {refused:?}", order.body.command.kind());
+            let restriction = Restriction { order: order.clone(), index: LATER, summary: String::new() };
+            let fate = order.body.command.spec().recovery;
+            disaster.journal.clear();
+            match fate {
+                RecoveryFate::Applied => {
+                    let may_be_added = is_allowed && !matches!(order.body.command, OrderCommand::Retention(_));
+                    assert_eq!(plan(&disaster, std::slice::from_ref(&order)).is_ok(), may_be_added, "{case}");
+                    disaster.note(&order, LATER);
+                    assert_eq!(
+                        plan(&disaster, &[]).unwrap().restrictions.certain.len(),
+                        usize::from(is_allowed),
+                        "{case}"
+                    );
+                    verdicts.push(is_allowed);
+                }
+                RecoveryFate::Chained if !is_allowed || refused.is_none() => {
+                    disaster.note(&order, LATER);
+                    assert_eq!(
+                        matches!(plan(&disaster, &[]), Err(RecoveryError::Roster { .. })),
+                        !is_allowed,
+                        "{case}"
+                    );
+                }
+                RecoveryFate::Chained | RecoveryFate::Lost | RecoveryFate::Superseded => journal.push(restriction),
+            }
+        }
+        assert!(verdicts.contains(&true) && verdicts.contains(&false));
+        // No other kind passes as a restriction, whoever has signed it.
+        disaster.journal.clear();
+        let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.restrictions.clone_from(&journal)));
+        assert!(plan.restrictions.certain.is_empty() && plan.restrictions.doubtful.is_empty());
+    }
+}
+
+#[test]
+fn no_kind_of_order_that_a_recovery_undid_is_called_applied() {
+    for mut disaster in legacy_and_strict() {
+        let is_undone = |command: &OrderCommand| !JournalEntry::outlasts_recovery(command);
+        let orders =
+            Vec::from_iter(every_kind().into_iter().filter(is_undone).map(|command| disaster.world.order(command)));
+        let (lost, superseded): (Vec<_>, Vec<_>) =
+            orders.into_iter().partition(|order| JournalEntry::records(&order.body.command));
+        lost.iter().for_each(|order| disaster.note(order, LATER));
+        let world = disaster.recover();
+        let expected = Refusal::order_lost(world.store.cluster().unwrap().is_strict());
+        for order in lost {
+            assert_eq!(fact(&world.store, &order), "lost");
+            for command in
+                [post(&world, &order, "op-1"), endorse(&world, &order, &["op-1"], &[]), Command::Order(order)]
+            {
+                assert_eq!(refusal(&world, command).as_ref(), Some(&expected));
+            }
+        }
+        for order in superseded {
+            assert_eq!(fact(&world.store, &order), "unknown");
+            assert_ne!(refusal(&world, Command::Order(order)), Some(Refusal::OrderReplayed));
+        }
+    }
+}
+
+#[test]
+fn an_order_whose_work_was_unfinished_at_the_point_is_lost() {
+    let (mut world, [holder, _]) = ready();
+    let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
+    let orders = [
+        world.generation_order(vec![enrolment(71, "queued")], 2048),
+        world.order(OrderCommand::Enrol { enrolments: vec![enrolment(72, "open")] }),
+        world.order(new_keys(&[73], 2048, "op-1")),
+        world.order(binding),
+    ];
+    for order in &orders {
+        world.must(Command::Order(order.clone()));
+    }
+    let index = world.store.history(holder.credential).unwrap().pop().unwrap().index;
+    let mut disaster = Disaster::after(world);
+    disaster.note(&orders[3], Some(index));
+    let world = disaster.recover();
+    assert_eq!(orders.map(|order| fact(&world.store, &order)), ["lost"; 4]);
+}
+
+#[test]
+fn one_site_cannot_have_an_order_that_holds_called_lost() {
+    let (mut world, [holder, Holder { credential, .. }]) = ready();
+    let earlier = world.order(OrderCommand::EnrolFacility { facility: name("early") });
+    world.must(Command::Order(earlier.clone()));
+    let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
+    world.must_order(binding);
+    let pending = world.store.history(holder.credential).unwrap().pop().unwrap().index;
+    let mut disaster = Disaster::after(world);
+    let orders = [
+        earlier,
+        disaster.order(OrderCommand::Suspend { credential }),
+        disaster.order(OrderCommand::SetMinorityThreshold { allowed: true }),
+        disaster.world.order(OrderCommand::Revoke { credential }),
+    ];
+    let lie = |order: &Order, index| LostOrder {
+        digest: order.body.digest(),
+        not_after: order.body.not_after,
+        index,
+        summary: String::new(),
+    };
+    let lies = Vec::from_iter(orders.iter().map(|order| lie(order, 1_000)).chain([lie(&orders[0], pending)]));
+    let body = disaster.body(|offer| offer.journal.others.extend(lies.clone()));
+    let store = disaster.recover_by(body, disaster.point.clone()).unwrap();
+    assert_eq!(orders.each_ref().map(|order| fact(&store, order)), ["applied", "applied", "applied", "lost"]);
+    // The log would never take this stop, so it gets no receipt.
+    let checked = registry::check_stop(&store, disaster.world.now, &StopCommand::Order(orders[3].clone()));
+    assert_eq!(checked.unwrap(), Err(Refusal::order_lost(false)));
+}
+
+#[test]
+fn an_erasure_that_the_recovered_rule_forbids_is_lost() {
+    let mut disaster = Disaster::after(ready().0);
+    let through = Period::of(disaster.world.now);
+    let erasure = disaster.world.order(OrderCommand::Retention(RetentionOrder::EraseCards { through }));
+    disaster.note(&erasure, LATER);
+    let (store, carried) = derive(&disaster, &disaster.signed(disaster.body(|_| {})));
+    assert_eq!((fact(&store, &erasure), carried), ("lost", Vec::new()));
+}
+
+/// Returns a revocation that no log has seen, and whose officer is removed after the point.
+fn with_removed_officer() -> (Disaster, Order, CredentialId) {
+    let (world, [Holder { credential, .. }, _]) = ready();
+    let mut disaster = Disaster::after(world);
+    let revocation = disaster.world.order(OrderCommand::Revoke { credential });
+    let mut cluster = disaster.world.store.cluster().unwrap();
+    cluster.officers.retain(|officer| officer.id != revocation.approvals[0].officer);
+    disaster.order(OrderCommand::UpdateRoster {
+        nodes: cluster.nodes,
+        coordinators: cluster.coordinators,
+        officers: cluster.officers,
+    });
+    (disaster, revocation, credential)
+}
+
+#[test]
+fn a_removed_officers_revocation_only_suspends_unless_enough_journals_show_it_applied() {
+    for way in ["added", "held", "claimed", "applied", "applied and added"] {
+        let (mut disaster, order, credential) = with_removed_officer();
+        let holds = way.starts_with("applied");
+        if way != "added" {
+            disaster.note(&order, LATER.filter(|_| holds));
+        }
+        let claim =
+            (way == "claimed").then(|| Restriction { order: order.clone(), index: LATER, summary: String::new() });
+        let mut body = disaster.body(|offer| offer.journal.restrictions.extend(claim.clone()));
+        body.added.extend(way.ends_with("added").then(|| order.clone()));
+        let signed = disaster.signed(body);
+        let text = signed.0.describe().join("\n");
+        let is_named =
+            text.split_once("ONLY SUSPEND").is_some_and(|(_, rest)| rest.contains(&order.body.id.to_string()));
+        let (store, carried) = derive(&disaster, &signed);
+        let expected = if holds { CredentialState::Revoked } else { CredentialState::Suspended };
+        assert_eq!((store.credential(credential).unwrap().unwrap().state, is_named), (expected, !holds), "{way}");
+        assert_eq!(store.history(credential).unwrap().pop().unwrap().order, Some(order.body.id), "{way}");
+        assert_eq!(matches!(carried[..], [Carried::Applied { .. }, Carried::Suspended { .. }]), !holds, "{way}");
+    }
+}
+
+#[test]
+fn a_plan_shows_each_restriction_whole_and_a_roster_by_its_difference() {
+    let (mut disaster, revocation, _) = with_removed_officer();
+    disaster.order(NO_CARDS);
+    let text = text(&disaster);
+    let names_removed =
+        |line: &str| line.trim_start().starts_with("- ") && line.contains(revocation.approvals[0].officer.as_str());
+    assert!(text.lines().any(names_removed) && !text.contains("op-2"), "{text}");
+    assert!(text.contains("DO NOT KEEP cards' certificates"), "{text}");
+}
+
+#[test]
+fn a_carried_order_has_its_journalled_time_between_the_point_and_the_plan() {
+    let (world, [Holder { credential, .. }, _]) = ready();
+    let mut disaster = Disaster::after(world);
+    let point = disaster.world.now;
+    let order = disaster.order(OrderCommand::Revoke { credential });
+    let entry = disaster.journal.remove(0);
+    disaster.world.now = point.plus(99);
+    for (at, expected) in [(point.plus(7), 7), (UnixMillis(0), 0), (UnixMillis(u64::MAX), 100)] {
+        let journal = read(vec![Some(JournalLine { number: 1, at, entry: entry.clone() })]).into_extract();
+        let (store, carried) =
+            derive(&disaster, &disaster.signed(disaster.body(|offer| offer.journal = journal.clone())));
+        let event = store.history(credential).unwrap().pop().unwrap();
+        let entry = Box::new(LogEntry::for_log(point.plus(expected), Command::Order(order.clone()), 4));
+        assert!(event.at == entry.at && is_carried(event.index), "{event:?}");
+        assert_eq!(carried, [Carried::Applied { index: event.index, entry }]);
+    }
+}
+
+#[test]
+fn with_a_site_of_version_4_a_legacy_plan_follows_that_version_and_says_so() {
+    for (mut disaster, expected) in legacy_and_strict().into_iter().zip(["applied", "lost"]) {
+        let order = disaster.order(OrderCommand::EnrolFacility { facility: name("late") });
+        let signed = disaster.signed(disaster.body(|offer| offer.journal.others.clear()));
+        assert_eq!(fact(&derive(&disaster, &signed).0, &order), expected);
+        assert_eq!(
+            signed.0.describe().concat().contains("Site 1 has offered with version 0.4.0"),
+            expected == "applied"
+        );
+        // The site may upgrade between its offer and its consent.
+        signed.0.check_journal(node(1), &Journals::default().into_extract(), false).unwrap();
+    }
+}
+
+/// Returns what a site reads after a recovery, if it has only the plan's own journal.
+fn journals_after(disaster: &Disaster, body: PlanBody) -> Journals {
+    let (plan, file) = disaster.signed(body);
+    let chain = plan.signed_chain(&disaster.world.genesis, &file).unwrap();
+    read(plan.journal_lines(&chain).into_iter().map(Some).collect())
+}
+
+/// Returns a second plan from the same point.
+fn second_plan(disaster: &Disaster, first: PlanBody) -> (Plan, PlanFile) {
+    let journal = journals_after(disaster, first).into_extract();
+    let third = |site: u8| NodeIdentity::new(node(site), disaster.world.cluster(), node_key(site + 40));
+    let mut body = disaster.body(|_| {});
+    for (offer, site) in body.offers.iter_mut().zip(1..) {
+        let successor = Some(NodeEntry { identity: third(site).public_key(), ..node_entry_of(node(site), 70 + site) });
+        *offer = disaster.successor(site).sign(Offer { successor, journal: journal.clone(), ..offer.body.clone() });
+    }
+    let (plan, file) = disaster.signed(body);
+    let consents = (1..=3).flat_map(|site| plan.consent(&file, &disaster.successor(site), &third(site))).collect();
+    (plan, PlanFile { consents, ..file })
+}
+
+#[test]
+fn a_second_recovery_keeps_what_the_first_decided_and_tells_it_briefly() {
+    let (mut disaster, revocation, credential) = with_removed_officer();
+    let lost = disaster.world.order(OrderCommand::EnrolFacility { facility: name("lost-clinic") });
+    disaster.note(&lost, LATER);
+    let second = second_plan(&disaster, PlanBody { added: vec![revocation], ..disaster.body(|_| {}) });
+    let (store, _) = derive(&disaster, &second);
+    assert_eq!(
+        (fact(&store, &lost), store.credential(credential).unwrap().unwrap().state),
+        ("lost", CredentialState::Suspended)
+    );
+    let text = second.0.describe();
+    assert!(text.len() < 32 && !text.concat().contains("lost-clinic"), "{text:#?}");
+}
+
+#[test]
+fn an_offer_that_knows_nothing_of_an_earlier_recovery_is_named_so() {
+    let [_, disaster] = legacy_and_strict();
+    let mut body = second_plan(&disaster, disaster.body(|_| {})).0.body;
+    body.offers[0] = disaster.body(|_| {}).offers.remove(0);
+    assert_eq!(Plan::of(&disaster.world.genesis, body).err(), Some(RecoveryError::RetiredStore { site: node(1) }));
+}
+
+#[test]
+fn a_point_before_a_recovery_needs_the_whole_journal_of_the_recovered_store() {
+    use JournalEntry::{Begin, Covers};
+    let [_, disaster] = legacy_and_strict();
+    let start = plan(&disaster, &[]).unwrap().index();
+    assert_eq!([0, start + 1].map(JournalEntry::of_recovered_store), [None, None]);
+    let file = [Begin, JournalEntry::of_recovered_store(start).unwrap(), Begin];
+    // The file is missing, was begun again, is whole, or has a gap.
+    for length in 0..=file.len() {
+        let mut journals = journals_after(&disaster, disaster.body(|_| {}));
+        journals.read(lines(&[Begin, Covers { point: 7, line: 1 }]));
+        journals.read(lines(&file[..length]));
+        assert_eq!((journals.covers(7), journals.reaches(start + 7)), (length == 2, true), "{length}");
+    }
+    assert!(!Journals::default().reaches(start + 7));
+}
