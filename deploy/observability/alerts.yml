@@ -308,6 +308,16 @@ groups:
           summary: "The cluster has no usable backup point from the last two days. Losing too many sites would lose keys."
           runbook: "deploy/runbooks/restore.md"
 
+      - alert: WarifuBackupsOnDataDisk
+        expr: >-
+          avg by (state) (warifu_node_recoverable{state=~"on-data-disk|trial|unchecked"}
+          unless on (job, instance) warifu:node_cut_off) > 0.5
+        for: 3h
+        labels: { severity: ticket }
+        annotations:
+          summary: "A recovery would need backups that are, or may be, on the sites' data disks ({{ $labels.state }})."
+          runbook: "deploy/runbooks/restore.md"
+
       - alert: WarifuRecoveryPointLacking
         expr: >-
           warifu_node_recovery_point_stored == 0 and warifu_node_recovery_point_age_seconds >= 0

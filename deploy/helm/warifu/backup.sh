@@ -11,11 +11,13 @@ trap exit TERM
 
 # A shell handles a signal at once only during `wait`.
 run() { "$@" & wait "$!"; }
-is_due() { [ -e "$request" ] || ! find "$stamp" -mtime 0 2>/dev/null | grep -q .; }
+# The node's container cannot see these files, so this script notices their loss.
+lengths() { stat -c '%n %s' "$to"/point-* "$keys_to"/site-*/*.key "$keys_to"/site-*/kek/* 2>/dev/null || true; }
+is_due() { [ -e "$request" ] || ! find "$stamp" -mtime 0 2>/dev/null | grep -q . || [ "$(lengths)" != "$(cat "$stamp")" ]; }
 back_up() {
     # The request is removed first, so that one made during this backup causes another.
     rm -f "$stamp" && rm -f "$request" && mkdir -p "$to" "$keys_to" &&
-        run nice timeout 12h warifu-node backup --config "$config" --to "$to" --keys-to "$keys_to" && touch "$stamp"
+        run nice timeout 12h warifu-node backup --config "$config" --to "$to" --keys-to "$keys_to" && lengths >"$stamp"
 }
 
 while true; do

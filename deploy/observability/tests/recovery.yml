@@ -72,6 +72,25 @@ tests:
               summary: "Site 1 lacks the complete backup point, so its backups do not count for a recovery."
               runbook: "deploy/runbooks/restore.md"
 
+  - name: backups are on the data disks until the sites move them, and one node disagrees
+    interval: 1h
+    input_series:
+      - { series: 'warifu_node_recoverable{site="1",state="on-data-disk"}', values: "1x3 0x4" }
+      - { series: 'warifu_node_recoverable{site="2",state="on-data-disk"}', values: "1x3 0x4" }
+      - { series: 'warifu_node_recoverable{site="3",state="on-data-disk"}', values: "0x3 1x4" }
+      - { series: 'warifu_node_recoverable{site="1",state="yes"}', values: "0x3 1x4" }
+      - { series: 'warifu_node_recoverable{site="2",state="yes"}', values: "0x3 1x4" }
+    alert_rule_test:
+      - { eval_time: 2h, alertname: WarifuBackupsOnDataDisk }
+      - eval_time: 3h
+        alertname: WarifuBackupsOnDataDisk
+        exp_alerts:
+          - exp_labels: { severity: ticket, state: on-data-disk }
+            exp_annotations:
+              summary: "A recovery would need backups that are, or may be, on the sites' data disks (on-data-disk)."
+              runbook: "deploy/runbooks/restore.md"
+      - { eval_time: 8h, alertname: WarifuBackupsOnDataDisk }
+
   - name: one journal keeps failing, and another recovers
     interval: 1h
     input_series:
