@@ -39,8 +39,8 @@ use crate::raft::{RaftConfig, RaftHandle};
 use crate::recovery::{BackupService, Journal, JournalWatch, PointSlot};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
-    AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, Refusals,
-    SignService, SnapshotOffers, SnapshotVerifier, StopService, WitnessService,
+    AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, PlanService,
+    Refusals, SignService, SnapshotOffers, SnapshotVerifier, StopService, WitnessService,
 };
 use crate::start_files::{StartFiles, check_entry};
 use crate::state::StateDatabase;
@@ -84,6 +84,7 @@ struct Node {
     archiver: Arc<Archiver>,
     backfill: Arc<Backfill>,
     origins: Arc<OriginProofs>,
+    plans: Arc<PlanService>,
     key_generation: Arc<GenerationService>,
     searched: Arc<SearchedLogs>,
     snapshots: Arc<SnapshotOffers>,
@@ -275,6 +276,7 @@ impl Node {
         let origins = Arc::new(OriginProofs::new(context.clone()));
         let key_generation = GenerationService::new(context.clone(), Arc::clone(&orders), Arc::clone(&origins), pace);
         let key_generation = Arc::new(key_generation.context("the thread for key generation")?);
+        let plans = Arc::new(PlanService::new(context.clone(), Arc::clone(&genesis), &data));
         let rpc = NodeRpc {
             raft: raft.service(),
             signing: Arc::clone(&signing),
@@ -287,6 +289,7 @@ impl Node {
             origins: Arc::clone(&origins),
             journal: Arc::clone(&journal_watch),
             audit: Arc::new(audit),
+            plans: Arc::clone(&plans),
             refusals,
         };
         let server = Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, Arc::new(rpc))
@@ -306,6 +309,7 @@ impl Node {
             archiver: Arc::new(archiver),
             backfill,
             origins,
+            plans,
             key_generation,
             searched,
             snapshots,
@@ -362,6 +366,7 @@ impl Node {
         });
         tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.plans).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.origins).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));

@@ -23,6 +23,7 @@ pub mod local;
 pub mod metrics;
 pub mod offline_store;
 mod process;
+mod proof_file;
 pub mod raft;
 pub mod recovery;
 pub mod replicated;

@@ -17,6 +17,7 @@ use crate::cluster::store_pin;
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::{FileKek, KekError, KekProvider as _};
 use crate::keys::NodeKeys;
+use crate::proof_file::ProofFile;
 use crate::{founding, vm_clone};
 
 /// The genesis, the roster file and the node's keys.
@@ -30,7 +31,10 @@ impl StartFiles {
     pub(crate) fn read(config: &NodeConfig) -> anyhow::Result<Self> {
         let genesis = Arc::new(read_genesis(&config.node.genesis)?);
         let keys = NodeKeys::load(&config.node.keys).context("the node's keys")?;
-        let file = config.node.roster.as_deref().map(|path| read_roster(path, &genesis)).transpose()?;
+        // A spare machine has the lost one's settings without its roster file, and a recovered store needs none.
+        let is_recovered = ProofFile::new(&config.node.data, config.node.id).exists();
+        let path = config.node.roster.as_deref().filter(|path| !is_recovered || path.exists());
+        let file = path.map(|path| read_roster(path, &genesis)).transpose()?;
         let roster = RosterTrust {
             genesis: Arc::clone(&genesis),
             file,

@@ -65,6 +65,8 @@ pub const ROSTER: &str = "/v1/roster";
 pub const ROSTER_CONSENTS: &str = "/v1/roster/consents";
 /// `GET`: the length and hash of the roster chain that the coordinator follows.
 pub const ROSTER_HEAD: &str = "/v1/roster/head";
+/// `GET` the proofs of finished recovery plans, or `POST` a plan to a cluster that it has retired.
+pub const ROSTER_PLANS: &str = "/v1/roster/plans";
 /// `GET`: whether replacing a store needs the consent of t sites.
 pub const CONSENT_RULE: &str = "/v1/consent-rule";
 /// `GET`: the queue of RSA keys that the nodes generate.

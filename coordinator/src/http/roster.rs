@@ -8,13 +8,16 @@ use std::sync::Arc;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use warifu_api::{InterfaceVersion, Problem, ProblemCode, RosterAnswer, RosterConsentsAnswer, RosterHead};
-use warifu_protocol::Fault;
+use warifu_api::{
+    InterfaceVersion, PlanShown, PlansAnswer, Problem, ProblemCode, RosterAnswer, RosterConsentsAnswer, RosterHead,
+};
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
 use warifu_protocol::wire::{Read, View};
+use warifu_protocol::{Fault, FinishedPlan};
 
 use super::app::App;
-use super::caller::{Anyone, Caller};
+use super::body::{Received, UnreadBody};
+use super::caller::{Anyone, Caller, Reader};
 use super::problem_response::{ProblemResponse, malformed};
 use super::reads::read;
 use crate::config::ClientRole;
@@ -82,4 +85,28 @@ pub(super) async fn roster_consents(
     };
     let next = page.last().filter(|_| page.len() == ROSTER_CONSENTS_PER_REPLY_MAX).map(|(revision, _)| *revision);
     Ok(Json(RosterConsentsAnswer { consents: page.into_iter().flat_map(|(_, consents)| consents).collect(), next }))
+}
+
+/// Returns the nodes' proofs of the finished recovery plans in the roster chain. Nodes before version 5 have none.
+#[utoipa::path(get, path = "/v1/roster/plans", tag = "registry",
+    responses((status = 200, body = PlansAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn plans(State(app): State<Arc<App>>, _: Caller<Reader>) -> Json<PlansAnswer> {
+    Json(PlansAnswer { proofs: app.nodes.plan_proofs().await })
+}
+
+/// Shows a finished recovery plan to every node, unless the roster chain has it. Each node verifies the plan, and stops for
+/// good if the plan has retired its store. This needs no leader.
+#[utoipa::path(post, path = "/v1/roster/plans", tag = "registry", request_body = FinishedPlan,
+    responses((status = 200, body = PlanShown), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn show_plan(
+    State(app): State<Arc<App>>,
+    caller: Caller<Reader>,
+    body: UnreadBody,
+) -> Result<Json<PlanShown>, ProblemResponse> {
+    let Received { value: plan, permits: _permits } = body.json::<FinishedPlan>(&app, &caller.client).await?;
+    if plan.is_in(app.roster.chain().orders()) {
+        return Ok(Json(PlanShown { has_plan: true, ..PlanShown::default() }));
+    }
+    let too_large = || malformed("the plan's consents exceed the size of a request to a node".to_owned());
+    Ok(Json(app.nodes.show_plan(plan).await.ok_or_else(too_large)?))
 }

@@ -92,6 +92,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(roster::roster))
         .routes(routes!(roster::roster_head))
         .routes(routes!(roster::roster_consents))
+        .routes(routes!(roster::plans, roster::show_plan))
         .routes(routes!(status::consent_rule))
         .routes(routes!(super::facts::facts))
         .routes(routes!(super::generation::generation))
@@ -171,6 +172,7 @@ mod tests {
             paths::CRL_PIECE,
             paths::ROSTER,
             paths::ROSTER_HEAD,
+            paths::ROSTER_PLANS,
             paths::ROSTER_CONSENTS,
             paths::CONSENT_RULE,
             paths::FACTS,

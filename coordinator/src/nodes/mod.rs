@@ -11,6 +11,7 @@ mod facts;
 mod fleet;
 mod generation;
 mod imports;
+mod plans;
 mod probe;
 mod propose;
 mod reads;

@@ -130,6 +130,8 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             | OrderReply::Status(_)
             | OrderReply::Health(_)
             | OrderReply::Audit(_)
+            | OrderReply::Plans(_)
+            | OrderReply::PlanShown(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_),

@@ -12,7 +12,7 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 42] = [
+const ROUTES: [(&str, &str, &str, u16); 44] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
@@ -38,6 +38,8 @@ const ROUTES: [(&str, &str, &str, u16); 42] = [
     ("get", paths::ROSTER, "pcoa", 200),
     ("post", paths::REVOCATIONS, "c", 400),
     ("get", paths::ROSTER_CONSENTS, "pcoa", 200),
+    ("get", paths::ROSTER_PLANS, "coa", 200),
+    ("post", paths::ROSTER_PLANS, "coa", 400),
     ("get", paths::ROSTER_HEAD, "pcoa", 200),
     ("post", paths::FACTS, "pcoa", 400),
     ("get", paths::OFFICERS, "coa", 200),

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Consent, NodeSigned, Order, Sha256, chain_hash};
+use crate::{Consent, NodeSigned, Order, Sha256};
 
 /// The number of recoveries that a cluster can have. Further proofs in a node's reply are dropped.
 pub const PLANS_MAX: usize = u8::MAX as usize;
@@ -35,9 +35,9 @@ pub struct FinishedPlan {
 }
 
 impl FinishedPlan {
-    /// Returns the hash that the recovered cluster's chain goes through.
+    /// Returns true if the chain of these orders has the plan's replacements.
     #[must_use]
-    pub fn chain(&self, cluster: ClusterId) -> Sha256 {
-        chain_hash(cluster, &self.orders)
+    pub fn is_in(&self, chain: &[Order]) -> bool {
+        self.orders.len() <= chain.len() && self.orders.iter().zip(chain).all(|(own, other)| own.body == other.body)
     }
 }

@@ -209,6 +209,7 @@ impl OrderCall {
             Self::Propose(command) => in_frames(command.since()),
             Self::Stop(stop) => in_frames(stop.since()),
             Self::Read(read) => read.since(),
+            Self::Plans | Self::ShowPlan { .. } => 5,
             Self::Health => 3,
             Self::Audit(_) => 3,
             Self::KeyPacket(_) => 2,

@@ -12,7 +12,7 @@ use warifu_archive::Archive;
 use warifu_core::recovery::{JournalEntry, JournalLine, Plan, PlanFile, store_of};
 use warifu_core::registry::Carried;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuditEntry, AuditEvent, Retention, RosterChain, Sha256, StopObject, StoreId};
+use warifu_protocol::{AuditEntry, AuditEvent, PlanProof, Retention, RosterChain, Sha256, StopObject, StoreId};
 
 use super::saved_keys::copy_kek;
 use super::site::Site;
@@ -20,6 +20,7 @@ use super::{PointFiles, SavedKeys, journal};
 use crate::config::KekSource;
 use crate::kek::manager::connect;
 use crate::local::{AppliedWrite, LocalStore, Mark, found_as};
+use crate::proof_file::ProofFile;
 use crate::site_backup::POINT_DIRECTORY;
 use crate::store::{Database, DatabaseOptions};
 use crate::{clock, durable};
@@ -63,6 +64,7 @@ impl Site {
         if !built.exists() {
             durable::write(&built, &serde_json::to_vec(&self.build(&plan, &chain, &staging, registry)?)?)?;
         }
+        self.keep_proofs(&chain, plan.finished(&self.genesis, file)?.proof)?;
         let mut result: Recovered = serde_json::from_reader(durable::open(&built)?)?;
         let (aside, kek) = (format!("before-recovery-{}", plan.number), self.config.kek_directory());
         let has_kek_files = self.config.kek_source()?.directory().is_some();
@@ -151,6 +153,13 @@ impl Site {
         }
         self.restore_archive(&warifu_core::registry::retention(&state.view()?)?)?;
         Ok(Recovered { plan: plan.digest, store, state_root, keys, set_aside: Vec::new() })
+    }
+
+    /// Gives the node the proofs of this plan and the earlier ones. The copy beside the journal outlives the machine.
+    fn keep_proofs(&self, chain: &RosterChain, proof: PlanProof) -> anyhow::Result<()> {
+        let node = &self.config.node;
+        let proofs = ProofFile::new(&self.journal, node.id).add(&self.genesis, chain, vec![proof])?;
+        ProofFile::new(&node.data, node.id).add(&self.genesis, chain, proofs).map(drop)
     }
 
     /// Takes over the old stores' audit logs. Proofs of origin and bindings are only there.

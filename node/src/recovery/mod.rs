@@ -16,7 +16,7 @@ mod site;
 mod site_check;
 
 pub(crate) use command::RecoverCommand;
-pub(crate) use fence::{refuse_retired, refuse_retired_start, refuse_stopped};
+pub(crate) use fence::{refuse_retired, refuse_retired_start, refuse_stopped, stop_for_good};
 pub use journal::Journal;
 pub(crate) use journal::journalled_chain;
 pub use journal_watch::JournalWatch;

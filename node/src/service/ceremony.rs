@@ -348,6 +348,8 @@ impl CeremonyService {
             | OrderReply::Status(_)
             | OrderReply::Health(_)
             | OrderReply::Audit(_)
+            | OrderReply::Plans(_)
+            | OrderReply::PlanShown(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_) => {}

@@ -11,7 +11,7 @@ use warifu_protocol::{Name, NodeId};
 
 use super::generation::GenerationService;
 use super::refusals::{Call, Refusals};
-use super::{AuditService, CeremonyService, OrderService, SignService, StopService, WitnessService};
+use super::{AuditService, CeremonyService, OrderService, PlanService, SignService, StopService, WitnessService};
 use crate::archive::{Backfill, OriginProofs};
 use crate::raft::RaftService;
 use crate::recovery::JournalWatch;
@@ -41,6 +41,8 @@ pub struct NodeRpc {
     pub backfill: Arc<Backfill>,
     /// Queries of the audit log.
     pub audit: Arc<AuditService>,
+    /// Finished recovery plans.
+    pub plans: Arc<PlanService>,
     /// What is refused.
     pub refusals: Arc<Refusals>,
 }
@@ -83,6 +85,8 @@ impl NodeRpc {
                 self.orders.ask_health().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             )),
             OrderCall::Audit(call) => OrderReply::Audit(Box::new(self.audit.answer(coordinator, *call).await)),
+            OrderCall::Plans => self.plans.proofs().await,
+            OrderCall::ShowPlan { skipped, plan } => self.plans.show(coordinator, skipped, *plan).await,
             OrderCall::Read(read) => self.orders.read(read).await,
             OrderCall::Status => OrderReply::Status(Box::new(
                 self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
@@ -119,19 +123,21 @@ impl RpcHandler for NodeRpc {
             (Role::Order, PeerId::Coordinator(name)) => {
                 encode(&self.order(name, version, &request).await?.in_version(version))
             }
-            // Nodes forward commands through consensus and have their own state: they may ask for status only.
+            // Nodes forward commands through consensus and have their own state: they may ask only for status and plans.
             (Role::Order, PeerId::Node(_)) => match decode(&request)? {
                 OrderCall::Status => encode(&OrderReply::Status(Box::new(
                     self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
                 ))),
+                OrderCall::Plans => encode(&self.plans.proofs().await),
                 OrderCall::Propose(_)
+                | OrderCall::ShowPlan { .. }
                 | OrderCall::Read(_)
                 | OrderCall::Health
                 | OrderCall::Audit(_)
                 | OrderCall::Stop(_)
                 | OrderCall::Receipts(_)
                 | OrderCall::ImportPacket(_)
-                | OrderCall::KeyPacket(_) => Err(RpcRefusal::denied("nodes may only request the status")),
+                | OrderCall::KeyPacket(_) => Err(RpcRefusal::denied("nodes may only request the status and the plans")),
             },
             (role, peer) => Err(RpcRefusal::denied(format!("{peer} may not use {role}"))),
         }

@@ -6,6 +6,7 @@
 //! | certificates and revocation lists, right or wrong | [`Ca`], [`Card`] |
 //! | a roster, a genesis, approved orders | [`cluster_record`], [`Officers`] |
 //! | a registry with holders, cards and sessions | [`World`] |
+//! | a finished recovery plan | [`Recovery`] |
 //! | a token over PKCS#11 | [`with_softhsm`] |
 //! | an HTTPS server with scripted answers | [`MockTls`] |
 //! | to send or answer an HTTP request | [`http`] |
@@ -42,6 +43,7 @@ mod officers;
 mod outside;
 mod own_process;
 pub mod proxy;
+mod recovery;
 mod roster;
 mod rsa_keys;
 mod samples;
@@ -63,6 +65,7 @@ pub use mock_server::MockTls;
 pub use officers::{Officers, order_body, unapproved};
 pub use outside::{must_signal, public_sample, released_command};
 pub use own_process::{must_pass, must_pass_with, this_test};
+pub use recovery::Recovery;
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
 pub use rsa_keys::{trial_key, trial_key_der, trial_key_pair};
 pub use samples::{assert_each_variant, golden, golden_lines, variants};

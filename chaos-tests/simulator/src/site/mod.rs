@@ -287,7 +287,13 @@ self.fence_tick(place);
             Request::Order(OrderCall::Status) => self.give_status(place, from),
             Request::Order(OrderCall::ImportPacket(packet)) => self.take_packet(place, from, &packet),
             Request::Order(OrderCall::KeyPacket(packet)) => self.take_key_packet(place, from, &packet),
-            Request::Order(OrderCall::Receipts(_) | OrderCall::Audit(_) | OrderCall::Health) => {}
+            Request::Order(
+                OrderCall::Receipts(_)
+                | OrderCall::Audit(_)
+                | OrderCall::Health
+                | OrderCall::Plans
+                | OrderCall::ShowPlan { .. },
+            ) => {}
             Request::Ceremony(call) => self.ceremony_called(place, from, call),
             Request::Forward(command) => self.take_command(place, command, Some(from)),
         }

@@ -10,8 +10,9 @@ use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
-    CardClosing, CeremonyId, Consent, ConsentRule, CredentialId, DealingView, ImportPacket, Name, NodeId, NodeSigned,
-    ObjectVersion, OpenSession, Order, OrderId, SessionClosing, SessionId, SessionOpening, SignedEnquiry, StopId,
+    CardClosing, CeremonyId, Consent, ConsentRule, CredentialId, DealingView, FinishedPlan, ImportPacket, Name, NodeId,
+    NodeSigned, ObjectVersion, OpenSession, Order, OrderId, SessionClosing, SessionId, SessionOpening, SignedEnquiry,
+    StopId,
 };
 
 use super::error::ApiError;
@@ -26,8 +27,8 @@ use crate::messages::{
 };
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
-    CrlPieceAnswer, FactsAnswer, HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody,
-    RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
+    CrlPieceAnswer, FactsAnswer, HolderCredential, OfficersAnswer, PlanShown, PlansAnswer, RevocationsAnswer,
+    RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
 };
 
 /// # Errors
@@ -198,6 +199,16 @@ impl ApiClient {
             after = next;
         }
         Ok(consents)
+    }
+
+    /// Reads the proofs of finished recovery plans, unverified. Coordinators before version 5 respond with status 404.
+    pub async fn plans(&self) -> Result<PlansAnswer, ApiError> {
+        self.get(paths::ROSTER_PLANS).await
+    }
+
+    /// Shows a finished recovery plan to the nodes. Those that it has retired stop for good.
+    pub async fn show_plan(&self, plan: &FinishedPlan) -> Result<PlanShown, ApiError> {
+        self.post(paths::ROSTER_PLANS, plan).await
     }
 
     /// Reads the consent rule, unverified. Returns `None` if the coordinator does not know it or predates version 4.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use warifu_client::error::chain;
+use warifu_core::recovery::count_recoveries;
 use warifu_pages::{Text, text};
 use warifu_protocol::description::legacy_notice;
 use warifu_protocol::recovery_light::RecoveryLight;
@@ -52,7 +53,11 @@ impl Sites {
 
     async fn assess_roster(&self, reported: ClusterId) -> Assessment {
         let mut found = Assessment::default();
-        let Some(trust) = self.trust() else { return found };
+        let Some(trust) = self.trust() else {
+            let retired = self.refuse_retired(self.client().clone(), reported, &[]).await.err();
+            found.refusal = retired.map(|failure| failure.describe(self.client().url()));
+            return found;
+        };
         if trust.genesis.cluster() != reported {
             let url = self.client().url();
             found.refusal =
@@ -62,8 +67,8 @@ impl Sites {
         let verify = async {
             let served = self.served_roster().await?;
             found.warnings = trust.warnings(&served);
-            if served.cluster().is_strict() {
-                // A conversion that was only shown may never be applied.
+            if served.cluster().is_strict() || count_recoveries(served.orders()) > 0 {
+                // A conversion or a recovery that was only shown may never be applied.
                 return self.applied_roster().await;
             }
             Ok::<_, FactsError>(served)

@@ -9,7 +9,7 @@ use warifu_client::error::{ErrorKind, chain};
 use warifu_core::origin::OriginError;
 use warifu_pages::Explain;
 use warifu_protocol::facts::{AnswerFault, TallyError};
-use warifu_protocol::{CredentialId, Name, Reference, Refusal};
+use warifu_protocol::{CredentialId, Name, NodeId, Reference, Refusal, Sha256};
 
 use crate::directory::DirectoryError;
 
@@ -25,6 +25,9 @@ pub enum FactsError {
         memory: Option<PathBuf>,
         kind: ErrorKind,
     },
+    /// Every coordinator was tried, and one serves machines that a recovery has retired.
+    #[error("{}", .reasons.join("; "))]
+    Retired { reasons: Vec<String> },
     /// A change was sent, and may or may not have been made.
     #[error(
         "the coordinator at {url} reports that {what}, but the sites do not confirm it: repeat the step, if possible \
@@ -85,6 +88,11 @@ impl Explain for FactsError {
             Self::Unsigned { .. } => {
                 "応答する拠点が足りません。運用担当者に連絡し、復旧後にやり直してください。".to_owned()
             }
+            Self::Retired { .. } => {
+                "接続先は、復旧によって廃止された古いクラスターです。復旧後のコーディネーターに接続し、\
+                 古いマシンを停止するよう運用担当者に連絡してください。"
+                    .to_owned()
+            }
             Self::Unconfirmed { url, .. } => format!(
                 "コーディネーター（{url}）の報告を、拠点の署名で確認できません。もう一度実行し、再発したらセキュリティ責任者に報告してください。"
             ),
@@ -121,6 +129,7 @@ impl FactsError {
         match self {
             Self::Unsigned { kind, .. } => *kind,
             Self::Unconfirmed { .. } | Self::OtherCertificate { .. } | Self::OriginMissing { .. } => ErrorKind::Unknown,
+            Self::Retired { .. } => ErrorKind::Refused,
             Self::NoGenesis => ErrorKind::Usage,
             Self::Memory(_)
             | Self::Remembered(_)
@@ -142,12 +151,20 @@ impl FactsError {
     /// Returns true if a roster or a signature is false, and not merely missing.
     #[must_use]
     pub const fn is_refusal(&self) -> bool {
-        matches!(self, Self::Remembered(_) | Self::Unsigned { kind: ErrorKind::Refused | ErrorKind::Usage, .. })
+        matches!(
+            self,
+            Self::Remembered(_)
+                | Self::Retired { .. }
+                | Self::Unsigned { kind: ErrorKind::Refused | ErrorKind::Usage, .. }
+        )
     }
 
     /// Combines the failures of all coordinators, of which there is at least one.
     pub(crate) fn of(mut failures: Vec<(String, Failure)>, memory: Option<PathBuf>) -> Self {
         let reasons = failures.iter().map(|(url, failure)| failure.describe(url)).collect();
+        if failures.iter().any(|(_, failure)| matches!(failure, Failure::Retired { .. })) {
+            return Self::Retired { reasons };
+        }
         let is_false = failures.iter().all(|(_, failure)| failure.is_false());
         let memory = memory
             .filter(|_| failures.iter().any(|(_, failure)| failure.is_false() || matches!(failure, Failure::TooOld)));
@@ -178,6 +195,8 @@ pub(crate) enum Failure {
     Shorter { served: usize, known: usize },
     #[error("serves a roster that diverges from the one that this machine knows")]
     Diverges,
+    #[error("serves a RETIRED cluster, which lacks the recovery plan {plan} and gets no CRL: {}{}", stopped_nodes(.stopped), listed(.nodes))]
+    Retired { plan: Sha256, stopped: Vec<NodeId>, nodes: Vec<FactsFailure> },
     #[error("relays no fact: {error}{}", listed(.nodes))]
     Tally { error: TallyError, nodes: Vec<FactsFailure> },
     #[error("returns a CSR that does not have the holder's key and subject")]
@@ -200,7 +219,7 @@ impl Failure {
             Self::Tally { error: TallyError::TooFew { faults, .. }, .. } => {
                 faults.iter().any(|fault| !matches!(fault, AnswerFault::OtherChain(_)))
             }
-            Self::Roster(_) | Self::Shorter { .. } | Self::Diverges | Self::ForeignCsr => true,
+            Self::Roster(_) | Self::Shorter { .. } | Self::Diverges | Self::Retired { .. } | Self::ForeignCsr => true,
             Self::Api(_) | Self::TooOld | Self::Tally { .. } => false,
         }
     }
@@ -220,6 +239,10 @@ impl Failure {
             Self::TooOld => {
                 " (its administrator and the sites must upgrade; if they have, and all nodes have started, it lies: use another one)"
             }
+            Self::Retired { .. } => {
+                " (the sites must switch the old machines off, and this coordinator needs the new roster; until then use \
+                 another one, and see the runbook recover)"
+            }
             Self::ForeignCsr => " (report it to the security officers, and use another one)",
             Self::Shorter { .. } | Self::Diverges => {
                 " (it may relay to retired stores: use another one, and have the security officers follow the runbook \
@@ -232,6 +255,14 @@ impl Failure {
             _ => " (try again when enough nodes are ready, with a current roster)",
         }
     }
+}
+
+fn stopped_nodes(nodes: &[NodeId]) -> String {
+    if nodes.is_empty() {
+        return "none of its nodes is known to have stopped".to_owned();
+    }
+    let numbers: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+    format!("it reports that node(s) {} have stopped for good", numbers.join(", "))
 }
 
 fn listed(nodes: &[FactsFailure]) -> String {

@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_client::clock::now;
-use warifu_client::cluster::{ChainMemory, load_genesis};
+use warifu_client::cluster::{ChainMemory, ClusterFileError, load_genesis};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{ConsentsFile, NodeId, NodeSigned, Refusal, RosterFile, Sha256};
+use warifu_protocol::{
+    ConsentsFile, FinishedPlan, Genesis, NodeId, NodeSigned, Refusal, RosterChain, RosterFile, Sha256,
+};
 
 use crate::args::PassphraseArgs;
 use crate::console::Console;
@@ -153,10 +155,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             }
             files::replace(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
             files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
-            if chain.cluster().is_strict()
-                && let Some(memory) = ChainMemory::of_user(genesis.cluster())
-                && let Err(error) = memory.advance(&genesis, &chain)
-            {
+            if let Err(error) = remember(&genesis, &chain, &plan.finished(&genesis, &file)?) {
                 console.warn(format!(
                     "this machine cannot remember the new roster: {}; if it remembers a plan that was given up, run \
                      `warifu roster forget` and this command again",
@@ -180,6 +179,14 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
     };
     console.data(&outline, || plan.summary());
     Ok(())
+}
+
+fn remember(genesis: &Genesis, chain: &RosterChain, plan: &FinishedPlan) -> Result<(), ClusterFileError> {
+    let Some(memory) = ChainMemory::of_user(genesis.cluster()) else { return Ok(()) };
+    if chain.cluster().is_strict() {
+        memory.advance(genesis, chain)?;
+    }
+    memory.keep_plan(plan)
 }
 
 fn read(path: &Path) -> Result<PlanFile, files::FileError> {

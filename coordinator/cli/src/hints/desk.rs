@@ -43,6 +43,9 @@ impl Hint for FactsError {
         match self {
             Self::Connection(error) => error.hint(),
             Self::Directory(error) => error.hint(),
+            Self::Retired { .. } => {
+                Some("only if the sites confirm that they gave that plan up, run `warifu roster forget`")
+            }
             Self::Remembered(_) => Some(super::FORGET_ROSTER),
             Self::NoGenesis | Self::Memory(_) => Some("pass the genesis with `--genesis`, or set WARIFU_GENESIS"),
             _ => None,

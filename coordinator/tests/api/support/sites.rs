@@ -390,6 +390,8 @@ impl Sites {
                 _ => PacketAnswer::Taken,
             }),
             OrderCall::Audit(_) => OrderReply::Unknown { reason: "simulated nodes keep no audit log".to_owned() },
+            OrderCall::Plans => OrderReply::Plans(Vec::new()),
+            OrderCall::ShowPlan { .. } => OrderReply::PlanShown(Ok(())),
             OrderCall::KeyPacket(_) => OrderReply::ImportPacket(PacketAnswer::NotYet),
             OrderCall::Status => OrderReply::Status(Box::new(self.status(node, fault))),
             OrderCall::Health => {

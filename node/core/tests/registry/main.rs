@@ -13,6 +13,7 @@ mod destruction;
 mod determinism;
 mod directory;
 mod enrolment;
+mod finished_plans;
 mod generation;
 mod generation_sites;
 mod imports;

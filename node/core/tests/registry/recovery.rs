@@ -268,6 +268,7 @@ fn a_plan_needs_its_own_approvals_every_consent_and_each_sites_journal() {
     for (approvals, consents, text) in [
         (&file.approvals[..1], &file.consents[..], "approvals"),
         (&other.approvals, &file.consents, "approvals"),
+        (&[file.approvals[0].clone(), file.approvals[1].clone(), Vec::new()], &file.consents, "approvals"),
         (&file.approvals, &other.consents, "consent of site 1"),
         (&file.approvals, &file.consents[1..], "consent of site 1"),
         (&file.approvals, &file.consents[..12], "consent of site 3"),

@@ -32,6 +32,14 @@ pub enum OrderCall {
     Health,
     /// A signed query of the audit log.
     Audit(Box<crate::audit_query::SignedCall>),
+    /// The proofs of the finished recovery plans in the node's chain.
+    Plans,
+    /// Shows a finished plan, which stops the node for good if it has retired the node's store.
+    ShowPlan {
+        /// The number of leading orders that did not fit into the frame. The node takes them from its own chain.
+        skipped: u64,
+        plan: Box<crate::FinishedPlan>,
+    },
 }
 
 /// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
@@ -156,6 +164,10 @@ pub enum OrderReply {
     Health(Box<crate::health::NodeHealth>),
     /// Answer to a query of the audit log.
     Audit(Box<NodeSigned<crate::audit_query::AuditAnswer>>),
+    /// Answer to a call for the plans.
+    Plans(Vec<crate::PlanProof>),
+    /// The node has stopped for good, or says why the plan does not stop it.
+    PlanShown(Result<(), String>),
 }
 
 /// A node's response to a packet.

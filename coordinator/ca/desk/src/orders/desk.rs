@@ -8,6 +8,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
+use warifu_core::recovery::count_recoveries;
 use warifu_pages::{Text, text};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
@@ -105,7 +106,7 @@ impl Desk {
     }
 
     /// Returns the desk with the roster that a strict cluster has applied. If the sites cannot be asked, that is the
-    /// newest one that this machine knows. The desk of a legacy cluster keeps its roster.
+    /// newest one that this machine knows. The desk of a legacy cluster keeps its roster, unless it can follow a recovery.
     ///
     /// # Errors
     /// If the coordinator's chain is forged, shorter or diverging, or the remembered one is damaged.
@@ -119,13 +120,15 @@ impl Desk {
             // A pin beyond the known roster may hide a conversion, which changes what a command does.
             let deadline = if self.trust.pinned().is_err() { self.connection.timeout } else { ROSTER_DEADLINE };
             let served = tokio::time::timeout(deadline, sites.served_roster()).await;
-            if let Ok(Err(error)) = &served
-                && error.is_refusal()
-            {
-                sites.warn_once(chain(error));
-            }
-            if !matches!(served, Ok(Ok(roster)) if roster.cluster().is_strict()) {
-                return Ok(self.clone());
+            match served {
+                Ok(Ok(roster)) if roster.cluster().is_strict() => {}
+                Ok(Ok(roster)) => return Ok(self.after_recovery(sites, &roster).await),
+                Ok(Err(error @ FactsError::Retired { .. })) => return Err(error),
+                Ok(Err(error)) if error.is_refusal() => {
+                    sites.warn_once(chain(&error));
+                    return Ok(self.clone());
+                }
+                Ok(Err(_)) | Err(_) => return Ok(self.clone()),
             }
         }
         self.under_applied(sites, Box::pin(sites.applied_roster()).await)
@@ -138,7 +141,7 @@ impl Desk {
         if !sites.known_roster()?.cluster().is_strict() {
             let served = sites.served_roster().await?;
             if !served.cluster().is_strict() {
-                return Ok(self.shown(&served));
+                return Ok(self.after_recovery(sites, &served).await.shown(&served));
             }
         }
         match Box::pin(sites.applied_roster()).await {
@@ -167,6 +170,19 @@ impl Desk {
     #[must_use]
     pub const fn lacks_roster(&self) -> bool {
         self.lacks_roster
+    }
+
+    /// Returns a legacy desk with the applied roster, if a recovery has outdated its own. Shares are sealed under that
+    /// roster, so every replacement on the way needs the consent of t sites.
+    async fn after_recovery(&self, sites: &Sites, served: &RosterChain) -> Self {
+        let own = &self.trust.roster;
+        if count_recoveries(served.orders()) <= count_recoveries(own.orders()) {
+            return self.clone();
+        }
+        match Box::pin(sites.applied_roster()).await {
+            Ok(applied) if self.trust.pin.is_some() || applied.check_pin(own.hash()).is_ok() => self.under(applied),
+            Ok(_) | Err(_) => self.clone(),
+        }
     }
 
     fn under_applied(&self, sites: &Sites, applied: Result<RosterChain, FactsError>) -> Result<Self, FactsError> {

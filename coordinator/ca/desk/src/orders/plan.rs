@@ -193,9 +193,11 @@ impl Plan {
                 submit_dealing(sites, order, &store.load(order.keys_to_deal())?, cluster, progress).await
             }
             (OrderCommand::UpdateCrl { hash, .. }, Attachment::Crls(der)) => {
-                submit_crl(client, order, *hash, der).await
+                submit_crl(&sites.client_for_crls(order.0.body.cluster).await?, order, *hash, der).await
             }
-            (OrderCommand::UpdateCrls { .. }, Attachment::Crls(der)) => submit_set(client, order, der).await,
+            (OrderCommand::UpdateCrls { .. }, Attachment::Crls(der)) => {
+                submit_set(&sites.client_for_crls(order.0.body.cluster).await?, order, der).await
+            }
             (OrderCommand::UpdateCrl { .. } | OrderCommand::UpdateCrls { .. }, _) => {
                 Err(OrderError::AttachmentMissing(Kind::Crls))
             }

@@ -11,7 +11,7 @@ use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
     CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, OrderAnswer,
-    OriginsAnswer, RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
+    OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -24,8 +24,8 @@ use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, Command, Consent, CredentialId, InboxPage, LogEntry, NodeSigned, Order, Receipt, Sha256, StopCommand,
-    StoreId, Threshold, chain_hash,
+    BootId, Command, Consent, CredentialId, FinishedPlan, InboxPage, LogEntry, NodeSigned, Order, PlanProof, Receipt,
+    Sha256, StopCommand, StoreId, Threshold, chain_hash,
 };
 use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
 
@@ -40,6 +40,9 @@ pub(super) struct Script {
     pub(super) chain: Sha256,
     pub(super) served: Vec<Order>,
     pub(super) consents: Vec<NodeSigned<Consent>>,
+    pub(super) plans: Vec<PlanProof>,
+    /// The plans that it was shown, and that its served chain lacks. `None` is a coordinator before version 5.
+    pub(super) shown: Option<Vec<FinishedPlan>>,
     pub(super) facts: Facts,
     pub(super) has_directory: bool,
     /// The next search finds the index incomplete.
@@ -96,6 +99,8 @@ impl Coordinator {
             chain: chain_hash(world.cluster(), &served),
             served,
             consents: Vec::new(),
+            plans: Vec::new(),
+            shown: Some(Vec::new()),
             facts: Facts::Relayed,
             has_directory: true,
             is_indexing: false,
@@ -134,6 +139,11 @@ impl Coordinator {
         let routes = Router::new()
             .route(paths::ROSTER, get(roster))
             .route(paths::ROSTER_CONSENTS, get(consents))
+            .route(
+                paths::ROSTER_PLANS,
+                get(async |State(script): Shared| Json(PlansAnswer { proofs: script.lock().plans.clone() }))
+                    .post(show_plan),
+            )
             .route(paths::DIRECTORY, post(directory))
             .route(paths::CREDENTIALS, get(credentials))
             .route(paths::CREDENTIAL, get(credential))
@@ -190,6 +200,17 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
     let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
+}
+
+async fn show_plan(State(script): Shared, Json(plan): Json<FinishedPlan>) -> Result<Json<PlanShown>, StatusCode> {
+    let mut script = script.lock();
+    let has_plan = plan.is_in(&script.served);
+    script.shown.as_mut().ok_or(StatusCode::NOT_FOUND)?.extend((!has_plan).then_some(plan));
+    Ok(Json(PlanShown {
+        has_plan,
+        stopped: script.signers.iter().map(NodeIdentity::node).collect(),
+        failures: Vec::new(),
+    }))
 }
 
 /// Applies an order, and reports a stop as done however few receipts it has.

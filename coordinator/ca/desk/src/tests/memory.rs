@@ -18,18 +18,18 @@ use crate::facts::{Fallback, Memory, Sites};
 use crate::{Desk, Request, Silent, StopWait};
 
 /// One machine, on which each command is a new process with only the genesis.
-struct Machine {
-    world: World,
-    tls: MockTls,
-    state: tempfile::TempDir,
+pub(super) struct Machine {
+    pub(super) world: World,
+    pub(super) tls: MockTls,
+    pub(super) state: tempfile::TempDir,
 }
 
 impl Machine {
-    fn of(world: World) -> Self {
+    pub(super) fn of(world: World) -> Self {
         Self { world, tls: MockTls::default(), state: tempfile::tempdir().expect("a directory") }
     }
 
-    fn strict() -> Self {
+    pub(super) fn strict() -> Self {
         Self::of(World::founded_with(|body| body.make_strict(KeyRules::default())))
     }
 
@@ -38,11 +38,11 @@ impl Machine {
         Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[one]), fallback, DAY)
     }
 
-    fn sites(&self, one: &Coordinator) -> Sites {
+    pub(super) fn sites(&self, one: &Coordinator) -> Sites {
         self.desk(one).sites().expect("a client").clone()
     }
 
-    fn memory(&self) -> ChainMemory {
+    pub(super) fn memory(&self) -> ChainMemory {
         ChainMemory::new(self.state.path(), self.world.cluster())
     }
 
@@ -75,11 +75,11 @@ impl Machine {
         }))]
     }
 
-    async fn current(&self, one: &Coordinator) -> Result<u64, String> {
+    pub(super) async fn current(&self, one: &Coordinator) -> Result<u64, String> {
         self.desk(one).current().await.map(|desk| desk.cluster.revision()).map_err(|error| chain(&error))
     }
 
-    async fn stop(&self, one: &Coordinator) -> Result<(), String> {
+    pub(super) async fn stop(&self, one: &Coordinator) -> Result<(), String> {
         let desk = self.desk(one).for_stop().await;
         let command = OrderCommand::Suspend { credential: CredentialId::new([1; 16]) };
         let request = Request::StopOfHolder { command, holder: name("doctor") };

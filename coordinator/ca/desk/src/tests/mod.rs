@@ -4,6 +4,7 @@ mod coordinator;
 mod imports;
 mod memory;
 mod origins;
+mod plans;
 mod results;
 mod rosters;
 mod strict_orders;

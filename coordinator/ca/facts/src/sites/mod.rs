@@ -1,12 +1,13 @@
 //! Asking the sites through one coordinator after the other, and the rule for clusters that sign no facts.
 
+mod plans;
 mod rosters;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use warifu_api::retry::patiently;
@@ -18,8 +19,8 @@ use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyEr
 use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256};
 
+use self::rosters::roster_of;
 pub use self::rosters::served_roster;
-use self::rosters::{Served, roster_of};
 use crate::error::{FactsError, Failure};
 use crate::memory::Memory;
 
@@ -53,6 +54,8 @@ struct Shared {
     has_fallen_back: AtomicBool,
     /// True once a coordinator has served a strict chain, applied or not.
     was_shown_strict: AtomicBool,
+    /// The number of recoveries whose plans were last asked for, and the time.
+    plans_fetched: Mutex<Option<(usize, Instant)>>,
     /// The warnings so far, so that each is given once.
     warned: Mutex<BTreeSet<String>>,
 }
@@ -105,6 +108,7 @@ impl Sites {
             has_had_facts: false.into(),
             has_fallen_back: false.into(),
             was_shown_strict: false.into(),
+            plans_fetched: Mutex::default(),
             warned: Mutex::default(),
         };
         Self { client, timeout, chains, warn, shared: Arc::new(shared) }
@@ -238,6 +242,13 @@ impl Sites {
     }
 
     async fn ask_one(&self, client: ApiClient, trust: &Trust, questions: &[Question]) -> Result<Vec<Answer>, Failure> {
+        match Box::pin(self.tally(client.clone(), trust, questions)).await {
+            Ok(answers) => Ok(answers),
+            Err(failure) => Err(self.explain(client, trust, failure).await),
+        }
+    }
+
+    async fn tally(&self, client: ApiClient, trust: &Trust, questions: &[Question]) -> Result<Vec<Answer>, Failure> {
         let query = FactQuery { nonce: Challenge::new(rand::random()), questions: questions.to_vec() };
         let FactsAnswer { signed, failures: mut nodes } = match patiently(|| client.facts(&query)).await {
             Err(error) if is_too_old(&error) => return Err(Failure::TooOld),
@@ -247,16 +258,18 @@ impl Sites {
         if trust.pinned().is_ok()
             && let Ok(answers) = tally(&trust.roster)
         {
+            self.compare_plans(client, trust, &trust.roster).await?;
             self.adopt(trust, &trust.roster);
             return Ok(answers);
         }
         let is_known = signed.iter().all(|one| one.body.chain == trust.roster.hash()) && trust.pinned().is_ok();
-        let Served { roster, shorter } = match is_known {
-            true => Served { roster: trust.roster.clone(), shorter: None },
-            false => roster_of(client, trust).await?,
+        let (roster, shorter) = match is_known {
+            true => (trust.roster.clone(), None),
+            false => roster_of(client.clone(), trust).await.map(|served| (served.roster, served.shorter))?,
         };
         nodes.truncate(NodeId::MAX.into());
         let answers = tally(&roster).map_err(|error| shorter.unwrap_or(Failure::Tally { error, nodes }))?;
+        self.compare_plans(client, trust, &roster).await?;
         self.adopt(trust, &roster);
         Ok(answers)
     }

@@ -19,6 +19,8 @@ const WARNINGS_MAX: usize = 1_000;
 /// The newer of a coordinator's chain and the known one.
 pub(super) struct Served {
     pub(super) roster: RosterChain,
+    /// The number of its orders that the coordinator serves.
+    length: usize,
     /// Present if a strict cluster's coordinator serves only a beginning of the known chain.
     pub(super) shorter: Option<Failure>,
 }
@@ -37,14 +39,23 @@ impl Sites {
     pub async fn served_roster(&self) -> Result<RosterChain, FactsError> {
         self.recall_chain()?;
         let trust = self.trust().ok_or(FactsError::NoGenesis)?;
-        let served = from_any(self.client(), |one| roster_of(one, &trust)).await;
-        let Served { roster, shorter } = served.map_err(|failures| self.error(failures))?;
+        let served = from_any(self.client(), |one| self.served_by(one, &trust)).await;
+        let Served { roster, shorter, .. } = served.map_err(|failures| self.error(failures))?;
         if let Some(failure) = shorter {
             self.warn_once(failure.describe(self.client().url()));
         }
         self.shared.was_shown_strict.fetch_or(roster.cluster().is_strict(), Ordering::Relaxed);
         self.warn_about(&trust, &roster);
         Ok(roster)
+    }
+
+    async fn served_by(&self, client: ApiClient, trust: &Trust) -> Result<Served, Failure> {
+        let served = match roster_of(client.clone(), trust).await {
+            Ok(served) => served,
+            Err(failure) => return Err(self.explain(client, trust, failure).await),
+        };
+        self.refuse_retired(client, trust.genesis.cluster(), &served.roster.orders()[..served.length]).await?;
+        Ok(served)
     }
 
     /// Returns the roster that t nodes have applied. After a fallback it is [`Self::served_roster`].
@@ -66,6 +77,8 @@ impl Sites {
         match self.served_roster().await {
             Ok(roster) => Ok(Some(roster)),
             Err(error) if trust.pinned().is_err() => Err(error),
+            // The roster of a legacy desk may be that of the retired stores.
+            Err(error @ FactsError::Retired { .. }) if !trust.is_strict() => Err(error),
             // The coordinator could as well have served this one.
             Err(error) => {
                 if error.is_refusal() {
@@ -166,5 +179,9 @@ pub(super) async fn roster_of(client: ApiClient, trust: &Trust) -> Result<Served
         newest => newest?,
     };
     let known = roster.orders().len();
-    Ok(Served { roster, shorter: (trust.is_strict() && served < known).then_some(Failure::Shorter { served, known }) })
+    Ok(Served {
+        roster,
+        length: served,
+        shorter: (trust.is_strict() && served < known).then_some(Failure::Shorter { served, known }),
+    })
 }

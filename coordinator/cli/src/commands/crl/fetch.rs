@@ -56,6 +56,8 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
     warn_of_powerful_keys(&upload.desk, order, console);
     let sites = upload.desk.sites()?;
     let Round { mut new, active, failed, skipped } = fetch_round(sites, &sources, &web).await?;
+    // Retired machines get the plans in a round without a new CRL, too.
+    sites.client_for_crls(upload.desk.cluster.cluster).await?;
     skipped.iter().for_each(|remark| console.warn(remark));
 
     let (mut first_error, sources_failed) = (None, BTreeSet::from_iter(failed.iter().map(|(source, _)| *source)).len());

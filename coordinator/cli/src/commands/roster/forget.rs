@@ -47,10 +47,12 @@ pub(super) fn run(args: &ForgetArgs, console: Console) -> Result<(), CommandErro
         None => ChainMemory::of_user(cluster),
     };
     let mut forgotten = None;
-    if let Some(memory) = memory.filter(|memory| memory.path().exists()) {
+    if let Some(memory) = memory
+        && let Some(file) = memory.files().into_iter().next()
+    {
         console.warn(RISK);
         console.confirm("Forget the roster?", args.yes)?;
-        forgotten = memory.forget()?.then(|| memory.path().to_owned());
+        forgotten = memory.forget()?.then_some(file);
     }
     let result = Forgotten { forgotten };
     console.data(&result, || match &result.forgotten {

@@ -4,6 +4,7 @@ mod backups;
 mod conversion;
 mod journal_check;
 mod light;
+mod plans;
 mod routine;
 mod sites;
 

@@ -1,10 +1,12 @@
-//! The newest roster chain that a machine knows to be applied, so that nobody can lead it back to retired keys.
+//! The newest roster chain that a machine knows to be applied, so that nobody can lead it back to retired keys, and the
+//! finished recovery plans, which stop retired machines.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{env, io, thread};
 
-use warifu_protocol::{ClusterId, Genesis, RosterChain, RosterFile, chain_hash};
+use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
+use warifu_protocol::{ClusterId, FinishedPlan, Genesis, RosterChain, RosterFile, chain_hash};
 
 use super::{ClusterFileError, read_roster, verify_roster};
 use crate::files::{self, FileError, FileLock, MODE_PUBLIC};
@@ -35,7 +37,7 @@ impl ChainMemory {
         Self { directory: directory.to_owned(), path: directory.join(format!("roster-{cluster}.json")) }
     }
 
-    /// Returns the memory of this user's commands and console. It holds only chains of strict clusters.
+    /// Returns the memory of this user's commands and console. Of a legacy cluster it holds only the plans.
     #[must_use]
     pub fn of_user(cluster: ClusterId) -> Option<Self> {
         Some(Self::new(&user_state_directory()?, cluster))
@@ -84,13 +86,47 @@ impl ChainMemory {
         Ok(())
     }
 
-    /// Forgets the chain, even a damaged one. Returns false if there was none.
+    /// Reads the finished plans, oldest first. They were verified before they were kept, and each node does so again.
+    pub fn plans(&self) -> Result<Vec<FinishedPlan>, ClusterFileError> {
+        let path = self.plans_path();
+        if !path.exists() {
+            return Ok(Vec::new());
+        }
+        files::read_json(&path, "recovery plans", ROSTER_FILE_BYTES_MAX)
+            .map_err(|error| ClusterFileError::MemoryDamaged { path, source: Box::new(error.into()) })
+    }
+
+    /// Keeps a verified plan. It takes the place of any that it contradicts, which the sites have given up.
+    pub fn keep_plan(&self, plan: &FinishedPlan) -> Result<(), ClusterFileError> {
+        files::make_directory(&self.directory)?;
+        let _lock = self.lock()?;
+        let mut plans = self.plans()?;
+        if plans.iter().any(|kept| kept.proof.plan == plan.proof.plan) {
+            return Ok(());
+        }
+        plans.retain(|kept| kept.is_in(&plan.orders) || plan.is_in(&kept.orders));
+        plans.push(plan.clone());
+        plans.sort_by_key(|kept| kept.proof.revision);
+        Ok(files::replace(&self.plans_path(), &files::json_bytes(&plans), MODE_PUBLIC)?)
+    }
+
+    /// Returns those of the memory's files that exist.
+    #[must_use]
+    pub fn files(&self) -> Vec<PathBuf> {
+        [self.path.clone(), self.plans_path()].into_iter().filter(|path| path.exists()).collect()
+    }
+
+    /// Forgets the chain and the plans, even damaged ones. Returns false if there were none.
     pub fn forget(&self) -> Result<bool, FileError> {
-        if !self.path.exists() {
+        if self.files().is_empty() {
             return Ok(false);
         }
         let _lock = self.lock()?;
-        files::remove(&self.path).map(|()| true)
+        self.files().iter().try_for_each(|path| files::remove(path)).map(|()| true)
+    }
+
+    fn plans_path(&self) -> PathBuf {
+        self.path.with_extension("plans.json")
     }
 
     fn read(&self) -> Result<Option<RosterFile>, ClusterFileError> {

@@ -1,0 +1,188 @@
+//! A desk carries finished recovery plans from the recovered cluster to the retired ones.
+
+use std::fs;
+
+use parking_lot::Mutex;
+use warifu_api::paths;
+use warifu_client::cluster::Trust;
+use warifu_client::error::chain;
+use warifu_protocol::{FinishedPlan, Sha256};
+use warifu_testkit::{DAY, Recovery, World, identity};
+
+use super::coordinator::{Coordinator, connection};
+use super::memory::Machine;
+use super::rosters::{must_refuse, revision};
+use crate::crl::{crl_set, one_crl};
+use crate::facts::{Fallback, Memory, Sites};
+use crate::{Desk, Silent, StopWait};
+
+impl Machine {
+    fn founded(&self) -> Coordinator {
+        Coordinator::of(&self.world, &self.tls)
+    }
+
+    fn recovered(&self, recoveries: &[&Recovery]) -> Coordinator {
+        let last = recoveries[recoveries.len() - 1];
+        self.founded().with(|script| {
+            script.chain = last.chain.hash();
+            script.signers.clone_from(&last.sites);
+            script.served = last.chain.orders().to_vec();
+            script.consents = last.chain.consents().to_vec();
+            script.plans = recoveries.iter().map(|one| one.finished.proof.clone()).collect();
+        })
+    }
+
+    /// Returns a legacy cluster's machine that keeps a plan.
+    fn with_plan() -> (Self, Recovery) {
+        let machine = Self::of(World::founded());
+        let recovery = Recovery::first(&machine.world);
+        machine.memory().keep_plan(&recovery.finished).expect("a directory");
+        (machine, recovery)
+    }
+
+    fn plans(&self) -> Vec<FinishedPlan> {
+        self.memory().plans().expect("a memory")
+    }
+
+    /// Returns the sites as a command without a genesis has them.
+    fn recall(&self, coordinators: &[&Coordinator]) -> Sites {
+        let fallback = Fallback::Warn { memory: Some(Memory(self.state.path().to_owned())), warn: |_| {} };
+        Sites::recall(&connection(&self.tls, coordinators), None, None, fallback).expect("a client")
+    }
+
+    fn service(&self, coordinators: &[&Coordinator], warn: fn(&str)) -> Sites {
+        let trust = Trust::founded(self.world.genesis.clone());
+        let sites = Sites::new(&connection(&self.tls, coordinators), trust, Fallback::Never).expect("a client");
+        sites.of_service(self.memory(), warn)
+    }
+
+    /// Submits a CRL alone and in a set, both of which must fail with this text.
+    async fn must_withhold_crls(&self, sites: &Sites, text: &str) {
+        let desk =
+            Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[]), Fallback::Never, DAY);
+        let der = self.world.card_ca.crl(2, self.world.now, &[]);
+        for request in [one_crl(&der, None), crl_set(&desk.cluster, &[der], &[])] {
+            let plan = desk.plan(request.expect("a CRL"), &Silent).await.expect("a plan");
+            let sent = plan.submit(sites, StopWait::No, &Silent).await;
+            let error = chain(&sent.map(drop).expect_err(text).error);
+            assert!(error.contains(text), "{error}");
+        }
+    }
+}
+
+fn shown(one: &Coordinator) -> Vec<FinishedPlan> {
+    one.script.lock().shown.clone().unwrap_or_default()
+}
+
+#[tokio::test]
+async fn desk_follows_two_recoveries_and_shows_each_retired_cluster_what_it_lacks() {
+    for machine in [Machine::strict(), Machine::of(World::founded())] {
+        let first = Recovery::first(&machine.world);
+        let second = first.second(&machine.world);
+        let newest = machine.recovered(&[&first, &second]);
+        for _ in 0..2 {
+            assert_eq!((machine.current(&newest).await, newest.calls(paths::ROSTER_PLANS)), (Ok(10), 1));
+        }
+        let plans = [first.finished.clone(), second.finished];
+        for (old, lacked) in [(machine.founded(), &plans[..]), (machine.recovered(&[&first]), &plans[1..])] {
+            let error = machine.current(&old).await.expect_err("it is retired");
+            assert!(["RETIRED", &old.url, "node(s) 1, 2, 3"].iter().all(|part| error.contains(part)), "{error}");
+            assert_eq!(shown(&old), lacked);
+            assert!(machine.stop(&old).await.is_err_and(|error| error.contains("NOT PROVED")));
+        }
+    }
+}
+
+#[tokio::test]
+async fn service_shows_its_plans_to_a_cluster_that_signs_no_facts() {
+    let machine = Machine::strict();
+    let recovery = Recovery::first(&machine.world);
+    let one = machine.recovered(&[&recovery]);
+    let registrar = machine.service(&[&one], |_| {});
+    assert_eq!(revision(&registrar).await, Ok(5));
+    let one = one.with(|script| {
+        script.served.clear();
+        script.signers.clear();
+    });
+    must_refuse(&registrar, &["RETIRED"]).await;
+    assert_eq!(shown(&one), [recovery.finished]);
+}
+
+#[tokio::test]
+async fn retired_cluster_gets_no_crl() {
+    let (machine, recovery) = Machine::with_plan();
+    for old in [machine.founded(), machine.founded().with(|script| script.shown = None)] {
+        machine.must_withhold_crls(&machine.recall(&[&old]), "RETIRED").await;
+        machine.must_withhold_crls(&machine.sites(&old), "RETIRED").await;
+        assert_eq!(old.calls(paths::ORDERS), 0);
+    }
+    let liar = machine.founded().with(|script| script.served.clone_from(&recovery.finished.orders));
+    machine.must_withhold_crls(&machine.sites(&liar), "RETIRED").await;
+}
+
+#[tokio::test]
+async fn crls_go_only_to_the_recovered_one_of_two_coordinators() {
+    static WARNINGS: Mutex<String> = Mutex::new(String::new());
+    let (machine, recovery) = Machine::with_plan();
+    let new = machine.recovered(&[&recovery]);
+    for is_first in [true, false] {
+        let old = machine.founded();
+        let both = if is_first { [&old, &new] } else { [&new, &old] };
+        let sites = machine.service(&both, |text| WARNINGS.lock().push_str(text));
+        let client = sites.client_for_crls(machine.world.cluster()).await.expect("one is recovered");
+        assert_eq!((client.url(), client.each().len()), (new.url.as_str(), 1));
+        assert!(shown(&old).contains(&recovery.finished) && WARNINGS.lock().contains(&old.url));
+    }
+}
+
+#[tokio::test]
+async fn status_without_a_genesis_shows_the_plans() {
+    let (machine, recovery) = Machine::with_plan();
+    let old = machine.founded();
+    let found = machine.recall(&[&old]).assess(machine.world.cluster()).await;
+    assert!(found.refusal.is_some_and(|text| text.contains("RETIRED")));
+    assert_eq!(shown(&old), [recovery.finished]);
+}
+
+#[tokio::test]
+async fn false_or_unapplied_plan_is_not_kept_and_the_loader_says_that_it_lacks_one() {
+    static WARNINGS: Mutex<String> = Mutex::new(String::new());
+    let machine = Machine::strict();
+    let first = Recovery::first(&machine.world);
+    machine.memory().advance(&machine.world.genesis, &first.chain).expect("a directory");
+    let liar = machine.recovered(&[&first, &first.second(&machine.world)]).with(|script| {
+        script.plans[0].plan = Sha256::new([1; 32]);
+        script.chain = first.chain.hash();
+        script.signers.clone_from(&first.sites);
+    });
+    let sites = machine.service(&[&liar], |text| WARNINGS.lock().push_str(text));
+    assert_eq!((revision(&sites).await, machine.plans()), (Ok(5), Vec::new()));
+    sites.client_for_crls(machine.world.cluster()).await.expect("the recovered cluster needs its CRLs");
+    assert!(WARNINGS.lock().contains("lacks the plan"));
+}
+
+#[tokio::test]
+async fn legacy_desk_follows_no_recovery_without_consents() {
+    let machine = Machine::of(World::founded());
+    let forged = machine.recovered(&[&Recovery::first(&machine.world)]).with(|script| script.consents.clear());
+    assert_eq!((machine.current(&forged).await, machine.plans()), (Ok(0), Vec::new()));
+}
+
+#[tokio::test]
+async fn damaged_plans_hold_up_crls_until_the_machine_forgets() {
+    let (machine, recovery) = Machine::with_plan();
+    let new = machine.recovered(&[&recovery]);
+    fs::write(&machine.memory().files()[0], "[").expect("a file");
+    machine.must_withhold_crls(&machine.sites(&new), "plans.json").await;
+    assert!(machine.memory().forget().expect("a directory"));
+    assert_eq!((machine.current(&new).await, machine.plans()), (Ok(5), vec![recovery.finished]));
+}
+
+#[test]
+fn finished_plan_replaces_the_one_that_was_given_up() {
+    let (machine, _) = Machine::with_plan();
+    let sites = [2, 3, 4].map(|site| identity(machine.world.cluster(), site));
+    let successor = Recovery::of(&machine.world, &machine.world.roster_chain(), &sites, 40).finished;
+    machine.memory().keep_plan(&successor).expect("a directory");
+    assert_eq!(machine.plans(), [successor]);
+}

@@ -1,0 +1,108 @@
+//! Old machines with copies of their journals meet a desk that knows of two recoveries.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+use warifu_client::clock::now;
+use warifu_protocol::{FinishedPlan, KeyRules, PlanProof};
+use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, node};
+use warifu_trial::cluster::LocalCluster;
+
+use super::sites::with_journals_under;
+use super::{DOCTOR, says};
+use crate::cluster::commands::words;
+use crate::cluster::{READY, Running};
+
+const MACHINES: [&str; 6] = ["cluster/node-1", "cluster/node-2", "cluster/node-3", "vault-1", "vault-2", "vault-3"];
+const LOAD_CRL: &str = "crl update new.crl --yes --approve-with";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_machines_stop_at_the_first_contact_with_a_crl_loader() -> anyhow::Result<()> {
+    old_machines_stop(Some(KeyRules::ALLOW_ALL)).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn old_machines_of_a_legacy_cluster_stop_too() -> anyhow::Result<()> {
+    old_machines_stop(None).await
+}
+
+async fn old_machines_stop(key_rules: Option<KeyRules>) -> anyhow::Result<()> {
+    let mut run = with_journals_under(3, 2, key_rules).await?;
+    let doctor = run.holder("doctor", DOCTOR).await?;
+    run.complete_point(&[1, 2, 3]).await?;
+    run.cluster.kill_all_nodes();
+    for path in MACHINES.map(|name| run.desk().path(name)) {
+        ensure!(Command::new("cp").arg("-a").arg(&path).arg(path.with_extension("old")).status()?.success());
+    }
+    recover_twice(&mut run).await?;
+
+    // This desk has only the genesis, and took no part in the recoveries.
+    fs::remove_dir_all(run.desk().path("state"))?;
+    fs::write(run.desk().path("new.crl"), run.cluster.jpki.crl(2, &[], now().minus(HOUR), now().plus(DAY))?)?;
+    run.desk().by("operator-1", 0, LOAD_CRL)?;
+    crate::cluster::rsa_keys::deposit(&run, &run.desk().path("deposit"), "dr-1")?;
+    let import =
+        format!("credential import --rsa-key deposit --yes --approve-with {}", run.desk().key_of("security-2"));
+    run.desk().by("security-1", 0, &import)?;
+
+    switch_on_old_machines(&mut run).await?;
+    let kept = run.files("state/warifu", ".plans.json")?.remove(0);
+    let [mut unfinished, _]: [FinishedPlan; 2] = serde_json::from_slice(&fs::read(kept)?)?;
+    unfinished.proof.consents.pop();
+    ensure!(run.cluster.client(LocalCluster::CLIENT_CA, READY)?.show_plan(&unfinished).await?.stopped.is_empty());
+    run.sign_as(&doctor, "old").await?;
+    says(&run.desk().by("operator-1", 1, LOAD_CRL)?, "RETIRED")?;
+    eventually(async || has_stopped(&run, 1).and_then(|()| has_stopped(&run, 2))).await?;
+
+    // A node without peers has no leader, and is not confirmed.
+    run.cluster.kill_all_nodes();
+    says(&run.at(1, 1, "--exit-with-stdin")?, "stopped for good")?;
+    run.cluster.start_node(node(3))?;
+    eventually(async || {
+        run.desk().command(&words("status")).output()?;
+        has_stopped(&run, 3)
+    })
+    .await
+}
+
+/// Sites 1 and 2 recover on spare machines, both times from the same point. Site 3 returns afterwards.
+async fn recover_twice(run: &mut Running) -> anyhow::Result<()> {
+    run.cluster.configure_node(node(1), |config| config.node.roster = Some("on-the-lost-machine.json".into()))?;
+    for (plan, lost) in [("first", &[1, 2, 3][..]), ("second", &[1, 2])] {
+        run.lose(lost)?;
+        run.approved_plan(plan, &run.collect(&[1, 2], "offer", "offer")?)?;
+        run.finish(&[1, 2], plan)?;
+        run.come_back(&[1, 2]).await?;
+    }
+    run.bring_back(3, &[1, 2]).await?;
+    let fetched = run.desk().path("cluster/node-3/data/finished-plans-3.json");
+    eventually(async || {
+        ensure_eq!(serde_json::from_slice::<Vec<PlanProof>>(&fs::read(&fetched)?)?.len(), 2);
+        Ok(())
+    })
+    .await
+}
+
+async fn switch_on_old_machines(run: &mut Running) -> anyhow::Result<()> {
+    run.cluster.kill_all_nodes();
+    run.cluster.kill_coordinator(0);
+    for path in MACHINES.map(|name| run.desk().path(name)) {
+        fs::rename(&path, path.with_extension("recovered"))?;
+        fs::rename(path.with_extension("old"), path)?;
+    }
+    let path = run.cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
+    let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
+    config.remove("roster");
+    fs::write(path, toml::to_string(&config)?)?;
+    run.cluster.start_node(node(1))?;
+    run.cluster.start_node(node(2))?;
+    run.cluster.start_coordinator(0)?;
+    Ok(run.cluster.wait_ready(READY).await?)
+}
+
+fn has_stopped(run: &Running, site: u8) -> anyhow::Result<()> {
+    ensure_contains!(run.admin(site, "status")?.to_string(), "showed it the finished plan");
+    Ok(())
+}
