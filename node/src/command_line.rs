@@ -450,7 +450,8 @@ async fn rotate_kek(socket: &Path) -> anyhow::Result<()> {
             return match status.last {
                 Some(RotationOutcome::Done { .. }) if !status.kek.retired.is_empty() => Ok(writeln!(
                     std::io::stderr(),
-                    "the retired generations are NOT DESTROYED YET: they wait for a new backup point, for a day at most"
+                    "the retired generations are NOT DESTROYED YET: they wait for the next daily point, for two days at most \
+                     (in a legacy cluster for any new backup point, and for one day)"
                 )?),
                 Some(RotationOutcome::Done { .. }) => Ok(()),
                 Some(RotationOutcome::Failed(reason)) => anyhow::bail!("the rotation did not finish: {reason}"),

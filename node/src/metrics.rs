@@ -81,6 +81,10 @@ pub struct NodeMetrics {
     pub kek_records_left: IntGauge,
     /// KEK generations that are retired and not destroyed yet.
     pub kek_retired: IntGauge,
+    /// 1 while they wait for a daily point that is not late.
+    pub kek_awaits_daily_point: IntGauge,
+    /// Daily points after the last one that this site has written.
+    pub daily_points_behind: IntGauge,
     /// 1 when there are shares and no backup under the current KEK generation.
     pub backup_missing: IntGauge,
     /// Age of the backup point from which the cluster could be recovered; -1 without one.
@@ -352,6 +356,14 @@ impl NodeMetrics {
             kek_generation: gauge("kek_generation", "Current generation of the key-encryption key"),
             kek_records_left: gauge("kek_records_left", "Shares that a KEK rotation has not resealed yet"),
             kek_retired: gauge("kek_retired_generations", "KEK generations that are retired and not destroyed yet"),
+            kek_awaits_daily_point: gauge(
+                "kek_awaits_daily_point",
+                "1 while the retired KEK generations wait for a daily point that is not late",
+            ),
+            daily_points_behind: gauge(
+                "daily_points_behind",
+                "Daily points after the last one that this site has written",
+            ),
             recovery_point_age: gauge(
                 "recovery_point_age_seconds",
                 "Age of the backup point from which the cluster could be recovered; -1 without one",

@@ -15,7 +15,7 @@ use crate::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use crate::backup_command::{OlderNode, ask};
 use crate::config::{KekSource, NodeConfig};
 use crate::local::{BackupError, BackupSummary};
-use crate::recovery::{BackupOutcome, BackupRequest, BackupStatus, PointFiles, SavedKeys, is_on_data_disk};
+use crate::recovery::{BackupOutcome, BackupRequest, BackupStatus, DailyFile, PointFiles, SavedKeys, is_on_data_disk};
 use crate::{backup_command, durable, start_files};
 
 /// The number of backups of one store's shares that are kept.
@@ -110,7 +110,7 @@ async fn back_up(
         status => status?.has_journal,
     };
     if has_journal {
-        let status = site.prune().await?;
+        let status = site.prune(&mut Vec::new()).await?;
         site.save_keys_of(&file, &status)?;
         site.open_complete_point(&status).await?;
     }
@@ -147,7 +147,10 @@ async fn back_up(
     };
     match stored {
         Err(error) if !has_journal => backup.notes.push(format!("{UNCOUNTED}: {error}")),
-        stored => backup.describe(config, &site.prune().await?, stored.err()),
+        stored => {
+            let status = site.prune(&mut backup.notes).await?;
+            backup.describe(config, &status, stored.err());
+        }
     }
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
     let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
@@ -217,9 +220,22 @@ impl Destinations<'_> {
         }
     }
 
+    /// Writes or verifies the file of the latest daily point that this site has stored, and tells the node.
+    async fn write_daily(&self) -> anyhow::Result<()> {
+        let socket = self.config.admin_socket();
+        let points = ask(&socket, BackupRequest::Status).await?.daily_points;
+        if let Some(file) = DailyFile::write_latest(self.to, self.store, &points)? {
+            ask(&socket, BackupRequest::DailyKept { point: file.index, generation: file.generation }).await?;
+        }
+        Ok(())
+    }
+
     /// Deletes the points and keys that no recovery needs. An earlier store's stay until this one has a complete point.
-    async fn prune(&self) -> anyhow::Result<BackupStatus> {
+    async fn prune(&self, notes: &mut Vec<String>) -> anyhow::Result<BackupStatus> {
         let (socket, node) = (self.config.admin_socket(), self.config.node.id);
+        // A failure must hold up neither a new point nor the deletion of keys.
+        let daily = self.write_daily().await;
+        notes.extend(daily.err().map(|error| format!("this site LACKS THE DAILY POINT: {error:#}")));
         let BackupStatus { points_kept, generation_kept, .. } = ask(&socket, BackupRequest::Status).await?;
         let mut earlier = SavedKeys::list(self.keys_to, node)?;
         earlier.retain(|keys| *keys != self.keys());
@@ -236,6 +252,12 @@ impl Destinations<'_> {
                 point.remove()?;
             }
         }
+        for file in DailyFile::list(self.to)? {
+            if earlier.contains(&SavedKeys::new(self.keys_to, node, file.store)) {
+                durable::remove(&file.path)?;
+            }
+        }
+        DailyFile::prune(self.to, self.store, generation_kept)?;
         earlier.iter().try_for_each(|keys| durable::remove(&keys.0))?;
         self.keys().forget_before(generation_kept)?;
         ask(&socket, BackupRequest::Pruned { generation: if stays { 1 } else { generation_kept } }).await

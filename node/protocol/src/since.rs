@@ -57,6 +57,9 @@ pub const BACKUP_POINTS_SINCE: u16 = 4;
 /// Version of log entries from whose use on sites log [the checks of their backups](crate::backup::SiteCheck).
 pub const BACKUP_CHECKS_SINCE: u16 = 5;
 
+/// Version of log entries from whose use on the log marks each day's first complete backup point.
+pub const DAILY_POINTS_SINCE: u16 = 5;
+
 /// Version of log entries from whose use on nodes refuse a [void binding](crate::Binding::void_note). It goes by the version
 /// in use.
 pub const VOID_BINDINGS_SINCE: u16 = 4;

@@ -32,7 +32,7 @@ const SHREDDED_MAX: usize = 1 << 20;
 /// anew.
 const SHRED_AFTER: Duration = Duration::from_secs(5);
 /// Destructions cause one rotation in this time, because each reseals and backs up all shares. A rotation for another
-/// reason ends the wait, so an administrator can hurry the receipts.
+/// reason ends the wait.
 const SHRED_EVERY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// Pause before a shredding that failed is tried again.
@@ -52,7 +52,7 @@ impl DestroyService {
     /// Works until `stop` says so. Nothing is deleted on the word of a state that is not confirmed: it may be
     /// somebody's invention.
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        let (mut shred_at, mut rotated) = (None, None);
+        let (mut shred_at, mut rotated) = (None, Vec::new());
         loop {
             tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => return,
@@ -74,21 +74,26 @@ impl DestroyService {
         }
     }
 
+    /// `rotated` has the rotations whose receipts wait for backups, the oldest first. They hold up no further one.
     async fn step(
         self: &Arc<Self>,
         shred_at: &mut Option<Instant>,
-        rotated: &mut Option<Rotated>,
+        rotated: &mut Vec<Rotated>,
     ) -> Result<(), LocalStoreError> {
         let service = Arc::clone(self);
-        let found = crate::blocking::run(move || service.found()).await;
+        let latest = rotated.last().map(|one| one.shredded.current);
+        let found = crate::blocking::run(move || service.found(latest)).await;
         let Ok(found) = found else { return Ok(()) };
-        let Found { destroyed, any_waits, has_rotated_today } = found?;
+        let Found { destroyed, unshredded, has_rotated_today } = found?;
         if let Some((through, _)) = destroyed.last() {
             let through = *through;
             let credentials = destroyed.into_iter().map(|(_, credential)| credential).collect();
             return self.context.local.destroy_shares(credentials, through, clock::now()).await;
         }
-        if !any_waits {
+        if let Some(complete) = self.take_complete(rotated).await? {
+            return self.attest(complete).await;
+        }
+        if unshredded <= rotated.iter().map(|one| one.waiting.len() as u64).sum::<u64>() {
             *shred_at = None;
             return Ok(());
         }
@@ -100,24 +105,36 @@ impl DestroyService {
         if has_rotated_today {
             return Ok(());
         }
+        // Only what was deleted before the rotation began is out of reach after it.
         let local = Arc::clone(&self.context.local);
-        if rotated.is_none() {
-            // Only what was deleted before the rotation began is out of reach after it.
-            let reader = Arc::clone(&local);
-            let waiting = crate::blocking::run(move || reader.unshredded(SHREDDED_MAX))
-                .await
-                .map_err(|_| StoreError::Closed)??;
-            tracing::info!(
-                keys = waiting.len(),
-                "keys were destroyed; rotating the key-encryption key, so create a new backup afterwards"
-            );
-            *rotated = Some(Rotated { waiting, shredded: local.shred().await? });
-        }
+        let mut waiting =
+            crate::blocking::run(move || local.unshredded(SHREDDED_MAX)).await.map_err(|_| StoreError::Closed)??;
+        waiting.retain(|credential| rotated.iter().all(|one| one.waiting.binary_search(credential).is_err()));
+        tracing::info!(
+            keys = waiting.len(),
+            "keys were destroyed; rotating the key-encryption key, so create a new backup afterwards"
+        );
+        let mut shredded = self.context.local.shred().await?;
+        shredded.destroyed.extend(self.kept_generations().await?.0.range(..shredded.current));
+        rotated.push(Rotated { waiting, shredded });
+        *shred_at = None;
+        Ok(())
+    }
+
+    /// Returns the retired generations, and [`Mark::SavedGeneration`].
+    async fn kept_generations(&self) -> Result<(BTreeSet<KekGeneration>, u64), LocalStoreError> {
+        let local = Arc::clone(&self.context.local);
         let look = move || Ok::<_, LocalStoreError>((local.kek_status()?.retired, local.mark(Mark::SavedGeneration)?));
-        let (retired, saved) = crate::blocking::run(look).await.map_err(|_| StoreError::Closed)??;
-        let Some(Rotated { waiting, shredded }) = rotated.take_if(|one| one.is_complete(&retired, saved)) else {
-            return Ok(());
-        };
+        crate::blocking::run(look).await.map_err(|_| StoreError::Closed)?
+    }
+
+    async fn take_complete(&self, rotated: &mut Vec<Rotated>) -> Result<Option<Rotated>, LocalStoreError> {
+        let Some(oldest) = rotated.first() else { return Ok(None) };
+        let (retired, saved) = self.kept_generations().await?;
+        Ok(oldest.is_complete(&retired, saved).then(|| rotated.remove(0)))
+    }
+
+    async fn attest(&self, Rotated { waiting, shredded }: Rotated) -> Result<(), LocalStoreError> {
         let destroyed: Vec<u32> = shredded.destroyed.iter().map(|generation| generation.0).collect();
         let (store, at, proves_destruction) =
             (self.context.local.meta().store, clock::now(), shredded.proves_destruction);
@@ -135,55 +152,57 @@ impl DestroyService {
         }
         let local = Arc::clone(&self.context.local);
         let note = move || local.set_mark(Mark::DestructionGeneration, shredded.current.0.into());
-        crate::blocking::run(note).await.map_err(|_| StoreError::Closed)??;
-        *shred_at = None;
-        Ok(())
+        crate::blocking::run(note).await.map_err(|_| StoreError::Closed)?
     }
 
-    fn found(&self) -> Result<Found, LocalStoreError> {
+    fn found(&self, unattested: Option<KekGeneration>) -> Result<Found, LocalStoreError> {
         let through = self.context.local.destroyed_through()?;
         let failed = |error: StateStoreError| StoreError::Corrupt { what: "the registry", detail: error.reason };
         let destroyed = self.context.state.view()?.destroyed_after(through, STEP).map_err(failed)?;
-        let any_waits = !self.context.local.unshredded(1)?.is_empty();
+        let unshredded = self.context.local.unshredded_count()?;
         Ok(Found {
             destroyed,
-            any_waits,
-            has_rotated_today: any_waits && has_rotated_today(&self.context.local, clock::now())?,
+            unshredded,
+            has_rotated_today: unshredded > 0 && has_rotated_today(&self.context.local, unattested, clock::now())?,
         })
     }
 }
 
-/// Returns true if destructions made the current KEK generation, less than a day ago.
-fn has_rotated_today(local: &LocalStore, now: UnixMillis) -> Result<bool, LocalStoreError> {
+/// Returns true if destructions made the current KEK generation, less than a day ago. `unattested` is the last
+/// generation that they made, if its receipts still wait.
+fn has_rotated_today(
+    local: &LocalStore,
+    unattested: Option<KekGeneration>,
+    now: UnixMillis,
+) -> Result<bool, LocalStoreError> {
     let current = local.kek_status()?.current.map(|generation| u64::from(generation.0));
     let is_recent = local.generation_made_at()?.is_some_and(|at| now.distance(at) < SHRED_EVERY_MILLIS);
-    Ok(is_recent && current == Some(local.mark(Mark::DestructionGeneration)?))
+    let attested = local.mark(Mark::DestructionGeneration)?;
+    Ok(is_recent && current == Some(unattested.map_or(attested, |generation| generation.0.into())))
 }
 
 /// The work that a scan found.
 struct Found {
     /// Destroyed credentials whose shares are not deleted, with the log index that destroyed them.
     destroyed: Vec<(u64, CredentialId)>,
-    /// True if some shares are deleted but not shredded.
-    any_waits: bool,
+    /// The number of credentials whose shares are deleted, and that have no receipt yet.
+    unshredded: u64,
     has_rotated_today: bool,
 }
 
 /// A rotation whose receipts are not signed yet.
 struct Rotated {
+    /// Sorted.
     waiting: Vec<CredentialId>,
+    /// Its `destroyed` includes the generations that wait, because the receipts name them.
     shredded: Shredded,
 }
 
 impl Rotated {
-    /// Returns true once no older generation waits for a backup point, or is among the saved keys. The receipts name
-    /// those that waited.
-    fn is_complete(&mut self, retired: &BTreeSet<KekGeneration>, saved: u64) -> bool {
-        let Shredded { destroyed, current, .. } = &mut self.shredded;
-        destroyed.extend(retired.range(..*current));
-        destroyed.sort_unstable();
-        destroyed.dedup();
-        retired.range(..*current).next().is_none() && (saved == 0 || saved >= current.0.into())
+    /// Returns true once no older generation waits for a backup point, or is among the saved keys.
+    fn is_complete(&self, retired: &BTreeSet<KekGeneration>, saved: u64) -> bool {
+        let current = self.shredded.current;
+        retired.range(..current).next().is_none() && (saved == 0 || saved >= current.0.into())
     }
 }
 
@@ -203,10 +222,11 @@ mod tests {
         let local =
             LocalStore::open(&path, DatabaseOptions::default(), kek, warifu_testkit::node(1), ClusterId::new([7; 32]))?;
         let now = clock::now();
-        assert!(!has_rotated_today(&local, now)?);
+        assert!(!has_rotated_today(&local, None, now)?);
+        assert!(has_rotated_today(&local, Some(KekGeneration(1)), now)?);
         local.set_mark(Mark::DestructionGeneration, 1)?;
-        assert!(has_rotated_today(&local, now.plus(SHRED_EVERY_MILLIS / 2))?);
-        assert!(!has_rotated_today(&local, now.plus(SHRED_EVERY_MILLIS))?);
+        assert!(has_rotated_today(&local, None, now.plus(SHRED_EVERY_MILLIS / 2))?);
+        assert!(!has_rotated_today(&local, None, now.plus(SHRED_EVERY_MILLIS))?);
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Destroyed credentials: their shares are deleted, new shares are refused, and the destruction is recorded.
 
-use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
+use redb::{ReadableTable as _, ReadableTableMetadata as _, TableDefinition, WriteTransaction};
 use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, DestructionReceipt, NodeSigned, UnixMillis};
 
 use super::audit::append_plain;
@@ -66,6 +66,15 @@ impl LocalStore {
                 found.push(CredentialId::new(id.map_err(|_| corrupt("its key has the wrong length"))?));
             }
             Ok(found)
+        })?)
+    }
+
+    /// Returns the number of [such credentials](Self::unshredded).
+    pub(crate) fn unshredded_count(&self) -> Result<u64, LocalStoreError> {
+        Ok(self.database.read(|transaction| match transaction.open_table(UNSHREDDED) {
+            Ok(table) => Ok(table.len()?),
+            Err(redb::TableError::TableDoesNotExist(_)) => Ok(0),
+            Err(error) => Err(error.into()),
         })?)
     }
 

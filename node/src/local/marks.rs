@@ -46,6 +46,12 @@ pub enum Mark {
     CompletePoint,
     /// The oldest KEK generation that this point needs.
     CompleteGeneration,
+    /// The latest daily point whose file this store has written.
+    DailyPoint,
+    /// The oldest KEK generation that this point needs.
+    DailyGeneration,
+    /// 1 if retired KEK generations wait for a daily point, as in a strict cluster.
+    AwaitsDailyPoints,
     /// The KEK generation below which the saved keys have none; 0 if no keys are saved.
     SavedGeneration,
     /// The KEK generation that the latest attested destructions made.
@@ -73,6 +79,9 @@ impl Mark {
             Self::StoredGeneration => "stored-generation",
             Self::CompletePoint => "complete-point",
             Self::CompleteGeneration => "complete-generation",
+            Self::DailyPoint => "daily-point",
+            Self::DailyGeneration => "daily-generation",
+            Self::AwaitsDailyPoints => "awaits-daily-points",
             Self::SavedGeneration => "saved-generation",
             Self::DestructionGeneration => "destruction-generation",
         }

@@ -8,7 +8,7 @@
 //! 4. In one transaction the old wrapped keys are deleted and their generations noted as retired. *A crash after it:
 //!    the generations are still noted.*
 //! 5. The KEK destroys them; that is noted with the audit entry. A generation that the complete backup point needs waits
-//!    for the next point, for a day at most.
+//!    for the next point, for a day at most. In a strict cluster it waits for the next daily point, for two days at most.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -36,6 +36,10 @@ const SCAN_BATCH: usize = 8192;
 
 /// The longest time for which a backup point delays the destruction of a generation.
 const BACKUP_WAIT_MILLIS: u64 = 24 * 60 * 60 * 1000;
+/// The same in a strict cluster, where a site may miss one daily point.
+const DAILY_WAIT_MILLIS: u64 = 2 * BACKUP_WAIT_MILLIS;
+/// The usual part of that wait: a day, and the time to store a point. A longer one raises an alert.
+const USUAL_WAIT_MILLIS: u64 = 30 * 60 * 60 * 1000;
 
 /// The result of a rotation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +86,13 @@ impl LocalStore {
             return Ok(None);
         }
         self.finish(&unlocked).await.map(Some)
+    }
+
+    /// Returns true if generations are retired, and all of them wait for a daily point that is not late. Blocks.
+    pub(crate) fn awaits_daily_point(&self, now: UnixMillis) -> Result<bool, LocalStoreError> {
+        Ok(self.mark(Mark::AwaitsDailyPoints)? > 0
+            && !self.kek_status()?.retired.is_empty()
+            && due(&self.database, now.plus(DAILY_WAIT_MILLIS - USUAL_WAIT_MILLIS))?.is_empty())
     }
 
     /// Steps 1 and 2.
@@ -226,11 +237,12 @@ fn due(database: &Database, now: UnixMillis) -> Result<Vec<KekGeneration>, Local
         let has_point = read_mark(transaction, Mark::CompleteGeneration)? > 0;
         let (saved, made_at) =
             (read_mark(transaction, Mark::SavedGeneration)?, transaction.open_table(vault::MADE_AT)?);
+        let is_daily = read_mark(transaction, Mark::AwaitsDailyPoints)? > 0;
+        let wait_millis = if is_daily { DAILY_WAIT_MILLIS } else { BACKUP_WAIT_MILLIS };
         let mut due = Vec::new();
         for (generation, _) in retired.into_iter().filter(|(_, is_destroyed)| !is_destroyed) {
             let retired_at = made_at.range(generation.0 + 1..)?.next().transpose()?.map_or(0, |(_, at)| at.value());
-            let waits =
-                has_point && u64::from(generation.0) >= saved && now.0.abs_diff(retired_at) < BACKUP_WAIT_MILLIS;
+            let waits = has_point && u64::from(generation.0) >= saved && now.0.abs_diff(retired_at) < wait_millis;
             due.extend((!waits).then_some(generation));
         }
         Ok(due)
@@ -384,13 +396,21 @@ mod tests {
     }
 
     #[test]
-    fn a_generation_waits_for_a_backup_point_for_a_day_at_most() -> anyhow::Result<()> {
+    fn a_generation_waits_for_a_day_at_most_or_for_two_in_a_strict_cluster() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let (kek, path) = (Arc::new(FileKek::init(directory.path())?), directory.path().join("local.redb"));
         let store = LocalStore::open(&path, Default::default(), kek, warifu_testkit::node(1), ClusterId::new([1; 32]))?;
         store.set_mark(Mark::CompleteGeneration, 1)?;
         assert_eq!(tokio::runtime::Runtime::new()?.block_on(store.shred())?.destroyed, []);
         assert_eq!(due(&store.database, clock::now().plus(BACKUP_WAIT_MILLIS))?, [KekGeneration(1)]);
+        let now = clock::now();
+        assert!(!store.awaits_daily_point(now)?);
+
+        store.set_mark(Mark::AwaitsDailyPoints, 1)?;
+        assert_eq!(due(&store.database, now.plus(USUAL_WAIT_MILLIS))?, []);
+        assert_eq!(due(&store.database, now.plus(DAILY_WAIT_MILLIS))?, [KekGeneration(1)]);
+        assert!(store.awaits_daily_point(now.plus(BACKUP_WAIT_MILLIS))?);
+        assert!(!store.awaits_daily_point(now.plus(USUAL_WAIT_MILLIS))?);
         Ok(())
     }
 }

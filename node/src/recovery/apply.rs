@@ -14,11 +14,12 @@ use warifu_core::registry::Carried;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuditEntry, AuditEvent, PlanProof, Retention, RosterChain, Sha256, StopObject, StoreId};
 
+use super::point_files::Part;
 use super::saved_keys::copy_kek;
 use super::site::Site;
-use super::{PointFiles, SavedKeys, journal};
+use super::stored_point::{StoredPoint, registry_advice};
+use super::{SavedKeys, journal};
 use crate::config::KekSource;
-use crate::kek::manager::connect;
 use crate::local::{AppliedWrite, LocalStore, Mark, found_as};
 use crate::proof_file::ProofFile;
 use crate::site_backup::POINT_DIRECTORY;
@@ -94,7 +95,7 @@ impl Site {
             move_each(STORE_FILES, &staging.join("stores"), &node.data)?;
         }
         durable::write(&done, b"")?;
-        ["keys", "stores"].iter().try_for_each(|name| durable::remove(&staging.join(name)))?;
+        ["keys", "stores", "unpacked"].iter().try_for_each(|name| durable::remove(&staging.join(name)))?;
         ensure!(
             self.config.local_store().exists(),
             "this plan was applied here before, and that store is lost: replace it by order"
@@ -116,18 +117,28 @@ impl Site {
     ) -> anyhow::Result<Recovered> {
         let (node, cluster, stores) = (self.config.node.id, self.genesis.cluster(), staging.join("stores"));
         let store = store_of(&self.offered_keys(plan)?.identity(node, cluster).public_key());
-        let own = PointFiles::list(&self.backups)?.into_iter().find(|files| files.index == plan.point.index);
-        let advice = || {
-            format!(
-                "this site needs the registry of point {0}: pass another site's point-*-{0}.registry with --registry",
-                plan.point.index
-            )
+        let is_own = |point: &StoredPoint| point.index == plan.point.index && self.kek_of(point.store).is_ok();
+        let points = StoredPoint::list(&self.backups)?;
+        let own = points
+            .iter()
+            .find(|point| is_own(point))
+            .or_else(|| points.iter().find(|point| point.index == plan.point.index));
+        let find = |part| {
+            let own = own.with_context(|| format!("{} does not have the plan's point", self.backups.display()))?;
+            anyhow::Ok((own.store, own.find(part, &staging.join("unpacked"), drop)?))
         };
-        let registry = registry.or_else(|| own.as_ref().map(|files| &*files.registry)).with_context(advice)?;
-        let state = self.load_registry(registry, &stores).with_context(advice)?;
+        let advice = || {
+            let others = plan.share_holders().into_iter().filter(|site| *site != node);
+            registry_advice(plan.point.index, &Vec::from_iter(others.map(|site| format!("site {site}"))).join(" or "))
+        };
+        let registry = match registry {
+            Some(given) => given.to_owned(),
+            None => find(Part::Registry).with_context(advice)?.1,
+        };
+        let state = self.load_registry(&registry, &stores).with_context(advice)?;
         let (state_root, carried) = state
             .recover(Arc::clone(plan), chain.clone())
-            .with_context(|| format!("cannot recover from {}", registry.display()))?;
+            .with_context(|| format!("cannot recover from {}; {}", registry.display(), advice()))?;
 
         let database = Database::open(&stores.join("local.redb"), DatabaseOptions::default())?;
         found_as(&database, node, cluster, store)?;
@@ -140,11 +151,10 @@ impl Site {
         local.set_mark(Mark::SavedGeneration, 1)?;
         let (mut kek, mut keys) = (KekSource::File(staging.join("keys/kek")), 0);
         if plan.offer(node)?.has(&plan.point) {
-            let files = own.with_context(|| format!("{} no longer has the offered point", self.backups.display()))?;
-            (kek, keys) = (self.kek_of(&files)?, plan.point.keys);
-            let restored = local
-                .restore(&files.shares, &connect(&kek, cluster, node)?)
-                .with_context(|| files.shares.display().to_string())?;
+            let (old_store, shares) = find(Part::Shares)?;
+            (kek, keys) = (self.kek_of(old_store)?, plan.point.keys);
+            let restored =
+                local.restore(&shares, &self.open_kek(old_store)?).with_context(|| shares.display().to_string())?;
             // The point must outlast the rotation that follows a recovery, until there is a new one.
             local.set_mark(Mark::CompleteGeneration, restored.backup.oldest_generation())?;
         }

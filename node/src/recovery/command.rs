@@ -28,6 +28,9 @@ pub(crate) enum RecoverCommand {
         /// The node's new `host:port`, if it has moved.
         #[arg(long, conflicts_with = "drill")]
         address: Option<String>,
+        /// Another site's `.registry` files, for points whose registry is damaged or missing here.
+        #[arg(long, value_name = "FILE", num_args = 1..)]
+        registry: Vec<PathBuf>,
     },
     /// Show an approved plan, and print it with this site's consent (JSON).
     ///
@@ -93,15 +96,18 @@ impl SiteArgs {
 impl RecoverCommand {
     pub(crate) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Offer { site, drill, address } => {
+            Self::Offer { site, drill, address, registry } => {
                 let site = site.open()?;
                 let _locks = (!drill).then(|| site.lock()).transpose()?;
-                let offer = site.offer(drill, address.as_deref(), say)?;
+                let offer = site.offer(drill, address.as_deref(), &registry, say)?;
                 say(format!("site {} offers {}", offer.node, offer.body.describe_points()));
                 offer.body.successor.iter().for_each(|node| say(format!("its new key is {}", node.identity)));
                 print(&offer)?;
                 let works = offer.body.points.iter().any(|one| one.is_journalled && offer.body.has(&one.point));
-                ensure!(works || !drill, "this site's backups would not help in a recovery: back up again");
+                ensure!(
+                    works || !drill,
+                    "this site's backups would not help in a recovery as they are: correct what is named above, or back up again if the node still runs"
+                );
                 Ok(())
             }
             Self::Consent { site, plan, old_machine, yes } => {

@@ -5,17 +5,22 @@
 
 mod apply;
 mod command;
+mod daily_file;
+mod daily_rules;
 mod fence;
 mod journal;
 mod journal_watch;
 mod old_machine;
+mod point_check;
 mod point_files;
 mod points;
 mod saved_keys;
 mod site;
 mod site_check;
+mod stored_point;
 
 pub(crate) use command::RecoverCommand;
+pub(crate) use daily_file::DailyFile;
 pub(crate) use fence::{refuse_retired, refuse_retired_start, refuse_stopped, stop_for_good};
 pub use journal::Journal;
 pub(crate) use journal::journalled_chain;

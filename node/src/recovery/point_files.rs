@@ -1,5 +1,6 @@
 //! The two files of a backup point: a snapshot of the registry, and a backup of the shares from the same instant.
 
+use std::collections::HashSet;
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
@@ -17,6 +18,27 @@ use crate::state::StateView;
 
 /// Shares that are checked together.
 const BATCH: usize = 512;
+
+/// One file of a point.
+#[derive(Clone, Copy)]
+pub(super) enum Part {
+    Checksums,
+    Shares,
+    Registry,
+}
+
+impl Part {
+    /// In the order of a daily file.
+    pub(super) const ALL: [Self; 3] = [Self::Checksums, Self::Shares, Self::Registry];
+
+    pub(super) const fn extension(self) -> &'static str {
+        match self {
+            Self::Checksums => "sha256",
+            Self::Shares => "shares",
+            Self::Registry => "registry",
+        }
+    }
+}
 
 /// The files of one store's point in a directory.
 pub(crate) struct PointFiles {
@@ -68,7 +90,11 @@ impl PointFiles {
     }
 
     fn checksums(&self) -> PathBuf {
-        self.shares.with_extension("sha256")
+        self.path(Part::Checksums)
+    }
+
+    pub(super) fn path(&self, part: Part) -> PathBuf {
+        self.shares.with_extension(part.extension())
     }
 
     /// Returns the digests in the format of `sha256sum`.
@@ -84,16 +110,7 @@ impl PointFiles {
     }
 
     pub(super) fn digests(&self) -> anyhow::Result<[Sha256; 2]> {
-        let digest = |path: &Path| {
-            let (mut file, mut hasher, mut buffer) = (durable::open(path)?, Hasher::default(), vec![0; 1 << 16]);
-            while let length @ 1.. =
-                file.read(&mut buffer).with_context(|| format!("cannot read {}", path.display()))?
-            {
-                hasher.update(&buffer[..length]);
-            }
-            anyhow::Ok(Sha256::new(hasher.finish()))
-        };
-        Ok([digest(&self.registry)?, digest(&self.shares)?])
+        Ok([digest_of(&self.registry)?, digest_of(&self.shares)?])
     }
 
     /// Opens every share, and counts the keys in use that have one of their current epoch. `passes` counts a batch.
@@ -102,7 +119,7 @@ impl PointFiles {
         registry: &StateView,
         node: NodeId,
         kek: &dyn KekProvider,
-        passes: impl Fn(&[(KeyShare, CredentialRecord)]) -> usize,
+        mut passes: impl FnMut(&[(KeyShare, CredentialRecord)]) -> usize,
     ) -> anyhow::Result<u64> {
         let current = |opened: &[u8]| {
             let share = ShareRecord::decode(opened).ok()?;
@@ -122,8 +139,32 @@ impl PointFiles {
     }
 }
 
-/// Counts the shares that match their public commitments. That takes milliseconds for an RSA key, so all cores work.
-pub(super) fn count_matching(node: NodeId, shares: &[(KeyShare, CredentialRecord)]) -> usize {
+pub(super) fn digest_of(path: &Path) -> anyhow::Result<Sha256> {
+    let mut file = durable::open(path)?;
+    let mut hasher = Hasher::default();
+    let mut buffer = vec![0; 1 << 16];
+    while let length @ 1.. = file.read(&mut buffer).with_context(|| format!("cannot read {}", path.display()))? {
+        hasher.update(&buffer[..length]);
+    }
+    Ok(Sha256::new(hasher.finish()))
+}
+
+/// Identifies an RSA share together with its commitments.
+fn fingerprint((share, record): &(KeyShare, CredentialRecord)) -> Option<Sha256> {
+    let KeyShare::Rsa(own) = share else { return None };
+    let mut hasher = Hasher::default();
+    hasher.update(&postcard::to_stdvec(&record.key).ok()?);
+    hasher.update(&own.encode());
+    Some(Sha256::new(hasher.finish()))
+}
+
+/// Counts the shares that match their public commitments. That takes milliseconds for an RSA key, so all cores work, and
+/// `matched` remembers the result for the site's other points.
+pub(super) fn count_matching(
+    node: NodeId,
+    shares: &[(KeyShare, CredentialRecord)],
+    matched: &mut HashSet<Sha256>,
+) -> usize {
     let matches = |(share, record): &(KeyShare, CredentialRecord)| {
         Some(match share {
             KeyShare::Ed25519(own) => record.is_share_of(node, Some(own.verifying_share())),
@@ -133,11 +174,17 @@ pub(super) fn count_matching(node: NodeId, shares: &[(KeyShare, CredentialRecord
         })
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    std::thread::scope(|scope| {
+    let check = |one: &(KeyShare, CredentialRecord)| {
+        let fingerprint = fingerprint(one);
+        let is_known = fingerprint.is_some_and(|fingerprint| matched.contains(&fingerprint));
+        (is_known || matches(one) == Some(true)).then_some(fingerprint)
+    };
+    let passed = std::thread::scope(|scope| {
         let parts = shares.chunks(BATCH.div_ceil(cores));
-        let threads = Vec::from_iter(
-            parts.map(|part| scope.spawn(move || part.iter().filter(|one| matches(one) == Some(true)).count())),
-        );
-        threads.into_iter().map(|thread| thread.join().unwrap_or(0)).sum()
-    })
+        let threads =
+            Vec::from_iter(parts.map(|part| scope.spawn(move || Vec::from_iter(part.iter().filter_map(check)))));
+        Vec::from_iter(threads.into_iter().flat_map(|thread| thread.join().unwrap_or_default()))
+    });
+    matched.extend(passed.iter().flatten());
+    passed.len()
 }

@@ -4,7 +4,7 @@
 //! 2. Every node freezes its stores at that entry, writes them into its data directory, and requests a backup.
 //! 3. The backup copies the files, and the node logs that. *A crash before: the next backup opens a new point.*
 //! 4. Once the point is complete, another backup deletes the older points and their keys. The node then destroys those
-//!    KEK generations.
+//!    KEK generations. That backup also writes a daily point as one file; see [`DailyRules`] for what then stays.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,6 +22,7 @@ use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
 use warifu_protocol::since::{BACKUP_CHECKS_SINCE, BACKUP_POINTS_SINCE};
 use warifu_protocol::{Command, LogEntry, NodeId, Sha256, UnixMillis};
 
+use super::daily_rules::DailyRules;
 use super::site_check::{BackupOutcome, Needed, SiteChecker};
 use super::{Journal, PointFiles};
 use crate::local::{BackupSummary, FrozenShares, LocalStore, Mark};
@@ -56,6 +57,11 @@ pub enum BackupRequest {
     /// The prepared point is in place, with its keys and the archive.
     Stored {
         point: u64,
+    },
+    /// The file of a daily point is in place, and needs the KEK from this generation on.
+    DailyKept {
+        point: u64,
+        generation: u64,
     },
     /// The saved keys have no KEK generation below this one.
     Pruned {
@@ -95,6 +101,9 @@ pub struct BackupStatus {
     pub points_kept: [u64; 2],
     /// The oldest KEK generation that the saved keys need.
     pub generation_kept: u64,
+    /// The log's daily points, up to the latest point that this store has stored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub daily_points: Vec<registry::DailyPoint>,
 }
 
 /// A point in the data directory that has this node's shares of every key in use.
@@ -174,6 +183,7 @@ struct Review {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Need {
     Store { point: u64 },
+    Daily { point: u64 },
     Rotated { generation: u64 },
     Prune { generation: u64, complete: u64 },
     NewPoint { after: u64 },
@@ -225,6 +235,10 @@ impl BackupService {
                 let prepared =
                     status.prepared.filter(|one| one.index == point).context("a newer point has superseded it")?;
                 self.note_stored(prepared).await?;
+            }
+            BackupRequest::DailyKept { point, generation } => {
+                let marks = [(Mark::DailyPoint, point), (Mark::DailyGeneration, generation)];
+                self.on_disk(move |this| Ok(this.context.local.set_marks(marks)?)).await?;
             }
             BackupRequest::Pruned { generation } => {
                 let generation = generation.min(status.generation_kept);
@@ -400,6 +414,7 @@ impl BackupService {
             complete = stored;
             local.set_marks([(Mark::CompletePoint, complete.0), (Mark::CompleteGeneration, complete.1)])?;
         }
+        let daily = DailyRules::read(&state.view()?, local, cluster.is_strict(), now)?;
         let oldest_alive = kek.destroyed.last().map_or(0, |generation| u64::from(generation.0) + 1);
         let has_journal = self.journal.as_ref().is_some_and(|journal| !journal.is_lost());
         let is_usable = |(index, generation): (u64, u64)| has_journal && index > since && generation >= oldest_alive;
@@ -426,8 +441,9 @@ impl BackupService {
         let is_rotated = has_latest && stored.1 != generation;
         // Sites that back up only once a day must still meet at one point.
         let is_awaited = backups.open.is_some() && age < OPEN_MILLIS_MAX;
-        let is_current = has_latest && !is_rotated && (is_awaited || !backups.has_changes);
+        let is_current = has_latest && !is_rotated && (is_awaited || !(backups.has_changes || daily.is_due));
         let is_fresh = (is_awaited || age < POINT_PATIENCE_MILLIS) && (is_current || prepared.is_some());
+        let is_fresh = is_fresh || (prepared.is_some() && daily.is_todays(latest.index));
         let rest = match (&failure, &backups.open) {
             (Some(_), _) => REST_MILLIS[1],
             (None, Some(_)) => POINT_PATIENCE_MILLIS,
@@ -436,11 +452,13 @@ impl BackupService {
                 (backups.completed_at.0.saturating_sub(latest.at.0) * REST_FACTOR).clamp(REST_MILLIS[0], REST_MILLIS[1])
             }
         };
-        let generation_kept = complete.1.max(oldest_alive).max(1);
+        let generation_kept = daily.generation_needed(complete.1).max(oldest_alive).max(1);
         let need = if kek.rotating || is_preparing {
             None
         } else if prepared.is_some() {
             Some(Need::Store { point: latest.index })
+        } else if is_usable(complete) && daily.unwritten().any(|point| point == complete.0) {
+            Some(Need::Daily { point: complete.0 })
         } else if local.lacks_backup()? {
             Some(Need::Rotated { generation })
         } else if (1..generation_kept).contains(&local.mark(Mark::SavedGeneration)?) {
@@ -469,8 +487,10 @@ impl BackupService {
             prepared,
             points_kept: [complete.0, stored.0],
             generation_kept,
+            daily_points: daily.up_to(stored.0),
         };
         self.set_gauges(&backups, &status);
+        self.context.metrics.daily_points_behind.set(if has_journal { whole(daily.unwritten().count()) } else { 0 });
         let is_outdated = !is_preparing && !is_fresh;
         Ok(Review { status, is_outdated, lost, need })
     }

@@ -8,16 +8,17 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use warifu_archive::atomic_file::sync_parent;
 use warifu_core::identity::NodeIdentity;
-use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, PointSummary, store_of};
-use warifu_core::registry::{Registry as _, applied_consents, consent_rule};
-use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, RosterChain, UnixMillis};
+use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, store_of};
+use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, RosterChain, StoreId, UnixMillis};
 
 use super::fence::Fence;
-use super::point_files::count_matching;
-use super::{PointFiles, SavedKeys, journal};
+use super::point_check::PointCheck;
+use super::stored_point::StoredPoint;
+use super::{SavedKeys, journal};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::manager::connect;
-use crate::keys::{NodeKeys, load_identity_key};
+use crate::kek::{KekError, KekProvider};
+use crate::keys::{KeysError, NodeKeys, load_identity_key};
 use crate::state::StateDatabase;
 use crate::store::DatabaseOptions;
 use crate::{clock, durable, start_files};
@@ -64,26 +65,19 @@ impl Site {
         &self,
         is_drill: bool,
         address: Option<&str>,
+        registries: &[PathBuf],
         say: impl Fn(String),
     ) -> anyhow::Result<NodeSigned<Offer>> {
         let (node, cluster) = (self.config.node.id, self.genesis.cluster());
         let temporary = is_drill.then(tempfile::tempdir).transpose().context("cannot create a temporary directory")?;
         let scratch =
             temporary.as_ref().map_or(&*self.config.node.data, |directory| directory.path()).join("recovery-scratch");
-        let check = |files: PointFiles| {
-            say(format!("checking point {}", files.index));
-            self.check(&files, &scratch)
-                .inspect_err(|error| say(format!("point {} is left out: {error:#}", files.index)))
-                .ok()
-        };
-        let (mut points, mut rosters): (Vec<_>, Vec<_>) =
-            PointFiles::list(&self.backups)?.into_iter().filter_map(check).unzip();
-        durable::remove(&scratch)?;
+        let (mut points, of_point) = self.check_points(&scratch, registries, &say)?;
         let journals =
             self.journals(points.first().map(|oldest| oldest.point.at.minus(JOURNAL_LEAD_MILLIS)).unwrap_or_default())?;
         let is_current = points.iter().all(|one| journals.reaches(one.point.index));
         points.iter_mut().for_each(|one| one.is_journalled = is_current && journals.covers(one.point.index));
-        let (mut journal, of_point) = (journals.into_extract(), rosters.pop().unwrap_or_default());
+        let mut journal = journals.into_extract();
         journal.has_consent_rule |= of_point.has_consent_rule;
         if of_point.roster.len() > journal.roster.len() {
             (journal.roster, journal.consents) = (of_point.roster, of_point.consents);
@@ -149,10 +143,21 @@ impl Site {
         keys.with_context(|| format!("{} does not have the new keys that the plan names for this site: use the machine that made the offer, or make a new one", directory.display()))
     }
 
-    pub(super) fn kek_of(&self, point: &PointFiles) -> anyhow::Result<KekSource> {
-        let saved = SavedKeys::new(&self.keys, self.config.node.id, point.store);
-        ensure!(saved.0.exists(), "{} is missing: are --from and --keys-from both this site's?", saved.0.display());
+    pub(super) fn kek_of(&self, store: StoreId) -> anyhow::Result<KekSource> {
+        let saved = SavedKeys::new(&self.keys, self.config.node.id, store);
+        ensure!(
+            saved.0.exists(),
+            "{} is missing: are --from and --keys-from both this site's, and copies of the same day?",
+            saved.0.display()
+        );
         saved.kek(&self.config)
+    }
+
+    pub(super) fn open_kek(&self, store: StoreId) -> anyhow::Result<Arc<dyn KekProvider>> {
+        match connect(&self.kek_of(store)?, self.genesis.cluster(), self.config.node.id) {
+            Err(KekError::Exposed { path, .. }) => Err(exposed(&path, &self.keys)),
+            opened => opened.context("the saved keys do not open: use another copy of this site's"),
+        }
     }
 
     /// Loads a point's registry into a new store in a new directory.
@@ -170,20 +175,35 @@ impl Site {
         Ok(state)
     }
 
-    /// Returns the point, and its roster in the form of a journal.
-    fn check(&self, files: &PointFiles, scratch: &Path) -> anyhow::Result<(OfferedPoint, Extract)> {
-        let (node, state) = (self.config.node.id, self.load_registry(&files.registry, scratch)?);
-        let (view, kek) = (state.view()?, connect(&self.kek_of(files)?, self.genesis.cluster(), node)?);
-        let point = PointSummary::of(&view)?;
-        ensure!(point.index == files.index, "its file has the registry of point {}", point.index);
-        let roster = Extract {
-            roster: view.roster_orders(0, usize::MAX)?,
-            consents: applied_consents(&view)?,
-            has_consent_rule: consent_rule(&view)?.holds,
-            ..Extract::default()
-        };
-        let shares = files.count_shares(&view, node, &*kek, |batch| count_matching(node, batch))?;
-        Ok((OfferedPoint { point, shares, is_journalled: false }, roster))
+    /// Returns the points that open, and the newest roster among them in the form of a journal.
+    fn check_points(
+        &self,
+        scratch: &Path,
+        registries: &[PathBuf],
+        say: &dyn Fn(String),
+    ) -> anyhow::Result<(Vec<OfferedPoint>, Extract)> {
+        let load = |registry: &Path| self.load_registry(registry, &scratch.join("state"));
+        let mut check = PointCheck::new(self.config.node.id, scratch, registries, &load, say)?;
+        let mut points = Vec::new();
+        let mut newest = None;
+        for stored in StoredPoint::list(&self.backups)? {
+            say(format!("checking point {} in {}", stored.index, stored.describe()));
+            match self.open_kek(stored.store).and_then(|kek| check.check(&stored, &*kek)) {
+                Ok((point, roster)) => {
+                    points.push(point);
+                    newest = roster.or(newest);
+                }
+                Err(error) => say(format!("point {} is left out: {error:#}", stored.index)),
+            }
+        }
+        check.finish()?;
+        if points.is_empty() {
+            say(format!(
+                "no point in {} opens: correct what is named above, or pass another copy with --from and --keys-from; its files must keep their names",
+                self.backups.display()
+            ));
+        }
+        Ok((points, newest.unwrap_or_default()))
     }
 
     fn journals(&self, since: UnixMillis) -> anyhow::Result<Journals> {
@@ -193,13 +213,18 @@ impl Site {
     /// Finds the identity key among the saved keys. A site that has never backed up may still have its own.
     fn saved_identity(&self, entry: &NodeEntry) -> anyhow::Result<NodeIdentity> {
         let mut reasons = String::new();
+        let mut wrong_mode = None;
         let saved = SavedKeys::list(&self.keys, entry.id)?.into_iter().map(|keys| keys.0);
         for directory in saved.chain([self.config.node.keys.clone()]).filter(|directory| directory.exists()) {
             match load_identity_key(&directory).map(|key| NodeIdentity::new(entry.id, self.genesis.cluster(), key)) {
                 Ok(identity) if identity.public_key() == entry.identity => return Ok(identity),
                 Ok(_) => reasons += &format!("; {} has the key of another store or cluster", directory.display()),
+                Err(KeysError::Permissions { path }) if path.starts_with(&self.keys) => wrong_mode = Some(path),
                 Err(error) => reasons += &format!("; {:#}", anyhow::Error::from(error)),
             }
+        }
+        if let Some(path) = wrong_mode {
+            return Err(exposed(&path, &self.keys));
         }
         anyhow::bail!(
             "{} does not have the identity key that the roster names for node {}{reasons}",
@@ -219,4 +244,13 @@ impl Site {
         }
         Ok(NodeKeys::load(&directory)?)
     }
+}
+
+/// A copy or a network mount often changes the mode of the saved keys.
+fn exposed(file: &Path, keys: &Path) -> anyhow::Error {
+    anyhow::anyhow!(
+        "other users can read {}: run `chmod -R go= {}`, or mount it with file_mode=0600,dir_mode=0700, and repeat this command",
+        file.display(),
+        keys.display()
+    )
 }

@@ -89,8 +89,10 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             if matches!(updated.stop.target(), Some((_, StopKind::Destroy)))
                 && updated.gone.len() < updated.receipts.len()
             {
-                console.print("nodes confirm that no share is left after their next KEK rotation and backup, which can take a day; \
-                     each site can hurry that with `warifu-node admin rotate-kek`");
+                console.print(
+                    "nodes confirm that no share is left after their next KEK rotation and backup; a strict cluster \
+                     waits for its next daily point, so repeat this in a day or two",
+                );
             }
             console.data(&updated, || {
                 format!(

@@ -182,7 +182,7 @@ impl Agent {
     }
 }
 
-fn faketime() -> Option<PathBuf> {
+pub(super) fn faketime() -> Option<PathBuf> {
     let machines = std::fs::read_dir("/usr/lib").ok()?.flatten();
     machines.map(|entry| entry.path().join("faketime/libfaketime.so.1")).find(|path| path.exists())
 }

@@ -62,6 +62,14 @@ impl Plan {
             lines.extend((!items.is_empty()).then(|| format!("{title}:")));
             lines.extend(items.into_iter().map(|item| format!("  {item}")));
         };
+        let newer = self.body.offers.iter().filter_map(|offer| {
+            let point = &offer.body.points.last().filter(|one| one.point.index > self.point.index)?.point;
+            Some(format!("site {}: point {} of {}", offer.node, point.index, point.at))
+        });
+        section(
+            "Too few sites offer these NEWER points; less is lost if the others can correct their offers, or have a later copy",
+            newer.collect(),
+        );
         let changes = self.later_changes().flat_map(|(order, before)| self.describe_change(order, before));
         section("These later changes of the cluster hold", changes.collect());
         section(

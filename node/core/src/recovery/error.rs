@@ -29,7 +29,9 @@ pub enum RecoveryError {
     DrillOffer { site: NodeId },
     #[error("the offer of site {site} is for a real recovery, not for a drill")]
     RealOffer { site: NodeId },
-    #[error("no backup point is complete at {needed} of these sites ({found}): get offers from further sites")]
+    #[error(
+        "no backup point is complete at {needed} of these sites ({found}). That does not mean that the keys are lost: each site's `recover offer` says why it left a point out, and how to get it back, as with another site's registry. Also get offers from other copies of the backups, and from further sites"
+    )]
     NoCommonPoint { needed: u8, found: String },
     #[error(
         "order {order} cannot be added: it must take something away and outlast the backup point; write it again after the recovery"

@@ -85,6 +85,7 @@ pub(super) fn apply<S: StateStore>(
         return note_check(state, context, signed.node, after, check);
     }
     let (node, now) = (signed.node, context.now);
+    let mut completed = None;
     let is_changed = change(state, |record| match signed.body {
         BackupStep::Open { after } => {
             let has_turn = record.opened.get(&node).is_none_or(|at| at.plus(POINT_PATIENCE_MILLIS) <= now);
@@ -99,6 +100,7 @@ pub(super) fn apply<S: StateStore>(
                 point.stored.insert(node);
             }
             if let Some(point) = record.open.take_if(|point| point.stored.len() >= context.cluster.backup_quorum()) {
+                completed = Some(point.clone());
                 (record.complete, record.completed_at) = (Some(point), now);
                 record.opened.clear();
             }
@@ -111,6 +113,9 @@ pub(super) fn apply<S: StateStore>(
             }
         }
     })?;
+    if let Some(point) = completed {
+        super::daily_points::mark(state, &point)?;
+    }
     if is_changed { Ok(Applied::Done) } else { Err(Refusal::OrderReplayed.into()) }
 }
 

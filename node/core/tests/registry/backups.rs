@@ -1,11 +1,11 @@
 //! The record of backup points.
 
 use warifu_core::directory::{HolderIndex, answer_all};
-use warifu_core::registry::{Registry as _, backups, recovery_light, site_checks};
-use warifu_protocol::Command;
+use warifu_core::registry::{Registry as _, backups, daily_points, recovery_light, site_checks};
 use warifu_protocol::backup::{BackupFault, BackupStep, POINT_PATIENCE_MILLIS, Placement, SiteCheck};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
+use warifu_protocol::{Command, UnixMillis};
 use warifu_testkit::{DAY, World, identity, node};
 
 use crate::inbox::upgraded;
@@ -153,4 +153,46 @@ fn with_a_journal_a_key_is_backed_up_only_in_a_point_that_counts() {
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(true)));
     world.must(checked(&world, 4, on_data_disk(Some(false))));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
+}
+
+fn store_everywhere(world: &mut World, point: u64) -> u64 {
+    for site in 1..=5 {
+        world.must(step(world, site, BackupStep::Stored { point }));
+    }
+    point
+}
+
+fn complete_one(world: &mut World) -> u64 {
+    let point = open(world, 1);
+    store_everywhere(world, point)
+}
+
+fn marked(world: &World) -> Vec<u64> {
+    daily_points(&world.store).unwrap().iter().map(|point| point.index).collect()
+}
+
+#[test]
+fn the_log_marks_the_first_complete_point_of_each_of_the_last_seven_days_in_japan() {
+    let mut world = upgraded(World::founded());
+    let mut expected = Vec::new();
+    let midnight = UnixMillis((world.now.0 / DAY + 2) * DAY).minus(UnixMillis::JAPAN_MILLIS);
+    world.now = midnight;
+    for day in 1..=8 {
+        // This one is never complete.
+        open(&mut world, 2);
+        expected.push(complete_one(&mut world));
+        world.now = midnight.plus(day * DAY - 1000);
+        let late = open(&mut world, 1);
+        world.now = midnight.plus(day * DAY);
+        store_everywhere(&mut world, late);
+    }
+    assert_eq!(marked(&world), expected[1..]);
+}
+
+#[test]
+fn a_log_of_version_4_marks_no_daily_point() {
+    let mut world = World::founded();
+    world.put(warifu_core::registry::table::LOG_VERSION, &[], warifu_core::registry::encode(&4_u16));
+    complete_one(&mut world);
+    assert!(marked(&world).is_empty());
 }

@@ -254,6 +254,12 @@ pub fn stop_text(report: &StopReport) -> Text {
     let object = &report.object;
     let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
+        (StopReportState::Done, _) if report.kind == StopKind::Destroy && report.gone.len() < report.receipts.len() => {
+            text!(
+                "停止が完了しました。各拠点の廃棄証明は、バックアップの更新後（通常は 2 日以内）にそろいます。",
+                "done: {object} can no longer sign; {given}; the sites attest the destruction after their next backups, usually within two days"
+            )
+        }
         (StopReportState::Done, _) => {
             text!("停止が完了しました。", "done: {object} can no longer sign; {given}")
         }

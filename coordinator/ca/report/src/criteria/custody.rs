@@ -8,7 +8,11 @@ use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use super::finding::{Findings, Number, Outcome, listed};
 use super::strictness;
 use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin};
-use crate::time::{duration, japan_time};
+use crate::time::{DAY, duration, japan_time};
+
+/// The time after which a strict cluster's destruction receipts are overdue: a day until the next KEK rotation, and two
+/// for a daily point.
+const ATTESTATION_MILLIS_MAX: u64 = 3 * DAY;
 
 pub(super) fn origin(facts: &Facts, found: &mut Findings) {
     let Some(keys) = found.keys(facts) else { return };
@@ -279,16 +283,25 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
     found.need_logs(facts);
     let destructions = endings(facts, EndingKind::Destruction);
     let (all, open) = (Number::of(&destructions), unfinished(&destructions));
+    let may_wait =
+        |ending: &Ending| facts.cluster.is_strict() && facts.prepared_at < ending.at.plus(ATTESTATION_MILLIS_MAX);
+    let waiting = Number::of(destructions.iter().filter(|ending| ending.took_millis().is_none() && may_wait(ending)));
     if all.0 == 0 {
         found.note(text!("期間内に廃棄した鍵はない。", "No key was destroyed in the period."));
     } else {
         found.add(
-            outcome_of(facts, open),
+            if open.0 > 0 && waiting.0 == open.0 { Outcome::Unknown } else { outcome_of(facts, open) },
             text!(
                 "期間内の廃棄: {all} 件。全拠点の廃棄証明がそろっていないもの: {open} 件。",
                 "Destructions in the period: {all}. Those without a destruction receipt from every site: {open}."
             ),
         );
+    }
+    if waiting.0 > 0 {
+        found.note(text!(
+            "そのうち、廃棄から 3 日未満で、廃棄証明の期限前のもの: {waiting} 件。期限後に報告書を作り直すこと。",
+            "Those of the last three days, whose receipts are not due yet: {waiting}. Prepare the report again after that time."
+        ));
     }
     if let Some(Text { ja, en }) = slowest(&destructions) {
         found.note(text!(

@@ -1,8 +1,9 @@
 //! The criteria follow the facts.
 
 use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
-use warifu_protocol::{Threshold, UnixMillis};
-use warifu_testkit::{NOW, node};
+use warifu_protocol::strict::Strictness;
+use warifu_protocol::{KeyRules, Threshold, UnixMillis};
+use warifu_testkit::{DAY, NOW, node};
 
 use super::fixture::{facts, unsigned};
 use crate::facts::{
@@ -182,4 +183,19 @@ fn a_report_is_not_whole_without_a_retired_log_or_the_keys_histories() {
         assert!(!facts.is_whole());
         assert_eq!(unsigned(facts).in_first_format().report.facts.gaps.len(), 1);
     }
+}
+
+#[test]
+fn a_strict_cluster_has_three_days_for_its_destruction_receipts() {
+    let has_failed = |is_strict: bool, age: u64| {
+        let mut facts = facts();
+        facts.cluster.strict = is_strict.then(|| Strictness { since: 0, key_rules: KeyRules::default() });
+        facts.endings[1].erasures.truncate(4);
+        facts.endings[1].at = facts.prepared_at.minus(age);
+        let criteria = unsigned(facts).report.criteria;
+        let destruction = criteria.iter().find(|criterion| criterion.id == "K9").expect("K9");
+        assert!(destruction.has(Outcome::Failed) || destruction.has(Outcome::Unknown));
+        destruction.has(Outcome::Failed)
+    };
+    assert_eq!([has_failed(true, 3 * DAY - 1), has_failed(true, 3 * DAY), has_failed(false, 0)], [false, true, true]);
 }

@@ -8,13 +8,17 @@ use warifu_protocol::OrderCommand;
 use warifu_testkit::{eventually, until};
 use warifu_trial::cluster::LocalCluster;
 
+use super::clock::Clock;
 use super::conversion::convert;
 use super::sites::with_journals_under;
 use super::{DOCTOR, says};
 use crate::cluster::READY;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
 async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
+    let Some(clock) = Clock::take_over()? else { return Ok(()) };
+    clock.set(0, 1)?;
     let run = with_journals_under(3, 2, None).await?;
     let (desk, credential) = (run.desk(), run.certified("doctor", DOCTOR).await?);
     crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
@@ -51,6 +55,10 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     ensure!(is_recoverable()?, "the old point no longer counts");
     ensure!(attested().await?.is_empty(), "the new point is not complete");
     run.complete_point(&[3, 2, 1]).await?;
+    ensure!(old_kek.exists(), "the old KEK is gone before the next daily point");
+    run.jump(&clock, 1, 0).await?;
+    run.complete_point(&[3, 2, 1]).await?;
+    run.back_up(3)?;
     until("all sites attest", async || Ok(attested().await? == [1, 2, 3])).await?;
     let registries = run.files("vault-1/backup", ".registry")?;
     ensure!(!old_kek.exists(), "the old KEK is still saved");

@@ -1,7 +1,9 @@
 //! Backup points, and the recovery of a cluster from them.
 
 mod backups;
+mod clock;
 mod conversion;
+mod daily;
 mod journal_check;
 mod light;
 mod plans;
@@ -57,10 +59,11 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 
     // Site 1 survives, and site 3 has kept its key files.
     run.lose(&[2])?;
+    daily::an_offer_names_each_way_that_is_left(&run)?;
     fs::remove_dir_all(run.desk().path("cluster/node-3/data"))?;
     let shares = run.files("vault-3/backup", "shares-")?.remove(0);
     says(&run.at(3, 1, &format!("restore --from {}", shares.display()))?, "has run before")?;
-    for path in run.files("vault-3/backup", ".shares")? {
+    for path in [run.files("vault-3/backup", ".shares")?, run.files("vault-3/backup", "daily-")?].concat() {
         fs::File::options().write(true).open(path)?.set_len(200)?;
     }
     says(&run.recover_at(3, 0, "offer")?, "no usable point")?;
@@ -117,6 +120,7 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 
     // The next recovery goes without site 3.
     run.lose(&[2, 3])?;
+    daily::a_borrowed_registry_is_no_pin(&run)?;
     fs::rename(run.desk().path("final.json"), run.desk().path("earlier.json"))?;
     run.approved_plan("third", &run.collect(&[1, 2], "offer", "offer")?)?;
     run.finish(&[1, 2], "third")?;

@@ -1,0 +1,189 @@
+//! Daily points, and a recovery from copies that have left the building.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+use serde_json::json;
+use warifu_protocol::{CredentialId, OrderCommand, StopId};
+use warifu_testkit::{ensure_eq, eventually, until};
+use warifu_trial::cluster::LocalCluster;
+
+use super::clock::Clock;
+use super::sites::with_journals;
+use super::{DOCTOR, says};
+use crate::cluster::commands::{until_all_applied, words};
+use crate::cluster::{READY, Running};
+
+const ALL: &[u8] = &[1, 2, 3, 4, 5];
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
+async fn copies_of_five_different_hours_recover_the_daily_point_though_a_key_is_destroyed_each_day()
+-> anyhow::Result<()> {
+    let Some(clock) = Clock::take_over()? else { return Ok(()) };
+    clock.set(0, 1)?;
+    let mut run = with_journals(5, 3).await?;
+    let doctor = run.holder("doctor", DOCTOR).await?;
+    let first = run.certified("first", DOCTOR).await?;
+    let second = run.certified("second", DOCTOR).await?;
+    run.certified("colleague", DOCTOR).await?;
+    run.complete_point(ALL).await?;
+    let stop = run.destroy(first, ALL, &[1]).await?;
+    run.complete_point(ALL).await?;
+    ensure_eq!(run.attestations(stop).await?, 0);
+
+    // Sites 1 to 3 store the next daily point before it is complete, and site 5 two hours after that.
+    run.jump(&clock, 1, 0).await?;
+    run.complete_point(&[1, 2, 3, 4]).await?;
+    run.jump(&clock, 1, 2).await?;
+    let daily = run.back_up(5)?["point"].take();
+    run.complete_point(ALL).await?;
+    until("all sites attest", async || Ok(run.attestations(stop).await? == 5)).await?;
+
+    let stop = run.destroy(second, ALL, &[2]).await?;
+    for site in ALL {
+        run.jump(&clock, 1, 4 * u64::from(*site)).await?;
+        run.complete_point(ALL).await?;
+        run.back_up(*site)?;
+        let file = run.only_daily_file(*site)?;
+        ensure!(file.to_string_lossy().ends_with(&format!("-{daily}-kek2.zip")), "{file:?}");
+        run.shell(&format!("cp -a vault-{site} tape-{site}"))?;
+    }
+    ensure_eq!(run.attestations(stop).await?, 0);
+
+    run.lose(ALL)?;
+    ALL.iter().try_for_each(|site| run.shell(&format!("rm -r vault-{site} && mv tape-{site} vault-{site}")))?;
+    let drills = run.collect(&[1, 3, 5], "drill", "offer --drill")?;
+    says(&run.desk().ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?, "NEWER points")?;
+    let plan = run.approved_plan("plan", &run.collect(ALL, "offer", "offer")?)?;
+    ensure_eq!(plan["point"]["index"], daily);
+    run.finish(ALL, "plan")?;
+    for site in ALL {
+        ensure_eq!(run.recover_at(*site, 0, "apply --plan final.json")?.json()?["keys"], 3);
+    }
+    run.come_back(ALL).await?;
+    run.sign_as(&doctor, "after").await?;
+    eventually(async || run.desk().json(&words("credential csr colleague"))).await?;
+    ensure_eq!(run.desk().json(&words("credential show second"))?["credential"]["state"], "destroyed");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime and a release run"]
+async fn nodes_request_daily_points_and_wait_two_days_at_most_for_one() -> anyhow::Result<()> {
+    let Some(clock) = Clock::take_over()? else { return Ok(()) };
+    clock.set(0, 1)?;
+    let run = with_journals(3, 2).await?;
+    let first = run.certified("first", DOCTOR).await?;
+    let second = run.certified("second", DOCTOR).await?;
+    run.certified("third", DOCTOR).await?;
+    for day in 0..8 {
+        run.jump(&clock, day, 2).await?;
+        let date = format!("daily-{}", warifu_client::clock::now().format_in_japan("%Y%m%d"));
+        until("every site has the day's file", async || {
+            let mut have = 0;
+            for site in 1..=3 {
+                if fs::remove_file(run.desk().path(&format!("cluster/node-{site}/data/backup-due"))).is_ok() {
+                    run.back_up(site)?;
+                }
+                have += run.files(&format!("vault-{site}/backup"), &date)?.len();
+            }
+            Ok(have == 3)
+        })
+        .await?;
+    }
+    let offer = run.recover_at(1, 0, "offer --drill")?;
+    ensure_eq!(offer.err.matches("checking point").count(), 7);
+    ensure_eq!(offer.err.matches("with 3 of 3 keys").count(), 7);
+
+    // The other sites stop backing up, so no further point is complete.
+    let earlier = run.destroy(first, &[1], &[1]).await?;
+    run.jump(&clock, 8, 3).await?;
+    let later = run.destroy(second, &[1], &[1, 2]).await?;
+    run.jump(&clock, 9, 4).await?;
+    until("site 1 attests", async || {
+        run.back_up(1)?;
+        Ok(run.attestations(earlier).await? == 1)
+    })
+    .await?;
+    ensure_eq!(run.attestations(later).await?, 0);
+    ensure!(!run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001").exists());
+    ensure_eq!(run.files("vault-1/backup", "daily-")?.len(), 0);
+    Ok(())
+}
+
+/// Damages the backups of the stopped site 2 in ways that it can overcome, and puts them back.
+pub(super) fn an_offer_names_each_way_that_is_left(run: &Running) -> anyhow::Result<()> {
+    run.shell("cp -a vault-2 whole && chmod 755 vault-2/keys/site-*/kek/*")?;
+    says(&run.recover_at(2, 1, "offer --drill")?, "chmod -R go= vault-2/keys")?;
+    run.shell("chmod -R go= vault-2/keys && chmod 755 vault-2/keys/site-*/identity.key")?;
+    says(&run.recover_at(2, 1, "offer --drill")?, "file_mode=0600")?;
+
+    run.shell(
+        "chmod -R go= vault-2/keys && rm -f vault-2/backup/daily-* && truncate -s -100 vault-2/backup/*.registry",
+    )?;
+    says(&run.recover_at(2, 1, "offer --drill")?, ".registry from another site")?;
+    let registries =
+        Vec::from_iter(run.files("vault-1/backup", ".registry")?.iter().map(|path| path.display().to_string()));
+    let borrowing = format!("offer --drill --registry {}", registries.join(" "));
+    says(&run.recover_at(2, 0, &borrowing)?, "2 of 2 keys")?;
+    run.shell(&format!("sed -i '1s/^[0-9a-f]*/{}/' vault-2/backup/*.sha256", "0".repeat(64)))?;
+    says(&run.recover_at(2, 1, &borrowing)?, "is not used")?;
+    run.shell("rm vault-2/backup/*.sha256")?;
+    says(&run.recover_at(2, 0, &borrowing)?, "NO CHECKSUM")?;
+
+    run.shell("cd vault-2/keys/site-*/kek && mv kek-00000001 kek-00000002")?;
+    says(&run.recover_at(2, 1, &borrowing)?, "that was taken with it")?;
+    run.shell("rm -r vault-2 && mv whole vault-2")
+}
+
+/// Checks that site 2 takes no roster from a registry that it cannot confirm. The cluster has been recovered before.
+pub(super) fn a_borrowed_registry_is_no_pin(run: &Running) -> anyhow::Result<()> {
+    let registries =
+        Vec::from_iter(run.files("vault-1/backup", ".registry")?.iter().map(|path| path.display().to_string()));
+    let borrowing = format!("offer --drill --registry {}", registries.join(" "));
+    run.shell("cp -a vault-2 whole && cd vault-2 && rm -f journal/*.journal backup/daily-* backup/*.registry")?;
+    says(&run.recover_at(2, 1, &borrowing)?, "site 2 offers point")?;
+    run.shell("rm vault-2/backup/*.sha256")?;
+    let unconfirmed = run.recover_at(2, 1, &borrowing)?;
+    ensure!(!unconfirmed.out.contains("replace-store"), "{}", unconfirmed.out);
+    run.shell("rm -r vault-2 && mv whole vault-2")
+}
+
+impl Running {
+    pub(super) async fn jump(&self, clock: &Clock, day: u64, hour: u64) -> anyhow::Result<()> {
+        until_all_applied(&self.cluster).await?;
+        clock.set(day, hour)
+    }
+
+    /// Destroys a key, and waits until these sites have retired exactly these KEK generations.
+    async fn destroy(&self, credential: CredentialId, sites: &[u8], retired: &[u32]) -> anyhow::Result<StopId> {
+        let answer = self.cluster.order(OrderCommand::Destroy { credential }, None).await?;
+        for site in sites {
+            until(
+                "a rotation waits",
+                async || Ok(self.admin(*site, "kek")?["kek"]["kek"]["retired"] == json!(retired)),
+            )
+            .await?;
+        }
+        Ok(answer.stop.context("a destruction is a stop")?.stop)
+    }
+
+    async fn attestations(&self, stop: StopId) -> anyhow::Result<usize> {
+        Ok(self.cluster.client(LocalCluster::CLIENT_CA, READY)?.stop(stop).await?.gone.len())
+    }
+
+    fn only_daily_file(&self, site: u8) -> anyhow::Result<PathBuf> {
+        let mut files = self.files(&format!("vault-{site}/backup"), "daily-")?;
+        ensure!(files.len() == 1, "{files:?}");
+        Ok(files.remove(0))
+    }
+
+    fn shell(&self, line: &str) -> anyhow::Result<()> {
+        let status = Command::new("sh").args(["-c", line]).current_dir(self.directory.path()).status()?;
+        ensure!(status.success(), "`{line}` has failed");
+        Ok(())
+    }
+}
