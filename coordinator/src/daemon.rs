@@ -53,7 +53,7 @@ pub enum RunError {
     /// Genesis and roster name no coordinator of this name.
     #[error(
         "the roster has no coordinator {name}; if an order added it, set `roster` in the configuration to the file \
-         that `warifu roster export` writes"
+         that `warifu roster export` writes, or a site's `warifu-node admin roster`"
     )]
     NotInRoster {
         /// Name of the configuration.

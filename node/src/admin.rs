@@ -12,11 +12,12 @@ use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 use warifu_core::registry::{Registry as _, applied_consents};
+use warifu_protocol::directory::HolderPage;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::wire::NodeStatus;
+use warifu_protocol::wire::{NodeStatus, ObjectRef};
 use warifu_protocol::{
-    ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, Order, RosterFile, Sha256, WitnessedLog,
+    ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, ObjectVersion, Order, RosterFile, Sha256, WitnessedLog,
 };
 
 use crate::archive::Archiver;
@@ -27,8 +28,11 @@ pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
 use crate::recovery::{BackupRequest, BackupService, BackupStatus, JournalWatch};
 use crate::replicated::NodeRaft;
-use crate::service::{OrderService, SignService, SnapshotOffer, SnapshotOffers, WitnessService};
+use crate::service::{
+    OrderService, SignService, SnapshotOffer, SnapshotOffers, Submission, SubmissionService, WitnessService,
+};
 use crate::site_inbox::{self, InboxRequest, SiteItem};
+use crate::site_lookup;
 use crate::state::StateDatabase;
 
 /// A request from the administrator.
@@ -80,6 +84,12 @@ pub enum AdminRequest {
         /// As shown by [`Self::PreviewConsent`].
         order: Box<Order>,
     },
+    /// Submits an approved order, as a coordinator would.
+    Submit { order: Box<Order> },
+    /// Searches for holders.
+    Find { text: String },
+    /// The version that an order for this object must name.
+    ObjectVersion(ObjectRef),
     /// Lists, consents to or declines orders in the inbox.
     Inbox(InboxRequest),
     /// Sends a backup to whoever asks: [`AdminReply::BackupFollows`] and then its bytes, to the end of the connection.
@@ -154,6 +164,12 @@ pub enum AdminReply {
     Preview(Vec<String>),
     /// The consent, to be added to the order.
     Consent(Box<NodeSigned<Consent>>),
+    /// How far a submitted order has come.
+    Submitted(Box<Submission>),
+    /// The holders that a search found.
+    Found(HolderPage),
+    /// The version of an object.
+    ObjectVersion(ObjectVersion),
     /// Orders in the inbox.
     Inbox(Vec<SiteItem>),
     /// The request cannot be read or carried out.
@@ -190,6 +206,8 @@ const BACKUP_CHUNKS_MAX: usize = 64;
 pub(crate) const UNREADABLE: &str = "the request cannot be read";
 /// Time for a whole exchange of a client.
 const CLIENT_DEADLINE: Duration = Duration::from_secs(15);
+/// The same for a submission, which waits for the other nodes, a leader and the journals in turn.
+const CLIENT_DEADLINE_SUBMIT: Duration = Duration::from_secs(60);
 /// The same where the whole store is read: some 200 MB for 800,000 credentials.
 pub(crate) const CLIENT_DEADLINE_BACKUP: Duration = Duration::from_secs(600);
 
@@ -215,6 +233,8 @@ pub struct AdminService {
     pub journal: Arc<JournalWatch>,
     /// Snapshots that wait for vouchers.
     pub snapshots: Arc<SnapshotOffers>,
+    /// Orders without a coordinator.
+    pub submissions: SubmissionService,
     /// Consent of this site.
     pub consent: ConsentService,
     /// Backup points.
@@ -229,6 +249,12 @@ pub struct AdminError {
     path: PathBuf,
     #[source]
     source: std::io::Error,
+}
+
+impl AdminError {
+    pub(crate) fn kind(&self) -> std::io::ErrorKind {
+        self.source.kind()
+    }
 }
 
 impl AdminService {
@@ -410,6 +436,18 @@ impl AdminService {
                 Ok(Given::Logged) => AdminReply::ConsentLogged,
                 Err(error) => refused(error),
             },
+            AdminRequest::Submit { order } => {
+                self.submissions.submit(*order).await.map(Box::new).map_or_else(refused, AdminReply::Submitted)
+            }
+            AdminRequest::Find { text } => {
+                let state = self.state.clone();
+                look(move || site_lookup::holders(&state, text).map_or_else(refused, AdminReply::Found)).await
+            }
+            AdminRequest::ObjectVersion(object) => {
+                let state = self.state.clone();
+                look(move || site_lookup::version(&state, &object).map_or_else(refused, AdminReply::ObjectVersion))
+                    .await
+            }
             AdminRequest::Roster => {
                 let state = self.state.clone();
                 let read = move || {
@@ -508,11 +546,10 @@ pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, Admi
         BufReader::new(stream).read_line(&mut line).await?;
         serde_json::from_str(&line).map_err(std::io::Error::other)
     };
-    let deadline =
-        if matches!(request, AdminRequest::Backup { .. } | AdminRequest::Archive(_) | AdminRequest::Backups(_)) {
-            CLIENT_DEADLINE_BACKUP
-        } else {
-            CLIENT_DEADLINE
-        };
+    let deadline = match request {
+        AdminRequest::Backup { .. } | AdminRequest::Archive(_) | AdminRequest::Backups(_) => CLIENT_DEADLINE_BACKUP,
+        AdminRequest::Submit { .. } => CLIENT_DEADLINE_SUBMIT,
+        _ => CLIENT_DEADLINE,
+    };
     tokio::time::timeout(deadline, exchange).await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
-use warifu_protocol::{NodeId, Sha256, printable, probe};
+use warifu_protocol::wire::ObjectRef;
+use warifu_protocol::{Name, NodeId, Sha256, TerminalId, printable, probe};
 
 use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveRequest, RotationOutcome};
 use crate::cluster::replacement;
@@ -16,6 +17,7 @@ use crate::cluster::store_pin::PinSource;
 use crate::config::NodeConfig;
 use crate::keys::NodeKeys;
 use crate::recovery::{BackupRequest, RecoverCommand};
+use crate::submit_command::{self, OutcomeUnknown};
 use crate::{
     backup_command, consent_command, founding, inbox_command, offline_store, process, site_backup, start_files,
 };
@@ -254,6 +256,27 @@ enum AdminCommand {
     Roster,
     /// Print the roster pin, for desks and new stores. They take one that t sites print alike.
     RosterPin,
+    /// Submit an approved order without a coordinator.
+    ///
+    /// A stop goes to every node, and needs no leader. Orders with CRLs or key shares need a coordinator. The result is
+    /// printed as JSON. The exit code is 1 for a refusal, and 3 if the outcome is unknown; submitting again is safe.
+    Submit {
+        /// The order file, with its approvals and consents.
+        #[arg(long, value_name = "FILE")]
+        order: PathBuf,
+        /// Write the receipts of a stop to this new file once it is done, for `warifu receipts verify`.
+        #[arg(long, value_name = "FILE")]
+        receipts: Option<PathBuf>,
+    },
+    /// Find holders, with the credential, cards and version that an order needs. At most 100 are shown.
+    Find {
+        /// Parts of a holder's ID, serial number or name, or a credential's ID.
+        #[arg(required = true)]
+        text: Vec<String>,
+    },
+    /// Print the version of a terminal or facility, for an order that is written without a coordinator.
+    #[command(subcommand)]
+    ObjectVersion(VersionedObject),
     /// Show an order and add this site's consent to the order file.
     ///
     /// The consent to the replacement of a store goes into the cluster's log instead.
@@ -267,6 +290,20 @@ enum AdminCommand {
     },
 }
 
+#[derive(Subcommand, Debug)]
+enum VersionedObject {
+    /// Print the version of a terminal.
+    Terminal {
+        /// The terminal's ID.
+        id: TerminalId,
+    },
+    /// Print the version of a facility.
+    Facility {
+        /// The facility's ID.
+        id: Name,
+    },
+}
+
 /// Returns the command-line definition of `warifu-node`, for generating shell completions.
 #[must_use]
 pub fn command() -> clap::Command {
@@ -275,7 +312,8 @@ pub fn command() -> clap::Command {
 
 /// Runs `warifu-node` with these arguments, the program's name first.
 ///
-/// Exit codes: 0 after a clean shutdown, 1 if the node cannot start or continue, 2 for a usage error.
+/// Exit codes: 0 after a clean shutdown, 1 if the node cannot start or continue, 2 for a usage error, 3 if the outcome
+/// of a submitted order is unknown.
 pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments = match Arguments::try_parse_from(arguments) {
         Ok(arguments) => arguments,
@@ -294,7 +332,7 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _ = writeln!(std::io::stderr(), "warifu-node: {}", printable::message(&format!("{error:#}")));
-            ExitCode::FAILURE
+            if error.is::<OutcomeUnknown>() { ExitCode::from(OutcomeUnknown::EXIT) } else { ExitCode::FAILURE }
         }
     }
 }
@@ -377,6 +415,12 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::WaitingSnapshots => AdminRequest::WaitingSnapshots,
         AdminCommand::StateHash { index } => AdminRequest::StateHash { index },
         AdminCommand::AcceptSnapshot { index, hash } => AdminRequest::AcceptSnapshot { index, hash },
+        AdminCommand::Submit { order, receipts } => return submit(&socket, &order, receipts.as_deref()).await,
+        AdminCommand::Find { text } => AdminRequest::Find { text: text.join(" ") },
+        AdminCommand::ObjectVersion(object) => AdminRequest::ObjectVersion(match object {
+            VersionedObject::Terminal { id } => ObjectRef::Terminal(id),
+            VersionedObject::Facility { id } => ObjectRef::Facility(id),
+        }),
         AdminCommand::Roster => AdminRequest::Roster,
         AdminCommand::RosterPin => AdminRequest::RosterPin,
         AdminCommand::OverruleJournal { yes } => {
@@ -398,6 +442,7 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
     match admin::ask(&socket, &request).await? {
         AdminReply::Error(error) => anyhow::bail!(error),
         AdminReply::Roster(file) => print(&file),
+        AdminReply::Found(page) => print(&page),
         reply => {
             print(&reply)?;
             cut_short(&request, &reply).map_or(Ok(()), |note| Ok(writeln!(std::io::stderr(), "{note}")?))
@@ -412,6 +457,17 @@ async fn confirm_overrule(socket: &Path, yes: bool) -> anyhow::Result<()> {
     let question = "Are you sure that no recovery has replaced this machine?";
     anyhow::ensure!(consent_command::agrees(&lines, question, yes)?, "not overruled; the node keeps waiting");
     Ok(())
+}
+
+async fn submit(socket: &Path, file: &Path, receipts: Option<&Path>) -> anyhow::Result<()> {
+    let order = consent_command::read_order(file)?;
+    anyhow::ensure!(
+        receipts.is_none() || order.body.command.is_stopping(),
+        "nothing was submitted: only a stop has receipts, so omit --receipts"
+    );
+    let submission = submit_command::send(socket, &order).await?;
+    let printed = print(&submission);
+    submit_command::conclude(order, &submission, receipts).and(printed)
 }
 
 /// Returns a note if the node sent fewer audit entries than were requested because its page was full.

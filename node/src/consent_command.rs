@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use rand_core::{OsRng, RngCore as _};
 use warifu_archive::atomic_file::{self, AtomicFile, PRIVATE};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
-use warifu_protocol::{Order, printable, text};
+use warifu_protocol::{Order, OrderDocument, printable, text};
 
 use crate::admin::{self, AdminReply, AdminRequest};
 
@@ -20,7 +20,7 @@ const ORDER_FILE_BYTES_MAX: u64 = 2 * LOG_ENTRY_BYTES_MAX as u64;
 /// # Errors
 /// When the file cannot be read or written, the node would refuse the order, or the administrator does not agree.
 pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result<()> {
-    let mut order = read(path)?;
+    let mut order = read_order(path)?;
     let AdminReply::Preview(lines) =
         exchange(socket, &AdminRequest::PreviewConsent { order: Box::new(order.clone()) }).await?
     else {
@@ -78,7 +78,8 @@ pub(crate) async fn exchange(socket: &Path, request: &AdminRequest) -> anyhow::R
     }
 }
 
-fn read(path: &Path) -> anyhow::Result<Order> {
+/// Reads an order file. The holder beside the order is left out: the order commits to her, and the nodes check that.
+pub(crate) fn read_order(path: &Path) -> anyhow::Result<Order> {
     let size = std::fs::metadata(path).with_context(|| format!("cannot read {}", path.display()))?.len();
     anyhow::ensure!(
         size <= ORDER_FILE_BYTES_MAX,
@@ -86,7 +87,9 @@ fn read(path: &Path) -> anyhow::Result<Order> {
         path.display()
     );
     let text = text::read_file(path).with_context(|| format!("cannot read {}", path.display()))?;
-    serde_json::from_str(&text).with_context(|| format!("{} is not an order", path.display()))
+    let document: OrderDocument = serde_json::from_str(&text)
+        .with_context(|| format!("{} is not an order; ask the officers for the file again", path.display()))?;
+    Ok(document.into_parts().0)
 }
 
 /// Puts the new file in the place of the old one at once: a crash leaves one of the two. It stays the file of whoever

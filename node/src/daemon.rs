@@ -40,7 +40,7 @@ use crate::recovery::{BackupService, Journal, JournalWatch, PointSlot};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
     AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, PlanService,
-    Refusals, SignService, SnapshotOffers, SnapshotVerifier, StopService, WitnessService,
+    Refusals, SignService, SnapshotOffers, SnapshotVerifier, StopService, SubmissionService, WitnessService,
 };
 use crate::start_files::{StartFiles, check_entry};
 use crate::state::StateDatabase;
@@ -349,6 +349,7 @@ impl Node {
             snapshots: Arc::clone(&self.snapshots),
             journal: Arc::clone(&self.journal_watch),
             backups: Arc::clone(&self.backups),
+            submissions: SubmissionService { orders: Arc::clone(&self.orders), stops: Arc::clone(&self.stops) },
             consent: ConsentService::new(
                 self.context.identity.clone(),
                 self.context.state.clone(),

@@ -30,9 +30,11 @@ pub mod replicated;
 pub mod service;
 pub mod site_backup;
 pub mod site_inbox;
+mod site_lookup;
 pub mod start_files;
 pub mod state;
 pub mod store;
+mod submit_command;
 pub mod vm_clone;
 
 pub use command_line::{command, run_main};

@@ -523,8 +523,10 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     fs::remove_file(desk.path("genesis.toml")).unwrap();
     let founded = desk.run(&format!("{NEW_GENESIS}{spares}"));
     let warnings = String::from_utf8_lossy(&founded.stderr);
-    let is_only_legacy = warnings.lines().count() == 1 && warnings.contains("legacy cluster");
-    assert!(founded.status.success() && is_only_legacy, "{founded:?}");
+    let spares_officers = warnings.lines().count() == 2
+        && warnings.contains("legacy cluster")
+        && warnings.contains("only one coordinator");
+    assert!(founded.status.success() && spares_officers, "{founded:?}");
     for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }
@@ -533,6 +535,11 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     let offline = "--genesis genesis.toml --roster roster.json --object-version 1 --order-out";
     desk.refuses(&format!("roster remove-officer so-3 {offline} remove.json"), 0, FINAL);
     desk.refuses(&approval("remove.json", "so-1"), 0, FINAL);
+    desk.refuses(
+        "roster remove-officer so-3 --genesis genesis.toml --roster roster.json",
+        0,
+        "no coordinator responds",
+    );
     let entry = fs::read_to_string(desk.path("so-3.toml")).unwrap();
     desk.write("auditor.toml", entry.replace("security-officer", "auditor"));
     desk.refuses(&format!("roster put-officer auditor.toml {offline} role.json"), 0, FINAL);

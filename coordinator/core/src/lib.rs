@@ -17,7 +17,6 @@ mod key;
 pub mod limits;
 mod refusals;
 mod signing;
-mod stop;
 mod time;
 mod view;
 
@@ -26,6 +25,6 @@ pub use fleet::{Fleet, NodeNote, NodeView, TooFewSigners};
 pub use job::{DocumentJob, Job, JobError};
 pub use key::{GroupKey, GroupKeyError};
 pub use signing::{AttemptId, Effect, Rules, SignFailure, Signed, Signing};
-pub use stop::{StopProgress, StopRules, StopState};
 pub use time::MonotonicMillis;
 pub use view::{is_view_due, lacks_holders};
+pub use warifu_protocol::stop_progress::{StopProgress, StopRules, StopState};

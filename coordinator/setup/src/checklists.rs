@@ -65,6 +65,7 @@ pub(crate) fn of_organiser(setup: &Setup) -> String {
         format!("Pass `genesis.toml` from officer to officer ({officers}), and put the signed file in its place."),
         "Repeat your `warifu setup` command. It verifies the signatures and completes the directories.".to_owned(),
         "Send each person their directory again, and give `prometheus` to whoever monitors the cluster.".to_owned(),
+        "Back up this directory and the set-up file. A new machine needs the genesis and its configuration.".to_owned(),
     ];
     render(setup, "the organiser", steps.map(|text| (text, Vec::new())))
 }
@@ -187,6 +188,14 @@ fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics }: &Machin
                 "sudo install -m 644 coordinator.toml genesis.toml https.crt /etc/warifu".to_owned(),
                 "sudo systemctl enable --now warifu-coordinator".to_owned(),
             ],
+        ),
+        (
+            format!(
+                "Back up `/etc/warifu` away from this machine, now and after each change. Guard the copy: whoever has \
+                 the keys in `{keys}` can act as this coordinator. Without it, a lost disk needs \
+                 `/usr/share/doc/warifu/deploy/runbooks/new-coordinator.md`."
+            ),
+            Vec::new(),
         ),
     ]
 }

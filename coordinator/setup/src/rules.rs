@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
-use warifu_core::officer_reserve;
+use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::genesis::FoundingError;
 use warifu_protocol::description::legacy_notice;
 use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, OfficerRole, PolicyError};
@@ -76,6 +76,7 @@ impl Setup {
             &self.policy.effective(self.strict),
             &Entries::placeholders(self).officers,
         ));
+        warnings.extend(coordinator_reserve::warning(self.coordinators.len()));
         warnings.extend(self.cas.keys().zip(&self.anchors).filter_map(|(name, anchor)| doubt(name, anchor)));
         let mut hosts = BTreeMap::new();
         for (id, machine) in &self.sites {

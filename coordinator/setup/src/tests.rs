@@ -44,7 +44,9 @@ impl Organiser {
                 Duty::Site(id, machine) => {
                     toml(&NodeEntry { address: machine.address.to_string(), ..node_entry(id.get()) })
                 }
-                Duty::Coordinator(_) => toml(&coordinator_entry(1)),
+                Duty::Coordinator(_) => {
+                    toml(&coordinator_entry(if person.name == name("coordinator-1") { 1 } else { 2 }))
+                }
                 Duty::Officer(role) => {
                     toml(&OfficerEntry { id: person.name.clone(), role, key: key(person.name.as_str()).public() })
                 }
@@ -151,7 +153,7 @@ fn between(start: &str, end: &str) -> &'static str {
 fn the_first_run_gives_configurations_targets_and_checklists() {
     let organiser = Organiser::new();
     let report = organiser.run().expect("the sample is valid");
-    assert_eq!((report.stage, report.cluster, report.missing_entries.len()), (Stage::AwaitingEntries, None, 22));
+    assert_eq!((report.stage, report.cluster, report.missing_entries.len()), (Stage::AwaitingEntries, None, 23));
     assert_eq!(report.warnings, [""; 0]);
     let node = NodeConfig::from_toml(&organiser.read("out/site-4/node.toml")).expect("a node accepts it");
     assert_eq!((node.node.id.get(), node.listen.quic.to_string()), (4, "0.0.0.0:7400".to_owned()));
@@ -165,8 +167,9 @@ fn the_first_run_gives_configurations_targets_and_checklists() {
         assert_eq!(groups[place], serde_json::json!({ "targets": [target], "labels": { label: value } }));
     }
     assert!(organiser.read("out/site-4/checklist.md").contains("--id 4 --address site-4.example:7400 > site-4.toml"));
-    let peers = "`coordinator-1.example`, `site-1.example`, `site-2.example`, `site-3.example`, `site-5.example`.";
+    let peers = "`coordinator-2.example`, `site-1.example`, `site-2.example`, `site-3.example`, `site-5.example`.";
     assert!(organiser.read("out/site-4/checklist.md").contains(peers), "the firewall's hosts");
+    assert!(organiser.read("out/coordinator-2/checklist.md").contains("Back up `/etc/warifu`"));
     assert!(organiser.read("out/so-2/checklist.md").contains("--id so-2 --role security-officer"));
     assert!(organiser.run().expect("a repetition").written.is_empty());
 }
@@ -217,7 +220,7 @@ fn the_genesis_is_written_once_and_handed_out_when_every_officer_has_signed() {
 #[test]
 fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_written() {
     let (sites, operators) = (between("3 = {", "\n# Clients"), between("op-2 =", "so-1"));
-    let (coordinator, jpki) = (between("coordinator-1 = ", "\n"), between("[cas.jpki]", "# The settings"));
+    let (coordinator, jpki) = (between("coordinator-1 = ", "\n\n"), between("[cas.jpki]", "# The settings"));
     let rows = [
         ("threshold = 3\n", "", "threshold", "it is missing; add it"),
         (", metrics = \"site-2.example:7500\"", "", "sites.2.metrics", "it is missing; add it"),
@@ -300,6 +303,7 @@ fn doubtful_choices_get_a_warning() {
         ("jpki-auth-ca.pem", "other.pem", "`cas.jpki.policies` has none of the certificate's own policies"),
         ("so-3 = \"security-officer\"", "", "security officer has no reserve"),
         ("site-2.example:7400", "site-1.example:7401", "sites 1 and 2 share a host"),
+        ("coordinator-2 =", "#coordinator-2 =", "only one coordinator"),
         ("dealers = false", "dealers = true", "were whole on an officer's machine"),
         ("ed25519 = false", "ed25519 = true", "the national service refuses"),
         ("crl-loader =", "#crl-loader =", "no officer is an administrator"),
@@ -380,7 +384,7 @@ fn a_genesis_that_differs_from_the_set_up_file_or_the_entries_is_refused() {
         ("setup.toml", "#liars = 1", "liars = 0", "in `liars`"),
         ("setup.toml", "#minority_threshold", "minority_threshold", "in `minority_threshold`"),
         ("setup.toml", "5 = {", "6 = {", "in `sites`"),
-        ("setup.toml", "#coordinator-2", "coordinator-2", "in `coordinators`"),
+        ("setup.toml", "coordinator-2 =", "#coordinator-2 =", "in `coordinators`"),
         ("setup.toml", "#auditor-1", "auditor-1", "in `officers`"),
         ("setup.toml", "8.5.1.3.30", "8.5.1.3.31", "in `cas`"),
         ("setup.toml", "#session_signatures_max", "session_signatures_max", "in `policy`"),

@@ -14,7 +14,7 @@ use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
 use warifu_protocol::since::TREE_SIGNATURES_SINCE;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CrlView, OrderCall, OrderReply};
-use warifu_protocol::{ClusterId, ClusterRecord, ConsentRule, CredentialId, Name, NodeId, ReceiptQuorum, Threshold};
+use warifu_protocol::{ClusterId, ClusterRecord, ConsentRule, CredentialId, Name, NodeId, Threshold};
 
 use super::background;
 use super::batches::{self, Queued};
@@ -165,13 +165,7 @@ impl Nodes {
 
     /// Returns the nodes whose receipts count for a stop, and the number needed.
     pub(crate) fn stop_rules(&self) -> StopRules {
-        let cluster = self.cluster();
-        StopRules {
-            cluster: cluster.cluster,
-            nodes: cluster.nodes.clone(),
-            quorum: ReceiptQuorum { nodes: cluster.nodes.len(), threshold: cluster.threshold, liars: cluster.liars },
-            clock_skew_millis_max: cluster.policy.clock_skew_millis_max,
-        }
+        StopRules::of(&self.cluster())
     }
 
     /// Adopts a changed cluster: starts tasks for new nodes and stops those of removed nodes.

@@ -3,6 +3,7 @@
 pub mod audit;
 pub mod ceremony;
 pub mod confirmation;
+pub mod coordinator_reserve;
 pub mod describe;
 pub mod directory;
 pub mod identity;

@@ -77,8 +77,9 @@ pub fn shortages_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<S
     }
 }
 
-/// Describes the [`shortages_after`] an order.
+/// Describes the [`shortages_after`] an order, and the loss of the spare coordinator.
 #[must_use]
 pub fn warnings_after(cluster: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
-    shortages_after(cluster, command).iter().map(|shortage| format!("after this order {shortage}")).collect()
+    let officers = shortages_after(cluster, command).into_iter().map(|shortage| format!("after this order {shortage}"));
+    officers.chain(crate::coordinator_reserve::warning_after(cluster, command)).collect()
 }

@@ -56,6 +56,7 @@ pub mod secret_file;
 pub mod session;
 pub mod since;
 pub mod stop;
+pub mod stop_progress;
 pub mod strict;
 pub mod subject;
 pub mod text;

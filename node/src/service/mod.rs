@@ -20,6 +20,7 @@ mod sign;
 mod snapshot_offers;
 mod snapshot_verifier;
 mod stop;
+mod submission;
 mod witness;
 
 pub use all_cores::AllCores;
@@ -38,4 +39,5 @@ pub use sign::SignService;
 pub use snapshot_offers::{AcceptError, SnapshotOffer, SnapshotOffers};
 pub use snapshot_verifier::{Announced, SnapshotRefused, SnapshotVerifier};
 pub use stop::StopService;
+pub use submission::{LogOutcome, StopOutcome, Submission, SubmissionService};
 pub use witness::{Unwitnessed, WitnessService};

@@ -11,6 +11,7 @@ use warifu_protocol::{Name, NodeId};
 
 use super::generation::GenerationService;
 use super::refusals::{Call, Refusals};
+use super::submission::answer_node;
 use super::{AuditService, CeremonyService, OrderService, PlanService, SignService, StopService, WitnessService};
 use crate::archive::{Backfill, OriginProofs};
 use crate::raft::RaftService;
@@ -70,7 +71,7 @@ impl NodeRpc {
         let call: OrderCall = decode(request)?;
         check_version(call.since(), version)?;
         Ok(match call {
-            OrderCall::Stop(stop) => OrderReply::Stop(self.stops.obey(coordinator, *stop).await),
+            OrderCall::Stop(stop) => OrderReply::Stop(self.stops.obey(PeerId::Coordinator(coordinator), *stop).await),
             OrderCall::Receipts(stop) => OrderReply::Receipts(self.stops.receipts(stop).await),
             OrderCall::ImportPacket(packet) => {
                 self.packet(coordinator, Call::from(&*packet), request, self.ceremonies.take_packet(*packet)).await
@@ -123,21 +124,15 @@ impl RpcHandler for NodeRpc {
             (Role::Order, PeerId::Coordinator(name)) => {
                 encode(&self.order(name, version, &request).await?.in_version(version))
             }
-            // Nodes forward commands through consensus and have their own state: they may ask only for status and plans.
-            (Role::Order, PeerId::Node(_)) => match decode(&request)? {
+            (Role::Order, PeerId::Node(node)) => match decode::<OrderCall>(&request)? {
                 OrderCall::Status => encode(&OrderReply::Status(Box::new(
                     self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
                 ))),
                 OrderCall::Plans => encode(&self.plans.proofs().await),
-                OrderCall::Propose(_)
-                | OrderCall::ShowPlan { .. }
-                | OrderCall::Read(_)
-                | OrderCall::Health
-                | OrderCall::Audit(_)
-                | OrderCall::Stop(_)
-                | OrderCall::Receipts(_)
-                | OrderCall::ImportPacket(_)
-                | OrderCall::KeyPacket(_) => Err(RpcRefusal::denied("nodes may only request the status and the plans")),
+                call => {
+                    check_version(call.since(), version)?;
+                    encode(&answer_node(&self.orders, &self.stops, node, call).await?.in_version(version))
+                }
             },
             (role, peer) => Err(RpcRefusal::denied(format!("{peer} may not use {role}"))),
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use warifu_core::site::ReceiptIssuer;
 use warifu_protocol::wire::{StopAnswer, StopReceipts};
-use warifu_protocol::{Name, PeerId, StopCommand, StopId, StopObject};
+use warifu_protocol::{PeerId, StopCommand, StopId, StopObject};
 
 use super::context::NodeContext;
 use super::order::OrderService;
@@ -44,7 +44,7 @@ impl StopService {
 
     /// Obeys a stop if it is valid, durably, and says so. The same stop again gets the same receipt; the audit log says
     /// what was refused.
-    pub async fn obey(self: &Arc<Self>, coordinator: Name, stop: StopCommand) -> StopAnswer {
+    pub async fn obey(self: &Arc<Self>, sender: PeerId, stop: StopCommand) -> StopAnswer {
         let command = stop.clone().into_command();
         let journal = crate::local::journalled(&stop).and(self.journal.as_ref());
         let answer = self.answer(stop).await;
@@ -52,7 +52,7 @@ impl StopService {
             journal.sync_for_receipt().await;
         }
         if let StopAnswer::Refused(refusal) = &answer {
-            self.refusals.command(PeerId::Coordinator(coordinator), &command, refusal).await;
+            self.refusals.command(sender, &command, refusal).await;
         }
         answer
     }

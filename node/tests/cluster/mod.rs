@@ -28,6 +28,7 @@ mod sites_change;
 mod stops;
 mod store_reads;
 mod strict;
+mod submissions;
 mod support;
 mod vm_clone;
 mod vouching;

@@ -7,11 +7,12 @@ use anyhow::{Context as _, bail};
 use warifu_node::keys::NodeKeys;
 use warifu_node::local::LocalStore;
 use warifu_node::store::{Database, DatabaseOptions};
+use warifu_protocol::facts::{FactQuery, Question};
 use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role};
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, Read, SignAnswer, StopAnswer, StopReceipts, View};
 use warifu_protocol::{
-    ClusterId, Command, DestructionReceipt, NodeId, NodeSigned, OrderCommand, Receipt, Refusal, StopCommand, StopId,
-    StopKind, StopObject, check_gone, check_receipt,
+    Challenge, ClusterId, Command, DestructionReceipt, NodeId, NodeSigned, OrderCommand, Receipt, Refusal, StopCommand,
+    StopId, StopKind, StopObject, check_gone, check_receipt,
 };
 use warifu_testkit::{eventually, until};
 
@@ -172,8 +173,12 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let keys = NodeKeys::load(&cluster.config(node_id(2)).node.keys)?;
     let peer =
         PeerClient::new(&keys.tls, std::sync::Arc::new(PeerRoster::new(cluster.genesis.cluster(), entries.collect())))?;
-    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 2)))))?;
-    let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node relays no stop");
+    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 1)))))?;
+    let relayed: OrderReply = postcard::from_bytes(&peer.call(node_id(1), Role::Order, &call, CALL).await?)?;
+    assert!(matches!(relayed, OrderReply::Stop(StopAnswer::Refused(_))), "a node has no authority: {relayed:?}");
+    let query = FactQuery { nonce: Challenge::new([1; 32]), questions: vec![Question::Shares(CREDENTIAL)] };
+    let call = postcard::to_stdvec(&OrderCall::Read(Read::Facts(query)))?;
+    let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node asks only about journals");
     assert!(matches!(error, CallError::Refused { .. }), "{error}");
     let item = csr_item(&cluster, &nodes).await?;
     let given = answer(&cluster, node_id(1), &item).await?;

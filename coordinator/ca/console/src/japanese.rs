@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use warifu_core::coordinator_reserve;
 use warifu_core::describe::{Certificates, consequences};
 use warifu_core::officer_reserve::shortages_after;
 use warifu_desk::inbox::Item;
@@ -56,6 +57,12 @@ impl<'a> Reader<'a> {
         let short = shortages_after(self.cluster, command);
         let mut warnings =
             Vec::from_iter(short.into_iter().map(|one| format!("この指示の後は、{}", words::shortage(one).ja)));
+        if coordinator_reserve::warning_after(self.cluster, command).is_some() {
+            warnings.push(
+                "この指示の後は、予備のコーディネーターがありません。残る 1 台が止まると、誰も署名できません。"
+                    .to_owned(),
+            );
+        }
         warnings.extend(described.japanese_warnings());
         if let Some(credential) = command.credential() {
             let row = self.lookup.row(credential);

@@ -20,6 +20,8 @@ const ASSESSMENT_DEADLINE: Duration = Duration::from_secs(5);
 pub struct Assessment {
     /// Absent if it could not be verified.
     pub is_strict: Option<bool>,
+    /// The number of coordinators in the served roster; absent if none verifies.
+    pub coordinators: Option<usize>,
     /// The reason why the coordinator's roster is not believed.
     pub refusal: Option<String>,
     /// The reason why the roster was not compared with the pin and the memory.
@@ -66,6 +68,7 @@ impl Sites {
         }
         let verify = async {
             let served = self.served_roster().await?;
+            found.coordinators = Some(served.cluster().coordinators.len());
             found.warnings = trust.warnings(&served);
             if served.cluster().is_strict() || count_recoveries(served.orders()) > 0 {
                 // A conversion or a recovery that was only shown may never be applied.

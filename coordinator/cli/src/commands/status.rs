@@ -7,7 +7,7 @@ use warifu_api::ApiClient;
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::chain;
-use warifu_core::officer_reserve;
+use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::facts::{Assessment, Sites};
 use warifu_desk::generation::QueueNote;
 use warifu_protocol::ConsentRule;
@@ -87,6 +87,7 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
         recovery: &roster.recovery,
     };
     console.data(&output, || text(&status, consent_rule, &roster) + &queue);
+    roster.coordinators.and_then(coordinator_reserve::warning).iter().for_each(|warning| console.warn(warning));
     Ok(status.reasons.is_empty())
 }
 

@@ -1,6 +1,6 @@
 //! Remedies for the errors of `warifu-desk`.
 
-use warifu_api::ProblemCode;
+use warifu_api::{ApiError, ProblemCode};
 use warifu_desk::Remedy;
 use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
@@ -13,6 +13,10 @@ use warifu_desk::orders::{AttachmentKind, OrderError};
 use warifu_desk::rsa_keys::RsaKeyError;
 
 use super::Hint;
+
+const NO_COORDINATOR: &str = "if every coordinator is lost, follow runbooks/new-coordinator.md";
+const CRL_OLDER: &str = "compare the numbers with `warifu crl list`; if this is the CA's newest CRL, the CA must issue one \
+    with a higher number: see runbooks/crl-stale.md";
 
 impl Hint for CredentialError {
     fn hint(&self) -> Option<&'static str> {
@@ -32,6 +36,7 @@ impl Hint for DirectoryError {
     fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Connection(error) => error.hint(),
+            Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => Some(NO_COORDINATOR),
             Self::Unknown { .. } => Some("run `warifu credential find TEXT` to search by name or number"),
             _ => None,
         }
@@ -46,6 +51,7 @@ impl Hint for FactsError {
             Self::Retired { .. } => {
                 Some("only if the sites confirm that they gave that plan up, run `warifu roster forget`")
             }
+            Self::Api(_) if self.is_offline() => Some(NO_COORDINATOR),
             Self::Remembered(_) => Some(super::FORGET_ROSTER),
             Self::NoGenesis | Self::Memory(_) => Some("pass the genesis with `--genesis`, or set WARIFU_GENESIS"),
             _ => None,
@@ -98,6 +104,11 @@ impl Hint for OrderError {
             }
             Self::Api(error) if error.is(ProblemCode::RevocationIncomplete) => {
                 "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
+            }
+            Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => NO_COORDINATOR,
+            Self::Api(error) if error.is(ProblemCode::CrlOlder) => CRL_OLDER,
+            Self::CrlsRefused { refused, .. } if refused.iter().any(|one| one.problem.is(ProblemCode::CrlOlder)) => {
+                CRL_OLDER
             }
             Self::StopUncounted { source } => return source.hint(),
             Self::KeyRuleForbids { .. } => {

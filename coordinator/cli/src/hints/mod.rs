@@ -81,6 +81,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_crl_with_a_lower_number_is_the_cas_to_mend() {
+        let problem = warifu_api::Problem::from(&warifu_protocol::Refusal::CrlOlder);
+        let hint = warifu_desk::orders::OrderError::Api(ApiError::Problem(problem.into())).hint();
+        assert!(hint.is_some_and(|hint| hint.contains("higher number")), "{hint:?}");
+    }
+
+    #[test]
     fn a_refused_client_is_told_apart_from_an_untrusted_server() {
         let hint = |cause: rustls::Error| {
             CommandError::Api(ApiError::Unreachable { url: "https://a".to_owned(), reason: cause.to_string() }).hint()

@@ -110,7 +110,9 @@ fn known(code: &str) -> Option<&'static str> {
         "card-pending" => "このカードのひも付けは予告期間中です。発効までお待ちください。",
         "bound-card-needed" => "2 枚目以降のカードには、ひも付け済みのカードの署名か、予告付きのひも付けが必要です。",
         "crl-missing" | "crl-stale" => "認証局の CRL がないか、古くなっています。新しい CRL を登録してください。",
-        "crl-older" => "同じか、より新しい CRL が登録済みです。",
+        "crl-older" => {
+            "同じか、より新しい CRL が登録済みです。これが最新の CRL であれば、より大きい番号での再発行を認証局に依頼してください。"
+        }
         "crl-refused" | "crl-chunk-unexpected" => "この CRL は登録できません。認証局から取得し直してください。",
         "facility-unknown" => "この施設は登録されていません。ID を直すか、先に施設を登録してください。",
         "facility-exists" => "この施設は登録済みです。",

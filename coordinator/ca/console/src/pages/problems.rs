@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_api::{NodeReport, StatusAnswer};
-use warifu_core::officer_reserve;
+use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_pages::Text;
 use warifu_protocol::health::LAG_MILLIS_MAX;
 use warifu_protocol::wire::CrlView;
@@ -137,6 +137,14 @@ pub(super) fn problems(
     add(Tone::Warning, "クラスターからの警告", "The cluster has warnings", warnings, TRIAGE);
     let reserve = officer_reserve::warnings(&cluster.policy, &cluster.officers);
     add(Tone::Info, "予備の担当者がいない役割があります", "A role has no officer to spare", reserve, "officer-key");
+    let reserve = Vec::from_iter(coordinator_reserve::warning(cluster.coordinators.len()));
+    add(
+        Tone::Info,
+        "予備のコーディネーターがありません",
+        "There is no coordinator to spare",
+        reserve,
+        "new-coordinator",
+    );
     found
 }
 

@@ -56,7 +56,7 @@ runbooks! {
     "import-key", "kek", "key-generation", "keys-cannot-sign", "limit-near", "lost-disk", "no-leader", "node-alarm",
     "node-unconfirmed", "officer-key", "recover", "refresh-due", "restore",
     "rsa-refresh-stalled", "shares-missing", "slow-link",
-    "snapshot-unvouched", "upgrade",
+    "new-coordinator", "snapshot-unvouched", "upgrade",
 }
 
 /// The runbook that finds the right one from a message.

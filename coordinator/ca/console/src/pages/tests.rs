@@ -478,7 +478,7 @@ fn each_problem_has_a_runbook_that_is_built_in() {
         let Overview { cluster, status, crls, .. } = overview_of(&cluster(), rows);
         problems(&cluster, &status, &crls.expect("CRLs"), NOW).iter().map(|problem| problem.runbook).collect::<Vec<_>>()
     };
-    assert_eq!(runbooks_of(0), ["officer-key"]);
+    assert_eq!(runbooks_of(0), ["officer-key", "new-coordinator"]);
     let expected = [
         "README",
         "crl-stale",
@@ -488,6 +488,7 @@ fn each_problem_has_a_runbook_that_is_built_in() {
         "clock-behind",
         "rsa-refresh-stalled",
         "officer-key",
+        "new-coordinator",
     ];
     assert_eq!(runbooks_of(1_000), expected);
     assert!(expected.into_iter().all(|name| runbooks::text(name).is_some()));

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use warifu_api::ProblemCode;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::Request;
 use warifu_desk::batch::{
     BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, plan_csrs, read_inputs,
 };
@@ -13,7 +14,7 @@ use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
 use warifu_desk::inbox::{Caveat, Inbox};
 use warifu_desk::orders::OrderError;
-use warifu_protocol::{Blob, CommandClass, Note, OrderCommand};
+use warifu_protocol::{Blob, CommandClass, CredentialId, Name, Note, OrderCommand};
 use warifu_threshold::Suite;
 
 use crate::args::{BatchArgs, ListArgs, OrderArgs};
@@ -46,6 +47,10 @@ pub(crate) struct StopCredentialsArgs {
     /// One or more credential IDs or holder IDs
     #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
     credentials: Vec<CredentialRef>,
+    /// Name this holder in the order file for one credential ID, without a coordinator. The nodes refuse the order if
+    /// the credential is not hers
+    #[arg(long, value_name = "ID", conflicts_with_all = ["list", "reason", "approve_with", "inbox"])]
+    holder: Option<Name>,
     /// Record this reason in each credential's history, unless the list has one in its column `reason`
     #[arg(long, value_name = "TEXT")]
     reason: Option<Note>,
@@ -107,6 +112,9 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
 }
 
 pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
+    if let Some(holder) = &args.holder {
+        return Box::pin(args.write_for(holder, |credential| OrderCommand::Suspend { credential }, console)).await;
+    }
     match args.single() {
         Some(one) => args.order.order_for(one, |credential| OrderCommand::Suspend { credential }, console).await,
         None => {
@@ -117,6 +125,9 @@ pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Res
 }
 
 pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
+    if let Some(holder) = &args.holder {
+        return Box::pin(args.write_for(holder, |credential| OrderCommand::Revoke { credential }, console)).await;
+    }
     let order = &args.order;
     if let Some(one) = args.single() {
         let (desk, request) = order.request_for(one, |credential| OrderCommand::Revoke { credential }).await?;
@@ -149,6 +160,22 @@ pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Resu
 }
 
 impl StopCredentialsArgs {
+    /// Writes a stop that names its holder, so that nobody need trust the site that looked up the credential.
+    async fn write_for(
+        &self,
+        holder: &Name,
+        stop: fn(CredentialId) -> OrderCommand,
+        console: Console,
+    ) -> Result<(), CommandError> {
+        let Some(CredentialRef::Credential(credential)) = self.single() else {
+            let reason =
+                "--holder needs exactly one credential ID, which `warifu-node admin find` shows, and no batch option";
+            return Err(CommandError::Usage(reason.to_owned()));
+        };
+        let request = Request::StopOfHolder { command: stop(*credential), holder: holder.clone() };
+        self.order.run(&self.order.desk()?.for_stop().await, request, console).await
+    }
+
     /// Returns the credential if one plain order does it. Such an order can be written without a coordinator.
     fn single(&self) -> Option<&CredentialRef> {
         self.credentials

@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::read_toml;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
-use warifu_core::officer_reserve;
+use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::genesis::{AnchorArgument, Draft, FoundingError, liars_default};
 use warifu_protocol::description::legacy_notice;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
@@ -213,6 +213,7 @@ fn warn_of_weaknesses(genesis: &GenesisBody, console: Console) {
     }
     officer_reserve::warnings(&genesis.effective_policy(), &genesis.officers)
         .iter()
+        .chain(&coordinator_reserve::warning(genesis.coordinators.len()))
         .for_each(|warning| console.warn(warning));
 }
 

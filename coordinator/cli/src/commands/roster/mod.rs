@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use warifu_client::cluster::read_toml;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_core::officer_reserve;
+use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::Desk;
 use warifu_desk::roster::{self, Change, Preview};
 use warifu_protocol::{
@@ -208,6 +208,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             console.data(cluster, || show::cluster(cluster));
             officer_reserve::warnings(&cluster.policy, &cluster.officers)
                 .iter()
+                .chain(&coordinator_reserve::warning(cluster.coordinators.len()))
                 .for_each(|warning| console.warn(warning));
             Ok(())
         }

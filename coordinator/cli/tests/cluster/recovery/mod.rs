@@ -7,6 +7,7 @@ mod daily;
 mod journal_check;
 mod light;
 mod plans;
+mod new_coordinator;
 mod routine;
 mod sites;
 

@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use warifu_api::{ApiClient, ApiError, HolderCredential, ProblemCode, StatusAnswer, TerminalShown, TerminalsBody};
 use warifu_client::clock::now;
 use warifu_client::keys::TerminalKey;
-use warifu_protocol::Name;
 use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{Name, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::{HOLDER_STOPPED, OUTAGE, TERMINAL_REFUSED};
@@ -37,11 +37,12 @@ impl Agent {
             let session = state.session()?;
             let is_over = match timeout(CHECK_DEADLINE, self.coordinators.session(session.id)).await.ok()? {
                 Ok(view) => view.closed,
-                Err(error) => {
-                    error.is(ProblemCode::SessionUnknown)
-                        && !session.is_confirmed
-                        && session.remaining() == session.statement.max_signatures
+                // Nodes that lag do not know an open session either, so that answer alone ends none.
+                Err(error) if error.is(ProblemCode::SessionUnknown) => {
+                    (!session.is_confirmed && session.remaining() == session.statement.max_signatures)
+                        || self.has_recovered_since(session.statement.not_before).await
                 }
+                Err(_) => false,
             };
             is_over.then_some(session.id)
         };
@@ -54,6 +55,15 @@ impl Agent {
         let outcome = terminal.and_then(|()| credential.as_ref().map_or(Ok(()), check_credential));
         *known = Some((Instant::now(), outcome.clone().err()));
         outcome
+    }
+
+    /// Returns true if the roster shows a recovery after this time. A recovery replaces every store, by orders that
+    /// end at the time of its plan.
+    async fn has_recovered_since(&self, time: UnixMillis) -> bool {
+        self.roster.check_now(&self.coordinators).await;
+        let chain = self.roster.chain();
+        let later = chain.orders().iter().filter(|order| order.body.not_after > time);
+        later.filter(|order| order.body.command.replaces_store()).count() >= chain.cluster().nodes.len()
     }
 
     /// Checks the logged-in holder whose last check is the oldest. One at a time stays within the facility's rate.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::limits::NONCE_LIFE_MILLIS;
-use warifu_protocol::wire::StopAnswer;
-use warifu_protocol::{
-    ClusterId, DestructionReceipt, NodeEntry, NodeId, NodeSigned, Receipt, ReceiptQuorum, Refusal, StopCommand,
-    StopKind, StopObject, UnixMillis, check_gone, check_receipt,
+use crate::limits::NONCE_LIFE_MILLIS;
+use crate::wire::StopAnswer;
+use crate::{
+    ClusterId, ClusterRecord, DestructionReceipt, NodeEntry, NodeId, NodeSigned, Receipt, ReceiptQuorum, Refusal,
+    StopCommand, StopKind, StopObject, UnixMillis, check_gone, check_receipt,
 };
 
 /// The nodes whose receipts count, and the number needed.
@@ -19,6 +19,19 @@ pub struct StopRules {
     pub quorum: ReceiptQuorum,
     /// The largest allowed offset between a node's clock and this machine's.
     pub clock_skew_millis_max: u64,
+}
+
+impl StopRules {
+    /// Returns the rules under this roster and policy.
+    #[must_use]
+    pub fn of(cluster: &ClusterRecord) -> Self {
+        Self {
+            cluster: cluster.cluster,
+            nodes: cluster.nodes.clone(),
+            quorum: ReceiptQuorum { nodes: cluster.nodes.len(), threshold: cluster.threshold, liars: cluster.liars },
+            clock_skew_millis_max: cluster.policy.clock_skew_millis_max,
+        }
+    }
 }
 
 /// One stop on its way to all nodes.

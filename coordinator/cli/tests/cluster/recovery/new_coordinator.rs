@@ -1,0 +1,115 @@
+//! The runbook for a new coordinator, after the only one was lost with the sites.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context as _;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, node};
+use warifu_trial::cluster::NODE_COMMAND;
+
+use super::sites::with_journals;
+use crate::cluster::agent::{Agent, configure, signed};
+use crate::cluster::commands::{Ended, words};
+use crate::cluster::{READY, Running};
+
+/// The options with which a desk writes an order without a coordinator.
+const OFFLINE: &str = "--roster roster.json --order-out";
+
+impl Running {
+    /// Repeats a submission at site 1 until it ends with this code.
+    async fn submit_at_socket(&self, code: i32, arguments: &str) -> anyhow::Result<Ended> {
+        let line = format!("{NODE_COMMAND} admin --socket cluster/node-1/data/admin.sock submit --order {arguments}");
+        eventually(async || self.desk().ends(code, &words(&line))).await
+    }
+
+    fn save_roster(&self) -> anyhow::Result<()> {
+        Ok(fs::write(self.desk().path("roster.json"), self.admin(1, "roster")?.to_string())?)
+    }
+
+    async fn approve_change(&self, order: &str) -> anyhow::Result<()> {
+        self.desk().approve(order, &[2, 3])?;
+        for site in [1, 2] {
+            eventually(async || self.desk().consent(order, &[site])).await?;
+        }
+        Ok(())
+    }
+}
+
+async fn revoke_without_coordinator(run: &Running) -> anyhow::Result<()> {
+    let desk = run.desk();
+    run.save_roster()?;
+    desk.ends(3, &words(&format!("credential revoke leaver {OFFLINE} never")))?.err_has("new-coordinator.md")?;
+    let found = eventually(async || run.admin(1, "find leaver")).await?;
+    let credential = found["holders"][0]["credential"].as_str().context("a credential")?;
+    for holder in ["doctor", "leaver"] {
+        desk.json(&words(&format!("credential revoke {credential} --holder {holder} {OFFLINE} {holder}.order")))?;
+        desk.approve(&format!("{holder}.order"), &[0, 1])?;
+    }
+    run.submit_at_socket(1, "doctor.order").await?.err_has("another holder's")?;
+    run.submit_at_socket(0, "leaver.order --receipts receipts.json").await?.err_has("STOPPED")?;
+    desk.ends(0, &words("receipts verify receipts.json"))?.out_has("CANNOT SIGN")?;
+    eventually(async || run.submit_at_socket(0, "leaver.order").await?.err_has("journalled:")).await
+}
+
+/// Founds the coordinator `spare` at the lost one's address.
+async fn found_coordinator(run: &mut Running) -> anyhow::Result<()> {
+    let desk = run.desk();
+    fs::write(desk.path("spare.toml"), desk.ends(0, &words("genesis new-coordinator --id spare --dir spare"))?.out)?;
+    desk.json(&words(&format!("roster put-coordinator spare.toml {OFFLINE} put.json")))?;
+    run.approve_change("put.json").await?;
+    run.submit_at_socket(0, "put.json").await?;
+    run.save_roster()?;
+
+    let path = run.cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
+    let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
+    config.extend(toml::toml! {
+        name = "spare"
+        roster = "../../roster.json"
+        identity = { certificate = "../../spare/identity.pem", key = "../../spare/identity.key" }
+    });
+    fs::write(path, toml::to_string(&config)?)?;
+    run.cluster.start_coordinator(0)?;
+    Ok(run.cluster.wait_ready(READY).await?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sites_without_a_coordinator_revoke_recover_and_found_a_new_one() -> anyhow::Result<()> {
+    let mut run = with_journals(3, 2).await?;
+    let doctor = run.holder("doctor", "Medical Doctor").await?;
+    run.certified("leaver", "Medical Doctor").await?;
+    eventually(async || run.desk().ends(0, &["status"])?.err_has("only one coordinator")).await?;
+    run.complete_point(&[1, 2, 3]).await?;
+    let config = configure(&run, "agent", &run.clinic, &[(&doctor, true)])?;
+    let agent = Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)?;
+    let unused = agent.log_in("doctor")?.1["remaining"].take();
+    signed(&agent.sign("doctor", "before")?)?;
+
+    run.cluster.kill_coordinator(0);
+    revoke_without_coordinator(&run).await?;
+
+    run.lose(&[1, 2, 3])?;
+    run.submit_at_socket(1, "leaver.order").await?.err_has("nothing was submitted")?;
+    run.approved_plan("plan", &run.collect(&[1, 2], "offer", "offer")?)?;
+    run.finish(&[1, 2], "plan")?;
+    for site in [1, 2] {
+        run.recover_at(site, 0, "apply --plan final.json")?;
+        run.cluster.start_node(node(site))?;
+    }
+    found_coordinator(&mut run).await?;
+    run.cluster.publish_crls(1).await?;
+
+    // The point does not have the agent's session, and no signature has told the agent so.
+    eventually(async || {
+        ensure_eq!(agent.log_in("doctor")?.1["remaining"], unused);
+        Ok(())
+    })
+    .await?;
+    signed(&agent.sign("doctor", "after")?)?;
+    ensure_eq!(run.desk().json(&words("credential show leaver"))?["credential"]["state"], "revoked");
+
+    let lost = &run.cluster.genesis().body().coordinators[0].id;
+    let removal = run.desk().ends(0, &words(&format!("roster remove-coordinator {lost} --order-out remove.json")))?;
+    ensure_contains!(removal.err, "after this order the cluster has only one coordinator");
+    run.approve_change("remove.json").await?;
+    eventually(async || run.desk().json(&words("officer submit --order remove.json")).map(drop)).await
+}

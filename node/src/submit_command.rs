@@ -1,0 +1,122 @@
+//! `warifu-node admin submit`: the running node submits an approved order, and the administrator learns how far it came.
+
+use std::fs::File;
+use std::io::{ErrorKind, Write as _};
+use std::path::Path;
+
+use anyhow::Context as _;
+use warifu_protocol::{Order, StopCommand, printable};
+
+use crate::admin::{self, AdminReply, AdminRequest, UNREADABLE};
+use crate::service::{LogOutcome, StopOutcome, Submission};
+
+/// The order may take effect, but is not known to have done so.
+#[derive(Debug, thiserror::Error)]
+#[error("the outcome is unknown, and it is safe to submit the same file again, here or at another site")]
+pub(crate) struct OutcomeUnknown;
+
+impl OutcomeUnknown {
+    /// The exit code, which is that of `warifu`.
+    pub(crate) const EXIT: u8 = 3;
+}
+
+/// Has the node submit an order.
+pub(crate) async fn send(socket: &Path, order: &Order) -> anyhow::Result<Submission> {
+    match admin::ask(socket, &AdminRequest::Submit { order: Box::new(order.clone()) }).await {
+        Ok(AdminReply::Submitted(submission)) => Ok(*submission),
+        Ok(AdminReply::Error(error)) if error.starts_with(UNREADABLE) => {
+            anyhow::bail!("nothing was submitted: the running node is older than this program, so restart it first")
+        }
+        Ok(AdminReply::Error(error)) => anyhow::bail!(error),
+        Ok(_) => Err(OutcomeUnknown.into()),
+        Err(error) => match error.kind() {
+            ErrorKind::NotFound | ErrorKind::PermissionDenied | ErrorKind::ConnectionRefused => {
+                Err(error).context("nothing was submitted")
+            }
+            _ => Err(error).context(OutcomeUnknown),
+        },
+    }
+}
+
+/// Says what is known, and fails unless the order is done. A stop that is done gets its file of `receipts`.
+pub(crate) fn conclude(order: Order, submission: &Submission, receipts: Option<&Path>) -> anyhow::Result<()> {
+    if let LogOutcome::Refused { code, reason } = &submission.log {
+        anyhow::bail!("the cluster refuses the order ({code}): {reason}");
+    }
+    for line in describe(submission) {
+        // The exit code must tell the outcome, also without a terminal.
+        let _ = writeln!(std::io::stderr(), "{}", printable::line(&line));
+    }
+    anyhow::ensure!(is_done(submission), OutcomeUnknown);
+    let Some((path, stop)) = receipts.zip(submission.stop.as_ref()) else { return Ok(()) };
+    let file = serde_json::json!({ "stop": StopCommand::Order(order), "receipts": stop.receipts });
+    File::create_new(path).and_then(|mut out| writeln!(out, "{file:#}").and_then(|()| out.sync_all())).with_context(
+        || {
+            format!(
+                "the stop holds, but its receipts are not in {}; submit it again with a new file name",
+                path.display()
+            )
+        },
+    )
+}
+
+fn is_done(submission: &Submission) -> bool {
+    submission.log == LogOutcome::Applied && submission.stop.as_ref().is_none_or(|stop| stop.over_at.is_some())
+}
+
+fn describe(Submission { order, log, needed, stop, journalled_by }: &Submission) -> Vec<String> {
+    let mut lines = vec![match log {
+        LogOutcome::Applied => format!("order {order} was applied"),
+        LogOutcome::Refused { reason, .. } => format!("order {order} is refused: {reason}"),
+        LogOutcome::Unknown { reason } => format!("NOT KNOWN whether the log takes order {order}: {reason}"),
+    }];
+    lines.extend(stop.iter().flat_map(|stop| describe_stop(stop, *needed)));
+    lines.extend(journalled_by.as_ref().map(|nodes| match nodes.len() {
+        count if count >= *needed => "journalled: a recovery from backups would not undo it".to_owned(),
+        count => format!(
+            "NOT KNOWN whether a recovery from backups would keep it: {count} of {needed} needed sites confirm that; \
+             keep the order file, and have the sites check `admin backups`"
+        ),
+    }));
+    lines
+}
+
+fn describe_stop(StopOutcome { receipts, missing, over_at }: &StopOutcome, needed: usize) -> Vec<String> {
+    let count = format!("{} node(s) gave a receipt and enforce the stop, and {needed} are needed", receipts.len());
+    let verdict = match over_at {
+        Some(at) => format!("STOPPED: {count}; no signature can start, and none can be completed after {at}"),
+        None => format!("NOT PROVED that signing has stopped: {count}"),
+    };
+    let missing = missing.iter().map(|(node, reason)| format!("node {node} gave no receipt: {reason}"));
+    [verdict].into_iter().chain(missing).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{OrderId, UnixMillis};
+    use warifu_testkit::node;
+
+    use super::*;
+
+    #[test]
+    fn a_submitted_stop_is_done_only_with_the_log_and_its_receipts() {
+        let unknown = LogOutcome::Unknown { reason: "no leader".to_owned() };
+        for (log, over_at, journals, expected, words) in [
+            (LogOutcome::Applied, Some(UnixMillis(1)), 2, true, "journalled:"),
+            (LogOutcome::Applied, Some(UnixMillis(1)), 1, true, "NOT KNOWN whether a recovery"),
+            (LogOutcome::Applied, None, 2, false, "NOT PROVED"),
+            (unknown, Some(UnixMillis(1)), 2, false, "NOT KNOWN whether the log"),
+        ] {
+            let submission = Submission {
+                order: OrderId::new([1; OrderId::LEN]),
+                log,
+                needed: 2,
+                stop: Some(StopOutcome { receipts: Vec::new(), missing: [(3, "down".to_owned())].into(), over_at }),
+                journalled_by: Some((1..=journals).map(node).collect()),
+            };
+            let said = describe(&submission).join("\n");
+            assert_eq!(is_done(&submission), expected, "{said}");
+            assert!(said.contains(words) && said.contains("node 3 gave no receipt: down"), "{said}");
+        }
+    }
+}
