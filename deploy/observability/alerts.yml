@@ -172,11 +172,11 @@ groups:
           runbook: "deploy/runbooks/kek.md"
 
       - alert: WarifuKekUnfinished
-        expr: warifu_node_kek_retired_generations > 0
+        expr: warifu_node_kek_retired_generations > 0 unless warifu_node_kek_awaits_daily_point == 1
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "The node at site {{ $labels.site }} has not destroyed its retired KEK generations. It is waiting for a complete backup point (24 hours at most), or cannot write to its KEK."
+          summary: "The node at site {{ $labels.site }} has not destroyed its retired KEK generations. The backup point that they wait for is late, or it cannot write to its KEK."
           runbook: "deploy/runbooks/kek.md"
 
       - alert: WarifuKekReadOnly
@@ -326,6 +326,15 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Site {{ $labels.site }} lacks the complete backup point, so its backups do not count for a recovery."
+          runbook: "deploy/runbooks/restore.md"
+
+      # A new store, or a site that was away, catches up within a day.
+      - alert: WarifuDailyPointLacking
+        expr: warifu_node_daily_points_behind > 0
+        for: 30h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.site }} has missed more than one daily point, so copies of its backups may not fit those of the other sites."
           runbook: "deploy/runbooks/restore.md"
 
       - alert: WarifuJournalFailing

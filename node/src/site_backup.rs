@@ -71,6 +71,7 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
         !keys_to.starts_with(&to) && !to.starts_with(&keys_to),
         "--keys-to must be apart from --to, or every copy of the archive has its keys"
     );
+    crate::recovery::refuse_retired_backup(config, cluster, &keys_to)?;
     let lock = File::open(&to).with_context(|| format!("cannot open {}", to.display()))?;
     lock.try_lock().with_context(|| format!("another backup is writing to {}", to.display()))?;
 

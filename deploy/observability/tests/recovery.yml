@@ -140,3 +140,18 @@ tests:
             exp_annotations:
               summary: "Site 1 has not passed a recovery drill in the last 100 days."
               runbook: "deploy/runbooks/recover.md"
+
+  - name: a site that misses one daily point, and one that misses two
+    interval: 1h
+    input_series:
+      - { series: 'warifu_node_daily_points_behind{site="1"}', values: "1x23 0x7" }
+      - { series: 'warifu_node_daily_points_behind{site="2"}', values: "1x23 2x7" }
+    alert_rule_test:
+      - { eval_time: 29h, alertname: WarifuDailyPointLacking }
+      - eval_time: 30h
+        alertname: WarifuDailyPointLacking
+        exp_alerts:
+          - exp_labels: { severity: ticket, site: "2" }
+            exp_annotations:
+              summary: "Site 2 has missed more than one daily point, so copies of its backups may not fit those of the other sites."
+              runbook: "deploy/runbooks/restore.md"

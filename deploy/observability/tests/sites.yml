@@ -59,6 +59,9 @@ tests:
       - { series: 'warifu_node_kek_retired_generations{site="1"}', values: "1x15" }
       - { series: 'warifu_node_kek_writable{site="2"}', values: "1x15" }
       - { series: 'warifu_node_kek_retired_generations{site="2"}', values: "1x5 0x9" }
+      - { series: 'warifu_node_kek_awaits_daily_point{site="1"}', values: "0x15" }
+      - { series: 'warifu_node_kek_retired_generations{site="3"}', values: "1x15" }
+      - { series: 'warifu_node_kek_awaits_daily_point{site="3"}', values: "1x15" }
     alert_rule_test:
       - { eval_time: 14m, alertname: WarifuKekReadOnly }
       - eval_time: 15m
@@ -74,7 +77,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, site: "1" }
             exp_annotations:
-              summary: "The node at site 1 has not destroyed its retired KEK generations. It is waiting for a complete backup point (24 hours at most), or cannot write to its KEK."
+              summary: "The node at site 1 has not destroyed its retired KEK generations. The backup point that they wait for is late, or it cannot write to its KEK."
               runbook: "deploy/runbooks/kek.md"
 
   - name: a disk that has failed, one that fills, one that is slow, and a good one

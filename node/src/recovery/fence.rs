@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{Plan, store_of};
-use warifu_protocol::{AuditEntry, AuditEvent, PublicKey, Sha256};
+use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, PublicKey, Sha256};
 
 use crate::config::NodeConfig;
 use crate::local::LocalStore;
@@ -72,6 +73,13 @@ pub(super) fn marker_name(identity: &PublicKey) -> String {
 /// Fails if the site has consented to a plan that retires this identity key.
 pub(crate) fn refuse_retired(config: &NodeConfig, identity: &PublicKey) -> anyhow::Result<()> {
     Fence::new(config, None, identity).0.iter().try_for_each(|marker| refuse_marker(marker))
+}
+
+/// Fails if the saved keys in this directory have passed to a successor of the node, whose backups it would delete.
+pub(crate) fn refuse_retired_backup(config: &NodeConfig, cluster: ClusterId, keys: &Path) -> anyhow::Result<()> {
+    // A backup that needs the key reports why it does not load.
+    let Ok(key) = crate::keys::load_identity_key(&config.node.keys) else { return Ok(()) };
+    refuse_marker(&keys.join(marker_name(&NodeIdentity::new(config.node.id, cluster, key).public_key())))
 }
 
 /// As [`refuse_retired`], for a node that starts. A journal that does not respond is left to the confirmation.

@@ -21,7 +21,7 @@ mod stored_point;
 
 pub(crate) use command::RecoverCommand;
 pub(crate) use daily_file::DailyFile;
-pub(crate) use fence::{refuse_retired, refuse_retired_start, refuse_stopped, stop_for_good};
+pub(crate) use fence::{refuse_retired, refuse_retired_backup, refuse_retired_start, refuse_stopped, stop_for_good};
 pub use journal::Journal;
 pub(crate) use journal::journalled_chain;
 pub use journal_watch::JournalWatch;

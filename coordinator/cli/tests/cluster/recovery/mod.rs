@@ -6,8 +6,8 @@ mod conversion;
 mod daily;
 mod journal_check;
 mod light;
-mod plans;
 mod new_coordinator;
+mod plans;
 mod routine;
 mod sites;
 
@@ -83,6 +83,7 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     );
     run.finish(&[1, 2], "first")?;
     says(&run.at(1, 1, "--exit-with-stdin")?, "has retired")?;
+    says(&run.at(1, 1, "backup --to vault-1/backup --keys-to vault-1/keys")?, "has retired")?;
     run.approved_plan("rival", &offers)?;
     says(&run.recover_at(1, 1, "consent --yes --plan rival")?, "--replaces")?;
     run.approved_plan("second", &format!("{offers} --replaces {}", first["plan"].as_str().unwrap_or_default()))?;
