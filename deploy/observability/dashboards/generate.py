@@ -76,10 +76,14 @@ def recovery(legend: str, selector: str = "") -> list[Json]:
     """Returns one row of panels, whose limits are those of the alerts."""
     # A site that never had a backup has no age, and gets -1.
     backup = f"warifu_node_backup_age_seconds{selector} or 0 * warifu_node_backup_missing{selector} - 1"
+    green = 'warifu_node_recoverable{state="yes"' + (selector.replace("{", ",", 1) or "}")
     return [
         age("Age of the last backup", {legend: backup}, 2),
         age("Age of the complete backup point", {legend: f"warifu_node_recovery_point_age_seconds{selector}"}, 2),
-        stat("Has the complete backup point", "bool_yes_no", {legend: f"warifu_node_recovery_point_stored{selector}"}, 1),
+        stat("Ready for a recovery", "bool_yes_no", {
+            "cluster": f"quantile(0.5, {green})",
+            legend or "this site": f"warifu_node_recovery_point_stored{selector}",
+        }, 1),
         faults("Journal failing", "bool_yes_no", {legend: f"warifu_node_journal_failing{selector}"}),
         age("Age of the last recovery drill", {legend: f"warifu_node_recovery_drill_age_seconds{selector}"}, 100),
         stat("Retired KEK generations", "none", {legend: f"warifu_node_kek_retired_generations{selector}"}),

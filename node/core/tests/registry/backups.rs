@@ -22,7 +22,8 @@ pub(crate) fn open(world: &mut World, site: u8) -> u64 {
 }
 
 fn recoverable(world: &World) -> Option<u64> {
-    light(world).recoverable_from.and(backups(&world.store).unwrap().complete).map(|point| point.index)
+    light(world).recoverable_from?;
+    backups(&world.store).unwrap().complete.map(|point| point.index)
 }
 
 fn light(world: &World) -> RecoveryLight {
