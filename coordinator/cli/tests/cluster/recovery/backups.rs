@@ -50,7 +50,9 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     until("site 3 waits for no point", async || Ok(run.admin(3, "kek")?["kek"]["kek"]["destroyed"] == json!([1])))
         .await?;
     let old_kek = run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001");
+    fs::write(&old_kek, [7; 32])?;
     run.back_up(1)?;
+    ensure!(fs::read(&old_kek)? != [7; 32], "the KEK that only the old point needs is not mended");
     ensure!(old_kek.exists(), "the old KEK is gone before the new point is complete");
     ensure!(is_recoverable()?, "the old point no longer counts");
     ensure!(attested().await?.is_empty(), "the new point is not complete");
