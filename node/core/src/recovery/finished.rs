@@ -130,3 +130,27 @@ fn by_officer(replacements: &[Order]) -> Option<Vec<Vec<Approval>>> {
 fn rosters(genesis: &Genesis, chain: &RosterChain) -> Vec<ClusterRecord> {
     revisions(genesis, chain.orders()).expect("the roster chain is verified")
 }
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{OrderCommand, StoreId};
+    use warifu_testkit::World;
+
+    use super::*;
+
+    #[test]
+    fn a_plan_that_names_no_site_is_not_finished() {
+        let mut world = World::founded();
+        let plan = Sha256::new([1; 32]);
+        let mut orders = Vec::new();
+        for old in ClusterRecord::founded(&world.genesis).nodes {
+            let store = StoreId::new([old.id.get(); 16]);
+            let mut body = world.order_body(OrderCommand::ReplaceStore { node: unowned(plan, old), store });
+            body.object_version.0 += orders.len() as u64;
+            orders.push(world.officers.approve(body, &[]));
+        }
+        let chain = RosterChain::verify(&world.genesis, orders, &[]).expect("a legacy chain");
+        let proof = PlanProof { plan, revision: 0, consents: Vec::new() };
+        assert_eq!(finished_plans(&world.genesis, &chain, vec![proof]), []);
+    }
+}
