@@ -2,10 +2,12 @@
 # A Kubernetes cluster of one machine inside the sandbox, with kube-proxy, CoreDNS and local volumes.
 # The machine is 10.77.0.1, Services are in 10.78.0.0/24, and pods in 10.79.0.0/24. Nothing enforces network policies.
 
-VOLUMES=32
+VOLUMES=64
+# The first ones have the class `remote`, and are file systems of their own.
+REMOTE_VOLUMES=9
 
 start_kubernetes() {
-    local token number
+    local token number class
     hostname machine
     ip link add machine type bridge
     ip address add 10.77.0.1/24 dev machine
@@ -70,6 +72,11 @@ END
 
     # The kubelet applies fsGroup to `local` volumes, as it does to a cloud's disks.
     for number in $(seq "$VOLUMES"); do
+        class=""
+        if [ "$number" -le "$REMOTE_VOLUMES" ]; then
+            class=remote
+            mount --mkdir -t tmpfs -o mode=755 tmpfs "volumes/$number"
+        fi
         mkdir -p "volumes/$number/lost+found"
         cat <<END
 ---
@@ -78,6 +85,7 @@ kind: PersistentVolume
 metadata: { name: volume-$number }
 spec:
   accessModes: [ReadWriteOnce]
+  storageClassName: "$class"
   capacity: { storage: 20Gi }
   local: { path: "$PWD/volumes/$number" }
   nodeAffinity:

@@ -17,7 +17,7 @@ ready() {
     local pods
     pods="$(kubectl get pods --all-namespaces --selector app.kubernetes.io/instance=warifu --no-headers)"
     echo "$pods"
-    [ "$(wc -l <<<"$pods")" = "$1" ] && [ "$(grep -c ' 1/1  *Running ' <<<"$pods")" = "$1" ]
+    [ "$(wc -l <<<"$pods")" = "$1" ] && [ "$(grep -cE ' (1/1|2/2) +Running ' <<<"$pods")" = "$1" ]
 }
 
 # evict POD: asks whether a drain may evict the pod.
@@ -33,7 +33,7 @@ lose_volumes() {
     local pod="warifu-node-$1" claim
     for claim in "${@:2}"; do kubectl delete persistentvolumeclaim "$claim-$pod" --wait=false; done
     kubectl delete pod "$pod"
-    eventually kubectl wait "pod/$pod" --for 'jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}=1'
+    eventually kubectl wait "pod/$pod" --for 'jsonpath={.status.containerStatuses[?(@.name=="node")].lastState.terminated.exitCode}=1'
     expect 'there is no store' kubectl get "pod/$pod" --output 'jsonpath={..lastState.terminated.message}'
     for claim in "${@:2}"; do
         claim="$(kubectl get persistentvolumeclaim "$claim-$pod" --output 'jsonpath={.spec.volumeName}')"

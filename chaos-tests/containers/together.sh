@@ -27,26 +27,21 @@ upgrade() {
     helm upgrade warifu "${chart:?}" --reuse-values --set image=warifu.test/warifu:2 >/dev/null
     kubectl rollout status statefulset/warifu-node deployment/coordinator-1 deployment/coordinator-2 --timeout 10m | tail -n 3
     eventually ready 7
-    expect '^(warifu.test/warifu:2 ?){7}$' kubectl get pods --selector app.kubernetes.io/instance=warifu \
+    expect '^(warifu.test/warifu:2 ?){12}$' kubectl get pods --selector app.kubernetes.io/instance=warifu \
         --output 'jsonpath={.items[*].spec.containers[*].image}'
 }
 
 rotate() {
     admin 2 rotate-kek >/dev/null
     expect '^kek-00000002$' kubectl exec warifu-node-2 -- ls /kek/keys
-    refused 'No such file' kubectl exec warifu-node-2 -- ls /kek/keys/kek-00000001
-    kubectl exec warifu-node-2 -- mkdir /backup/shares /backup/keys
-    kubectl exec warifu-node-2 -- warifu-node backup --config /etc/warifu/node-2.toml \
-        --to /backup/shares --keys-to /backup/keys >/dev/null
-    expect '^shares-' kubectl exec warifu-node-2 -- ls /backup/shares
+    eventually expect '^kek-00000002$' kubectl exec warifu-node-2 --container backup -- sh -c 'ls /backup-keys/node-2/site-*/kek'
+    eventually expect '"recoverable_from": [0-9]' admin 2 backups
 }
 
 together() {
     local agent
     step "install all together, and sign"
-    "${checkout:?}/deploy/helm/trial" warifu.test/warifu:1 \
-        --set-json 'node.pod.volumes=[{"name": "backup", "emptyDir": {}}]' \
-        --set-json 'node.container.volumeMounts=[{"name": "backup", "mountPath": "/backup"}]' 2>&1 | grep -v 'found symbolic link'
+    "${checkout:?}/deploy/helm/trial" warifu.test/warifu:1 2>&1 | grep -v 'found symbolic link'
     use_namespace warifu-trial
     eventually ready 7
     kubectl exec desk-0 -- warifu status
@@ -76,10 +71,10 @@ together() {
     # One node of five is alive but not ready, and so are the coordinators.
     eventually kubectl exec warifu-node-1 -- warifu-node probe --live --config /etc/warifu/node-1.toml
     refused 'status 503' kubectl exec warifu-node-1 -- warifu-node probe --config /etc/warifu/node-1.toml
-    expect ' 0/1  *Running  *0 ' kubectl get pod warifu-node-1
+    expect ' 1/2  *Running  *0 ' kubectl get pod warifu-node-1
     kubectl scale statefulset/warifu-node --replicas 5
     eventually ready 7
-    expect '^(0 ?){7}$' kubectl get pods --selector app.kubernetes.io/instance=warifu \
+    expect '^(0 ?){12}$' kubectl get pods --selector app.kubernetes.io/instance=warifu \
         --output 'jsonpath={.items[*].status.containerStatuses[*].restartCount}'
     expect '"unlocked": true' admin 2 kek
     kubectl exec desk-0 -- warifu setup sign-sample .

@@ -12,8 +12,9 @@ use tokio::time::{Instant, timeout_at};
 use super::machines::{Machines, PEOPLE};
 
 /// What is asked, by the end of the question, and the answer.
-const ANSWERS: [(&str, &str); 6] = [
+const ANSWERS: [(&str, &str); 7] = [
     ("[y/N] ", "y"),
+    ("[destroyed/disconnected/unknown] ", "unknown"),
     ("Type `yes`: ", "yes"),
     ("passphrase again: ", "a passphrase for trials"),
     ("PIN again: ", "4711"),

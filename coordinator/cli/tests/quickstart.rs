@@ -171,6 +171,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     let story = String::from_utf8_lossy(&proved.stdout);
     assert!(proved.status.success() && story.lines().count() == 11 && story.contains("TRIAL Ishi"), "{proved:?}");
     assert!(story.contains("the key was never whole"), "{story}");
+    assert!(fs::read_dir(place.join("node-1/journal")).unwrap().next().is_some());
     assert!(fs::read_to_string(place.join("signed/report.html")).unwrap().contains("<svg"));
     assert_eq!(report["prescription"].as_str(), signed.to_str());
     let prescription = fs::read_to_string(&signed).unwrap();
