@@ -103,9 +103,7 @@ impl Pages {
             metrics.kek_generation.set(kek.current.map_or(0, |generation| i64::from(generation.0)));
             metrics.kek_records_left.set(whole(kek.records_left));
             metrics.kek_retired.set(whole(kek.retired.len()));
-            metrics
-                .kek_awaits_daily_point
-                .set(self.local.awaits_daily_point(crate::clock::now()).unwrap_or(false).into());
+            metrics.kek_awaits_daily_point.set(self.local.awaits_daily_point(clock::now()).unwrap_or(false).into());
         }
         if let Ok(view) = self.state.view() {
             metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());

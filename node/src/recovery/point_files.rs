@@ -154,7 +154,7 @@ fn fingerprint((share, record): &(KeyShare, CredentialRecord)) -> Option<Sha256>
     let KeyShare::Rsa(own) = share else { return None };
     let mut hasher = Hasher::default();
     hasher.update(&postcard::to_stdvec(&record.key).ok()?);
-    hasher.update(&own.encode());
+    hasher.update(own.encode());
     Some(Sha256::new(hasher.finish()))
 }
 
