@@ -79,6 +79,7 @@ recovered() {
     at_sites consent 1 2 3
     desk recover finish consent-?.json --out final.json
     at_sites apply_plan 1 2 3
+    kubectl --namespace coordinator-1 delete deployment coordinator-1 --cascade=foreground
     helm --namespace coordinator-1 upgrade warifu "$chart" --reuse-values --set-file roster=roster.json >/dev/null
     eventually warifu setup sign-sample real
     eventually ready 4
