@@ -115,9 +115,9 @@ messages! {
     #[serde(rename_all = "kebab-case")]
     pub enum Hindrance {
         CredentialSuspended => "署名できません（鍵が一時停止中です）", "cannot sign: the credential is suspended";
-        CredentialEnded => "署名できません（鍵が失効または廃棄されています）", "cannot sign: the credential is revoked or destroyed";
+        CredentialEnded => "署名できません（鍵が失効または廃棄されているか、クラスターの復旧で失われました）", "cannot sign: the credential is revoked or destroyed, or was lost in a recovery";
         CertificateEnded => "署名できません（証明書の期限が切れています）", "cannot sign: the certificate has expired";
-        CardStopped => "このカードでは署名できません（一時停止中か、ひも付けが解除されています）", "cannot sign with this card: it is suspended or unbound";
+        CardStopped => "このカードでは署名できません（一時停止中か、ひも付けが解除されたか、クラスターの復旧で失われました）", "cannot sign with this card: it is suspended or unbound, or its binding was lost in a recovery";
         CardEnded => "このカードでは署名できません（失効しているか、期限切れです）", "cannot sign with this card: it is revoked or has expired";
         CrlStale => "署名できません（カードの CRL が更新されていません）", "cannot sign: the cluster has no fresh CRL for the card";
         Unknown => "現在署名できるかどうかは確認できません", "it is unknown whether a login would work now";
