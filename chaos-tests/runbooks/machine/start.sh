@@ -22,4 +22,4 @@ hostname "$name"
 touch "$place/has-run"
 # The first process: it also buries the dead. The machine ends with it.
 # It reports only from its new root, which is the root of every command that enters the machine.
-exec chroot "$root" bash -c 'touch /proc/self/fd/3/ready; exec 3<&-; while :; do sleep 3600; done' 3<"$place"
+exec chroot "$root" bash -c 'trap "exit 0" TERM; touch /proc/self/fd/3/ready; exec 3<&-; sleep infinity & wait' 3<"$place"

@@ -115,8 +115,8 @@ impl Machines {
         let number = self.numbers.get(name).with_context(|| format!("there is no machine `{name}`"))?;
         let Some(mut machine) = self.running.remove(name) else { return Ok(()) };
         run(&["ip", "link", "delete", &format!("line{number}")])?;
-        // `unshare` then ends last, so the volumes are free once it has.
-        kill_process(Pid::from_raw(machine.first).context("its first process")?, Signal::KILL)?;
+        // The kernel kills all others when the first process exits. `unshare` ends last, which frees the volumes.
+        kill_process(Pid::from_raw(machine.first).context("its first process")?, Signal::TERM)?;
         machine.unshare.wait()?;
         Ok(())
     }
