@@ -14,6 +14,9 @@ add_backups() {
         --set node.backup.enabled=true --set node.backup.storageClassName=remote >/dev/null
 }
 
+# A point that opened before a site had its journal does not count there, and the nodes pause before the next.
+ask_for_backup() { kubectl exec "warifu-node-$1" --container backup -- touch /data/store/backup-due; }
+
 has_point() {
     eventually expect '^warifu_node_recovery_point_stored 1$' kubectl get --raw "/api/v1/namespaces/site-$1/pods/warifu-node-$1:7500/proxy/metrics"
 }
@@ -64,6 +67,7 @@ recovered() {
 
     step "an upgrade adds backups that count"
     at_sites add_backups 1 2 3
+    at_sites ask_for_backup 1 2 3
     at_sites has_point 1 2 3
     expect '"yes"' admin 3 backups
 
