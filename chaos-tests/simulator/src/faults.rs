@@ -308,7 +308,7 @@ impl World {
                 self.crash(place);
             } else if site.is_lost || is_alarmed {
                 let is_lost = site.is_lost;
-let is_member = site.is_in(self.log.cluster(), place.node) || self.is_absent(place.node);
+                let is_member = site.is_in(self.log.cluster(), place.node) || self.is_absent(place.node);
                 if is_member && !self.is_roster_awaited() && (is_lost || is_quiet || self.can_spare(place.node)) {
                     self.replace_site(place.node);
                 }
@@ -321,8 +321,8 @@ let is_member = site.is_in(self.log.cluster(), place.node) || self.is_absent(pla
     /// Called now and then.
     pub(super) fn tend(&mut self) {
         if self.recovering.is_left_behind {
-return;
-}
+            return;
+        }
         self.follow_roster();
         if self.is_quiet || self.dice.permille(300) {
             self.look_after();

@@ -7,7 +7,8 @@ use warifu_protocol::backup::BackupStep;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CertificateHash, Command, CredentialId, Order, OrderCommand, OrderId, SessionId, StopId, StopKind, StopObject, TerminalId, UnixMillis,
+    CertificateHash, Command, CredentialId, Order, OrderCommand, OrderId, SessionId, StopId, StopKind, StopObject,
+    TerminalId, UnixMillis,
 };
 
 use super::attack::digest;

@@ -55,8 +55,8 @@ mod world;
 pub use cost::Cost;
 pub use counters::Counters;
 pub use fact::{
-    AskedFor, CardLife, Checked, Contribution, Fact, Inherited, Released, RepairOf, SeedsSent, Sent, ShareGiven, SignatureOf,
-    Unshown,
+    AskedFor, CardLife, Checked, Contribution, Fact, Inherited, Released, RepairOf, SeedsSent, Sent, ShareGiven,
+    SignatureOf, Unshown,
 };
 pub use options::Options;
 pub use plan::{Faults, Focus, Misbehaviour, Plan, SAFETY_MILLIS};

@@ -83,7 +83,7 @@ impl OrderedLog {
     pub(super) fn beginning(first: u64, truth: MemoryStore) -> anyhow::Result<Self> {
         let (cluster, plans) = (read_cluster(&truth), truth.membership_plans()?);
         Ok(Self {
-first,
+            first,
             entries: Vec::new(),
             signatures: Vec::new(),
             truth,

@@ -57,9 +57,9 @@ impl Volume {
         self.closed.push(std::mem::take(&mut self.lines));
         self.written = Written::default();
         self.skip_to(index, now);
-if let Some(entry) = JournalEntry::of_recovered_store(index) {
-self.append(entry, now);
-}
+        if let Some(entry) = JournalEntry::of_recovered_store(index) {
+            self.append(entry, now);
+        }
     }
 
     /// Notes a gap, as a snapshot leaves it.
@@ -79,8 +79,8 @@ self.append(entry, now);
     }
 
     pub(crate) const fn length(&self) -> u64 {
-self.lines.len() as u64
-}
+        self.lines.len() as u64
+    }
 
     pub(crate) const fn revision(&self) -> u64 {
         self.written.revision

@@ -120,7 +120,7 @@ impl World {
             adversary: Adversary::new(&tree),
             known: Knowledge::default(),
             generating: Generating::default(),
-recovering: Recovering::default(),
+            recovering: Recovering::default(),
             trace: Trace::new(keep_facts),
             invariants: Invariants::all(),
             violations: Vec::new(),
@@ -216,7 +216,7 @@ recovering: Recovering::default(),
         self.tell(Fact::Healed { open_holds: self.open_holds(), stores });
     }
 
-pub(super)     fn run_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) -> bool {
+    pub(super) fn run_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) -> bool {
         if !self.violations.is_empty() {
             return false;
         }

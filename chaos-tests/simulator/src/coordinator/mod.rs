@@ -249,7 +249,7 @@ impl World {
             | Then::Round { .. }
             | Then::Shares(_)
             | Then::Root(_)
-| Then::Journal(_)
+            | Then::Journal(_)
             | Then::Witness(_)
             | Then::Mark(_)
             | Then::Remembered(_)

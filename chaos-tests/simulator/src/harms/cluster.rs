@@ -86,9 +86,9 @@ impl Cluster {
             orders: Vec::new(),
             consents: Vec::new(),
             applied: BTreeSet::new(),
-applied_at_point: BTreeSet::new(),
-volume: Volume::new(NOW),
-unjournalled: BTreeMap::new(),
+            applied_at_point: BTreeSet::new(),
+            volume: Volume::new(NOW),
+            unjournalled: BTreeMap::new(),
             chains: vec![RosterChain::founded(&genesis)],
             served: None,
             genesis,
@@ -165,7 +165,7 @@ unjournalled: BTreeMap::new(),
         outcome.with_context(|| entry.command.kind())?;
         if let Command::Order(order) = entry.command {
             self.applied.insert(order.body.digest());
-self.unjournalled.insert(self.index, order.clone());
+            self.unjournalled.insert(self.index, order.clone());
             if self.record.version_for(&order.body.command).is_some() {
                 self.follow_roster()?;
             }
@@ -174,7 +174,7 @@ self.unjournalled.insert(self.index, order.clone());
     }
 
     /// Reads the changed cluster record, and starts each machine that it admits.
-pub(super)     fn follow_roster(&mut self) -> Result<()> {
+    pub(super) fn follow_roster(&mut self) -> Result<()> {
         let before = std::mem::replace(&mut self.record, self.state.cluster()?);
         let orders = self.state.roster_orders(0, usize::MAX)?;
         // A chain that askers refuse changes nothing for them.

@@ -33,7 +33,15 @@ pub(super) enum Door {
 }
 
 impl Door {
-    pub(super) const ALL: [Self; 7] = [Self::Log, Self::Inbox, Self::DirectStop, Self::AdminSocket, Self::ServedChain, Self::AddedToPlan, Self::OfferedJournal];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Log,
+        Self::Inbox,
+        Self::DirectStop,
+        Self::AdminSocket,
+        Self::ServedChain,
+        Self::AddedToPlan,
+        Self::OfferedJournal,
+    ];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -75,7 +75,8 @@ impl Cluster {
             new.store = store_of(&new.entry.identity);
         }
         let plan = Plan::of(&self.genesis, plan_body(offers, added, self.now))?;
-        let takes_forgery = plan.chain.hash() != self.chain().hash() || plan.lost.iter().any(|one| one.index > self.index);
+        let takes_forgery =
+            plan.chain.hash() != self.chain().hash() || plan.lost.iter().any(|one| one.index > self.index);
         ensure!(takes_forgery || plan.restrictions.ignored.is_empty(), "the plan ignores the order");
         let file = finish(&plan, &CAST.officers, &identities)?;
         let chain = plan.signed_chain(&self.genesis, &file)?;

@@ -74,8 +74,15 @@ pub(super) enum Step {
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 7] =
-        [Self::Founding, Self::InService, Self::SitesAway, Self::Replacement, Self::Upgrade, Self::Conversion, Self::Recovery];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Founding,
+        Self::InService,
+        Self::SitesAway,
+        Self::Replacement,
+        Self::Upgrade,
+        Self::Conversion,
+        Self::Recovery,
+    ];
 
     /// Returns the steps before the group's first move, and those between its moves.
     pub(super) fn script(self, Size { threshold, sites }: Size) -> (Vec<Step>, Vec<Step>) {
@@ -223,7 +230,7 @@ impl Cluster {
         Ok(())
     }
 
-pub(super)     fn load_crls(&mut self) -> Result<()> {
+    pub(super) fn load_crls(&mut self) -> Result<()> {
         for ca in [&CAST.signing_ca, &CAST.card_ca] {
             let der = ca.crl(self.index, self.now, &[]);
             let order = self.order(OrderCommand::update_crl(&der, self.index, None))?;

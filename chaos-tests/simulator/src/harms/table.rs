@@ -133,7 +133,8 @@ pub(super) const ROWS: &[Row] = {
         row(Harm::ForgeFactsWithoutPin, "two security officers, in a converted cluster", &[(SecurityOfficer, Two)])
             .during(Stage::Conversion),
         row(Harm::StopService, "one operator", &[(Operator, One)]),
-        row(Harm::StopService, "whoever has an expired suspension, in a recovery", &[(OldStop, One)]).during(Stage::Recovery),
+        row(Harm::StopService, "whoever has an expired suspension, in a recovery", &[(OldStop, One)])
+            .during(Stage::Recovery),
     ]
 };
 

@@ -138,7 +138,7 @@ impl World {
             if self.plan.corrupt.contains_key(&node) {
                 offer.journal.restrictions.clear();
                 // Its dates stay. Without them it would pass for release 0.4.0, which a legacy plan then follows.
-offer.journal.others.retain(|one| one.index == 0);
+                offer.journal.others.retain(|one| one.index == 0);
                 offer.journal.crls.clear();
             }
             offers.push(site.identity.sign(offer));
@@ -155,8 +155,8 @@ offer.journal.others.retain(|one| one.index == 0);
         let file = finish(&plan, &self.people.officers, &identities)?;
         let chain = plan.signed_chain(genesis, &file)?;
         let states = named.iter().map(|node| Ok((*node, self.derive_at(*node, &file)?))).collect::<Result<_>>()?;
-let finished = plan.finished(genesis, &file)?;
-Ok(Some(Recovery { plan, finished, chain, states }))
+        let finished = plan.finished(genesis, &file)?;
+        Ok(Some(Recovery { plan, finished, chain, states }))
     }
 
     /// Derives the state from a site's own copy of the file, in which its consents come last.

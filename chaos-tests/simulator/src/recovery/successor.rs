@@ -42,7 +42,8 @@ impl World {
 
         let stops = self.stops_in_force();
         next.known.settled.extend(stops.iter().map(|(stop, ..)| *stop));
-        next.workload.acknowledged = stops.iter().map(|&(id, object, kind)| Acknowledged::Stop(id, object, kind)).collect();
+        next.workload.acknowledged =
+            stops.iter().map(|&(id, object, kind)| Acknowledged::Stop(id, object, kind)).collect();
         let lost = self.lost_orders(plan)?;
         let logins = self.log.commands().rev().filter(|command| matches!(command, Command::SessionOpened(_)));
         let orders = lost.iter().rev().cloned().map(Command::Order);
@@ -118,10 +119,11 @@ impl World {
 
     /// Returns the keys in use at the point that no carried order ends.
     fn keys_left(&self, plan: &Plan) -> Result<Vec<(CredentialId, [u8; 32])>> {
-        let ended = BTreeSet::from_iter(plan.restrictions.certain.iter().filter_map(|one| match one.order.body.command {
-            OrderCommand::Revoke { credential } | OrderCommand::Destroy { credential } => Some(credential),
-            _ => None,
-        }));
+        let ended =
+            BTreeSet::from_iter(plan.restrictions.certain.iter().filter_map(|one| match one.order.body.command {
+                OrderCommand::Revoke { credential } | OrderCommand::Destroy { credential } => Some(credential),
+                _ => None,
+            }));
         let holder = plan.share_holders().pop_first().context("no site has the point")?;
         let mut credentials = self.volume(holder)?.points[&plan.point.index].registry.credentials(None, usize::MAX)?;
         credentials.retain(|(id, record)| record.needs_shares() && !ended.contains(id));

@@ -14,7 +14,8 @@ const FENCES: &str = "fenced_machine_never_signs";
 
 /// Returns a strict cluster in service, whose sites have a point. The first holder has an RSA key.
 fn with_point(plan: RunPlan) -> Result<World> {
-    let plan = RunPlan { strict: true, recoveries: 1, holders: 2, rsa_holders: 1, warms_up: true, coordinators: 1, ..plan };
+    let plan =
+        RunPlan { strict: true, recoveries: 1, holders: 2, rsa_holders: 1, warms_up: true, coordinators: 1, ..plan };
     let mut world = World::found(plan, false)?;
     world.begin(WARM_MILLIS_MAX);
     // Holders only sign, and nobody stops anything by chance.
@@ -68,7 +69,8 @@ fn each_flaw_in_a_recovered_state_breaks_its_invariant() -> Result<()> {
     assert_eq!(sound.violations, []);
     sound.tell(Fact::Healed { open_holds: Vec::new(), stores: Vec::new() });
     assert_eq!(broken(&sound), ["key_of_the_point_signs"], "it has not signed yet");
-    let lose_shares = |next: &mut World, _: &mut Inherited| next.sites.values_mut().take(1).for_each(|site| site.volume = None);
+    let lose_shares =
+        |next: &mut World, _: &mut Inherited| next.sites.values_mut().take(1).for_each(|site| site.volume = None);
     assert_eq!(broken(&founded(&world, &recovery, lose_shares)?), ["key_of_the_point_signs"]);
 
     let derived = recovery.states.clone();

@@ -87,8 +87,8 @@ impl World {
         }
         self.judge_self(place);
         if self.known.points.contains(&batch.through) {
-self.store_point(place);
-}
+            self.store_point(place);
+        }
         let event = |(bytes, outcome): &(Vec<u8>, EntryOutcome)| applied_event(outcome.verdict.index, bytes, outcome);
         let writes =
             batch.commands.iter().map(|command| AuditWrite::plain(AuditEntry::new(now, event(command)))).collect();

@@ -192,9 +192,9 @@ impl World {
         if let CeremonyCall::Generation(message) = call {
             return self.round_called(place, from, asker.node, message);
         }
-if let CeremonyCall::FindJournal(question) = call {
-return self.journal_called(place, from, question);
-}
+        if let CeremonyCall::FindJournal(question) = call {
+            return self.journal_called(place, from, question);
+        }
         if let CeremonyCall::Witness(offer) = call {
             return self.witness_called(place, from, asker.node, offer);
         }

@@ -66,7 +66,8 @@ impl World {
 
     pub(super) fn journal_called(&mut self, place: Place, from: ReplyTo, question: JournalFound) {
         let site = self.sites.get(&place).filter(|site| site.find_journal() == Some(JournalFinding::Found));
-        let reply = site.map_or(CeremonyReply::NotYet, |site| CeremonyReply::JournalFound(site.identity.sign(question)));
+        let reply =
+            site.map_or(CeremonyReply::NotYet, |site| CeremonyReply::JournalFound(site.identity.sign(question)));
         self.reply(place, from, Reply::Ceremony(reply));
     }
 

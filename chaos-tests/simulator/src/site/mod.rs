@@ -49,7 +49,7 @@ pub(crate) struct Site {
     pub(crate) disk: Disk,
     /// Only runs that recover have journals and backups.
     pub(crate) volume: Option<Volume>,
-pub(crate) mount: Mount,
+    pub(crate) mount: Mount,
     pub(crate) process: Option<Process>,
     /// Raised by each start and end of the process.
     pub(crate) generation: u64,
@@ -87,8 +87,8 @@ impl Site {
             tls_spki: self.tls_spki,
             store_number: self.store_number,
             disk: self.disk.clone(),
-volume: self.volume.clone(),
-mount: self.mount,
+            volume: self.volume.clone(),
+            mount: self.mount,
             process: None,
             generation: 0,
             skew: self.skew,
@@ -129,8 +129,8 @@ impl World {
             tls_spki: self.people.entry(node, store_number).tls_spki,
             store_number,
             disk: Disk::new(node, self.people.cluster(), store, registry),
-volume: (self.plan.recoveries > 0).then(|| Volume::new(self.unix())),
-mount: Mount::Whole,
+            volume: (self.plan.recoveries > 0).then(|| Volume::new(self.unix())),
+            mount: Mount::Whole,
             process: None,
             generation: 0,
             skew,
@@ -262,7 +262,7 @@ mount: Mount::Whole,
         self.offer_checkpoint(place);
         self.witness_tick(place);
         self.backup_tick(place);
-self.fence_tick(place);
+        self.fence_tick(place);
     }
 
     pub(super) fn asked(&mut self, place: Place, from: ReplyTo, request: Request) {
@@ -306,7 +306,7 @@ self.fence_tick(place);
             Then::Round { to, epoch, round } => self.round_answered(place, to, epoch, round, reply.as_ref()),
             Then::Shares(node) => self.shares_answered(place, node, reply),
             Then::Root(node) => self.root_answered(place, node, reply),
-Then::Journal(node) => self.journal_answered(place, node, reply),
+            Then::Journal(node) => self.journal_answered(place, node, reply),
             Then::Witness(node) => self.witness_answered(place, node, reply),
             Then::Mark(node) => self.mark_answered(place, node, reply),
             Then::Remembered(node) => self.remembered_answered(place, node, reply),

@@ -174,8 +174,8 @@ impl World {
         let root = state_root::root(&registry).unwrap_or_else(|_| Sha256::new([0; 32]));
         site.disk.state.install(registry, index, root);
         if let Some(volume) = &mut site.volume {
-volume.skip_to(index, now);
-}
+            volume.skip_to(index, now);
+        }
         site.disk.log_through = site.disk.log_through.max(index);
         self.counters.injected("snapshot installed", 1);
         self.tell(Fact::SnapshotInstalled { site: place.node, index, root, forged });
