@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_api::{OrderAnswer, ProblemCode};
+use warifu_api::{ApiError, OrderAnswer, ProblemCode};
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_desk::directory::CredentialRef;
@@ -193,10 +193,10 @@ impl OrderArgs {
             _ => None,
         };
         let planned = desk.plan(request, &console).await;
-        let is_offline = match &planned {
-            Err(OrderError::Facts(error)) => error.is_offline(),
-            other => matches!(other, Err(OrderError::Connection(_))),
-        };
+        let is_offline = matches!(
+            planned,
+            Err(OrderError::Connection(_) | OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }))
+        );
         let Some((command, version)) = by_file.filter(|_| is_offline) else { return planned };
         console.warn(
             "no coordinator responds, so the order follows this machine's roster; a site can submit it with \
