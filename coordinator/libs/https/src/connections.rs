@@ -191,6 +191,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for IdleTimeout<S> {
         if written.is_ready() {
             // A client that reads a long response slowly is not idle.
             this.idle = None;
+            // Only a read starts the timer, and hyper does not read again after a response unless it is woken.
+            context.waker().wake_by_ref();
         }
         written
     }
