@@ -41,11 +41,11 @@ async fn revoke_without_coordinator(run: &Running) -> anyhow::Result<()> {
     desk.ends(3, &words(&format!("credential revoke leaver {OFFLINE} never")))?.err_has("new-coordinator.md")?;
     let found = eventually(async || run.admin(1, "find leaver")).await?;
     let credential = found["holders"][0]["credential"].as_str().context("a credential")?;
-    for holder in ["doctor", "leaver"] {
+    for holder in ["dr-1", "leaver"] {
         desk.json(&words(&format!("credential revoke {credential} --holder {holder} {OFFLINE} {holder}.order")))?;
         desk.approve(&format!("{holder}.order"), &[0, 1])?;
     }
-    run.submit_at_socket(1, "doctor.order").await?.err_has("another holder's")?;
+    run.submit_at_socket(1, "dr-1.order").await?.err_has("another holder's")?;
     run.submit_at_socket(0, "leaver.order --receipts receipts.json").await?.err_has("STOPPED")?;
     desk.ends(0, &words("receipts verify receipts.json"))?.out_has("CANNOT SIGN")?;
     eventually(async || run.submit_at_socket(0, "leaver.order").await?.err_has("journalled:")).await
@@ -75,14 +75,14 @@ async fn found_coordinator(run: &mut Running) -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn sites_without_a_coordinator_revoke_recover_and_found_a_new_one() -> anyhow::Result<()> {
     let mut run = with_journals(3, 2).await?;
-    let doctor = run.holder("doctor", "Medical Doctor").await?;
+    let doctor = run.holder("dr-1", "Medical Doctor").await?;
     run.certified("leaver", "Medical Doctor").await?;
     eventually(async || run.desk().ends(0, &["status"])?.err_has("only one coordinator")).await?;
     run.complete_point(&[1, 2, 3]).await?;
     let config = configure(&run, "agent", &run.clinic, &[(&doctor, true)])?;
     let agent = Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)?;
-    let unused = agent.log_in("doctor")?.1["remaining"].take();
-    signed(&agent.sign("doctor", "before")?)?;
+    let unused = agent.log_in("dr-1")?.1["remaining"].take();
+    signed(&agent.sign("dr-1", "before")?)?;
 
     run.cluster.kill_coordinator(0);
     revoke_without_coordinator(&run).await?;
@@ -100,11 +100,11 @@ async fn sites_without_a_coordinator_revoke_recover_and_found_a_new_one() -> any
 
     // The point does not have the agent's session, and no signature has told the agent so.
     eventually(async || {
-        ensure_eq!(agent.log_in("doctor")?.1["remaining"], unused);
+        ensure_eq!(agent.log_in("dr-1")?.1["remaining"], unused);
         Ok(())
     })
     .await?;
-    signed(&agent.sign("doctor", "after")?)?;
+    signed(&agent.sign("dr-1", "after")?)?;
     ensure_eq!(run.desk().json(&words("credential show leaver"))?["credential"]["state"], "revoked");
 
     let lost = &run.cluster.genesis().body().coordinators[0].id;
