@@ -93,17 +93,17 @@ async fn a_crl_that_was_interrupted_goes_on_where_the_log_is_when_it_is_sent_aga
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_counts_as_applied_only_when_more_nodes_than_may_lie_say_so() {
     let fixture = must_signing_fixture("").await;
-    // The node that leads, and is asked first.
-    fixture.sites.fault(1, Some(Fault::InventsVerdicts));
+    // Whichever node is asked lies in its verdict. All answer reads truthfully.
+    fixture.sites.faults(1..=5, Some(Fault::InventsVerdicts));
     let facility = OrderCommand::EnrolFacility { facility: "clinic-1".parse().unwrap() };
     let invented = give_order(&fixture, 9, facility.clone()).await.unwrap_err();
     assert_eq!(code(&invented), ("outcome-unknown", 503));
-    fixture.sites.fault(1, None);
+    fixture.sites.faults(1..=5, None);
     let answer = give_order(&fixture, 9, facility.clone()).await.unwrap();
     assert_eq!(answer.applied, Applied::Done);
 
-    // A first try that nobody answered may be the one that was applied.
-    fixture.sites.fault(1, Some(Fault::Down));
+    // A first try without a verdict may be the one that was applied. The leader stays up, so it is asked first.
+    fixture.sites.fault(1, Some(Fault::LosesCommands));
     fixture.sites.faults(2..=5, Some(Fault::InventsReplays));
     let invented = give_order(&fixture, 10, facility).await.unwrap_err();
     assert_eq!(code(&invented), ("outcome-unknown", 503));

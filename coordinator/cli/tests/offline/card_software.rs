@@ -147,8 +147,15 @@ fn the_right_pin_restores_all_tries() {
 #[test]
 fn concurrent_wrong_pins_get_three_tries_in_all() {
     let made = must_make(CardAlgorithm::EcdsaP384Sha384);
+    // On a loaded machine the wait for the card can run out, which costs no try.
+    let enter_wrong_pin = || loop {
+        match must_open(&made.path).sign(&pin("0000"), MESSAGE) {
+            Err(CardError::Busy { .. }) => {}
+            outcome => break outcome,
+        }
+    };
     let outcomes: Vec<_> = std::thread::scope(|scope| {
-        let tries: Vec<_> = (0..6).map(|_| scope.spawn(|| must_open(&made.path).sign(&pin("0000"), MESSAGE))).collect();
+        let tries: Vec<_> = (0..6).map(|_| scope.spawn(enter_wrong_pin)).collect();
         tries.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
     let wrong = outcomes.iter().filter(|o| matches!(o, Err(CardError::WrongPin { .. }))).count();

@@ -57,6 +57,8 @@ pub enum Fault {
     LosesVerdicts,
     /// It brings commands into the log and never answers.
     SwallowsVerdicts,
+    /// It drops commands, and says that their outcome is unknown.
+    LosesCommands,
     /// It says that commands were applied which it keeps to itself.
     InventsVerdicts,
     /// It says that commands were applied before, and keeps them to itself.
@@ -420,6 +422,9 @@ impl Sites {
                     view.version.0 += 50;
                 }
                 OrderReply::View(view)
+            }
+            OrderCall::Propose(_) if fault == Some(Fault::LosesCommands) => {
+                OrderReply::Unknown { reason: "the leader went away".to_owned() }
             }
             OrderCall::Propose(command) => {
                 let mut registry = self.registry.lock();
