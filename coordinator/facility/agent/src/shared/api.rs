@@ -281,7 +281,7 @@ async fn verify_document(
 ) -> Result<Json<Report>, ErrorBody> {
     let mut body = api.bodies.receive(body, BODY_BYTES_MAX).await?;
     let VerifyRequest { xml } = body.json()?;
-    let report = api.agent.verify(&[xml.as_slice()]).await.swap_remove(0);
+    let report = api.agent.verify(xml.as_slice()).await;
     let report = if asks_for(&headers, InterfaceVersion::V4) { report.with_checks() } else { report };
     Ok(Json(if asks_for(&headers, InterfaceVersion::V5) { report.with_timestamps() } else { report }))
 }

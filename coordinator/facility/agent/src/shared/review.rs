@@ -20,22 +20,31 @@ pub(crate) struct Review {
 }
 
 impl Agent {
-    /// Returns the verdict on each document.
-    pub(crate) async fn verify(&self, documents: &[&[u8]]) -> Vec<Report> {
+    /// Returns the verdict on a document.
+    pub(crate) async fn verify(&self, xml: &[u8]) -> Report {
         let verifier = &self.trust.authorities().verifier;
-        let mut reports = Vec::from_iter(documents.iter().map(|xml| block_in_place(|| verifier.verify(xml, now()))));
-        verifier.check_revocation_at(&self.coordinators, &mut reports, now()).await;
-        reports
+        let mut report = block_in_place(|| verifier.verify(xml, now()));
+        verifier.check_revocation_at(&self.coordinators, std::slice::from_mut(&mut report), now()).await;
+        report
     }
 
     /// Reviews the documents of one holder.
     pub(crate) async fn review(&self, state: &HolderState, drafts: &[&Draft]) -> Vec<Review> {
-        let dispensings = drafts.iter().filter(|draft| draft.kind == DocumentKind::Dispensing);
-        let dispensings = Vec::from_iter(dispensings.map(|draft| draft.xml.as_bytes()));
-        let (mut reports, name) = (self.verify(&dispensings).await.into_iter(), state.signer.particulars().name);
+        let verifier = &self.trust.authorities().verifier;
+        let (mut reports, concerns): (Vec<Report>, Vec<Vec<Concern>>) = drafts
+            .iter()
+            .filter(|draft| draft.kind == DocumentKind::Dispensing)
+            .map(|draft| block_in_place(|| verifier.verify_draft(draft.xml.as_bytes(), now())))
+            .unzip();
+        verifier.check_revocation_at(&self.coordinators, &mut reports, now()).await;
+        let mut dispensings = reports.iter().zip(concerns);
+        let name = state.signer.particulars().name;
         let review = |draft: &&Draft| match draft.kind {
             DocumentKind::Prescription => self.review_prescription(draft, name.as_deref()),
-            DocumentKind::Dispensing => self.review_dispensing(draft, &reports.next().expect("a report for each")),
+            DocumentKind::Dispensing => {
+                let (report, own) = dispensings.next().expect("a report for each");
+                self.review_dispensing(draft, report, own)
+            }
         };
         drafts.iter().map(review).collect()
     }
@@ -63,7 +72,7 @@ impl Agent {
         )
     }
 
-    fn review_dispensing(&self, draft: &Draft, report: &Report) -> Review {
+    fn review_dispensing(&self, draft: &Draft, report: &Report, own: Vec<Concern>) -> Review {
         let mut review = match report.before_dispensing(self.config.trust.is_some()) {
             Ok(concerns) => self.refuse_mismatch(Code::PrescriptionUnverified, concerns),
             Err(Objection { concern, detail }) => {
@@ -82,8 +91,7 @@ impl Agent {
         };
         // Signing refuses what is no dispensing record, and names its fault.
         review.refusal.take_if(|_| draft.accept_unverified_prescription || report.kind != Some(draft.kind));
-        let own = XmlDocument::parse(draft.xml.as_bytes()).map(|document| Concern::before_signing(&document));
-        review.concerns.extend(own.unwrap_or_default());
+        review.concerns.extend(own);
         review
     }
 

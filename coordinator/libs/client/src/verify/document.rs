@@ -34,7 +34,23 @@ impl Verifier {
     /// The document is valid if it has the signature of its own kind, and no check of any signature fails.
     #[must_use]
     pub fn verify(&self, xml: &[u8], now: UnixMillis) -> Report {
-        let report = to_utf8(xml).and_then(|text| verify_document(&XmlDocument::parse(text.as_bytes())?, self, now));
+        self.verify_and_read(xml, now, |_| {})
+    }
+
+    /// As [`Self::verify`], with the [concerns](Concern::before_signing) of whoever signs the document next.
+    #[must_use]
+    pub fn verify_draft(&self, xml: &[u8], now: UnixMillis) -> (Report, Vec<Concern>) {
+        let mut concerns = Vec::new();
+        let report = self.verify_and_read(xml, now, |document| concerns = Concern::before_signing(document));
+        (report, concerns)
+    }
+
+    fn verify_and_read(&self, xml: &[u8], now: UnixMillis, read: impl FnOnce(&XmlDocument<'_>)) -> Report {
+        let report = to_utf8(xml).and_then(|text| {
+            let document = XmlDocument::parse(text.as_bytes())?;
+            read(&document);
+            verify_document(&document, self, now)
+        });
         report.unwrap_or_else(|error| {
             let verdict = if error.is_form() { Verdict::Unsupported } else { Verdict::Invalid };
             Report::refused(verdict, chain(&error))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 
-use super::hierarchy::is_same_ca;
+use super::hierarchy::{Path, is_same_ca};
 use super::judgement::{Flaw, Judgement};
 use super::status::{Answers, Enclosed, Sources};
 use super::times::Times;
@@ -20,9 +20,21 @@ impl Verifier {
         let (nothing, no_answers) = (Enclosed::default(), Answers::new());
         let sources = known.sources(&self.signers, &nothing, &no_answers, times);
         let mut gaps = BTreeSet::new();
-        for ca in self.signers.listed().filter(|ca| ca.is_valid_at(sources.at)) {
-            let example = known.uncovered.get(&ca.spki_hash()).map(|path| &path[0]);
-            gaps.extend(self.gaps_of(ca, example, sources, times));
+        let valid = self.signers.listed().filter(|ca| ca.is_valid_at(sources.at));
+        let searches = Vec::from_iter(valid.map(|ca| (ca, self.signers.paths(ca, &[]))));
+        for (ca, search) in &searches {
+            // A reissued CA is as good as the best of its certificates.
+            let own = searches.iter().filter(|(other, _)| is_same_ca(other, ca));
+            let paths = Vec::from_iter(own.filter_map(|(_, found)| found.as_ref().ok()).flatten());
+            if paths.is_empty() {
+                gaps.extend(search.as_ref().err().map(|error| format!("`{}` is not usable: {error}", ca.subject())));
+                continue;
+            }
+            gaps.extend(self.gaps_above(&paths, sources, times));
+            if !paths.iter().any(|path| self.is_pinned(path)) {
+                let example = known.uncovered.get(&ca.spki_hash()).map(|path| &path[0]);
+                gaps.extend(self.gap_below(ca, example, sources));
+            }
         }
         for cas in known.uncovered.values().map(|path| &path[1..]) {
             if !self.signers.lists(&cas[0]) && !self.is_pinned(cas) && self.signers.paths(&cas[0], cas).is_ok() {
@@ -35,19 +47,7 @@ impl Verifier {
         gaps.into_iter().collect()
     }
 
-    fn gaps_of(
-        &self,
-        ca: &Certificate,
-        example: Option<&Certificate>,
-        sources: Sources<'_>,
-        times: Times,
-    ) -> Vec<String> {
-        let own = self.signers.listed().filter(|other| is_same_ca(other, ca) && other.is_valid_at(sources.at));
-        let paths = Vec::from_iter(own.flat_map(|one| self.signers.paths(one, &[]).unwrap_or_default()));
-        if paths.is_empty() {
-            let refusal = self.signers.paths(ca, &[]).err();
-            return Vec::from_iter(refusal.map(|error| format!("`{}` is not usable: {error}", ca.subject())));
-        }
+    fn gaps_above(&self, paths: &[&Path], sources: Sources<'_>, times: Times) -> Vec<String> {
         let statuses = paths.iter().map(|path| {
             let mut statuses = sources.of_path(path);
             for (position, status) in statuses.iter_mut().enumerate() {
@@ -59,8 +59,7 @@ impl Verifier {
             Flaw::Uncovered => flaw.describe(certificate) + &advice(certificate),
             _ => flaw.describe(certificate),
         });
-        let is_pinned = paths.iter().any(|path| self.is_pinned(path));
-        above.chain(self.gap_below(ca, example, sources).filter(|_| !is_pinned)).collect()
+        above.collect()
     }
 
     /// Only a certificate tells which of its CA's CRLs it needs, so `example` is one that a verdict found uncovered.

@@ -1,6 +1,7 @@
 //! The time that a signature's timestamps prove.
 
 use warifu_document::signature::{SignatureTimestamp, Unsigned, instant};
+use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 
 use super::checks::Check;
@@ -21,39 +22,50 @@ impl Verifier {
     ) -> (Option<UnixMillis>, TimestampReport) {
         let mut report =
             TimestampReport { archive_not_checked: unsigned.archive_timestamps, ..TimestampReport::default() };
-        if !self.has_timestamp_cas() {
-            report.problem = unsigned.timestamps.first().map(|_| "no timestamp CA is trusted".to_owned());
+        if unsigned.timestamps.is_empty() {
             return (None, report);
         }
-        let outcomes = Vec::from_iter(
-            unsigned
-                .timestamps
-                .iter()
-                .map(|stamp| self.check_timestamp(stamp.as_ref().map_err(|error| chain(error))?, unsigned, now)),
-        );
-        let latest = outcomes.iter().flatten().max_by_key(|token| token.time);
-        if let Some(token) = latest {
-            report.signature = Check::Passed;
-            report.time = Some(instant(token.time).to_string());
-            report.authority = Some(token.signer.subject().to_string());
-        } else if let Some(Err(problem)) = outcomes.first() {
-            (report.signature, report.problem) = (Check::Failed, Some(problem.clone()));
+        if !self.has_timestamp_cas() {
+            report.problem = Some("no timestamp CA is trusted".to_owned());
+            return (None, report);
         }
-        (latest.map(|token| token.time), report)
+        match self.latest_token(unsigned, now) {
+            Ok(token) => {
+                report.signature = Check::Passed;
+                report.time = Some(instant(token.time).to_string());
+                report.authority = Some(token.signer.subject().to_string());
+                (Some(token.time), report)
+            }
+            Err(problem) => {
+                report.signature = Check::Failed;
+                report.problem = Some(problem);
+                (None, report)
+            }
+        }
     }
 
-    fn check_timestamp(
-        &self,
-        stamp: &SignatureTimestamp,
-        unsigned: &Unsigned,
-        now: UnixMillis,
-    ) -> Result<Token, String> {
-        let mut others = Vec::from_iter(unsigned.certificates.iter().chain(self.stampers.listed()).cloned());
-        let token = verify_token(&stamp.token, &stamp.stamped, &others).map_err(|error| chain(&error))?;
-        if token.time > now.plus(SKEW_MILLIS) {
-            return Err(format!("it is dated {}, which is in the future; check the clock", instant(token.time)));
+    /// Returns the latest token that verifies, or else the problem of the document's first.
+    fn latest_token(&self, unsigned: &Unsigned, now: UnixMillis) -> Result<Token, String> {
+        let others = Vec::from_iter(unsigned.certificates.iter().chain(self.stampers.listed()).cloned());
+        let tokens = unsigned
+            .timestamps
+            .iter()
+            .map(|stamp| read_token(stamp.as_ref().map_err(|error| chain(error))?, &others, now));
+        let mut tokens = Vec::from_iter(tokens.enumerate());
+        tokens.sort_by_key(|(_, token)| token.as_ref().ok().map(|token| token.time));
+        let mut first_problem = String::new();
+        for (position, token) in tokens.into_iter().rev() {
+            match token.and_then(|token| self.check_authority(token, &others, unsigned)) {
+                Ok(token) => return Ok(token),
+                Err(problem) if position == 0 => first_problem = problem,
+                Err(_) => {}
+            }
         }
-        others.extend_from_slice(&token.certificates);
+        Err(first_problem)
+    }
+
+    fn check_authority(&self, token: Token, others: &[Certificate], unsigned: &Unsigned) -> Result<Token, String> {
+        let others = [others, token.certificates.as_slice()].concat();
         let paths = self
             .stampers
             .paths(&token.signer, &others)
@@ -68,4 +80,12 @@ impl Verifier {
             Some((flaw, certificate)) => Err(flaw.describe(certificate)),
         }
     }
+}
+
+fn read_token(stamp: &SignatureTimestamp, others: &[Certificate], now: UnixMillis) -> Result<Token, String> {
+    let token = verify_token(&stamp.token, &stamp.stamped, others).map_err(|error| chain(&error))?;
+    if token.time > now.plus(SKEW_MILLIS) {
+        return Err(format!("it is dated {}, which is in the future; check the clock", instant(token.time)));
+    }
+    Ok(token)
 }
