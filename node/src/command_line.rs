@@ -461,11 +461,7 @@ async fn confirm_overrule(socket: &Path, yes: bool) -> anyhow::Result<()> {
 
 async fn submit(socket: &Path, file: &Path, receipts: Option<&Path>) -> anyhow::Result<()> {
     let order = consent_command::read_order(file)?;
-    anyhow::ensure!(
-        receipts.is_none() || order.body.command.is_stopping(),
-        "nothing was submitted: only a stop has receipts, so omit --receipts"
-    );
-    let submission = submit_command::send(socket, &order).await?;
+    let submission = submit_command::send(socket, &order, receipts).await?;
     let printed = print(&submission);
     submit_command::conclude(order, &submission, receipts).and(printed)
 }

@@ -155,6 +155,7 @@ impl Node {
         };
         check_entry(&current.cluster(), id, &own.identity, own.tls_spki)?;
         crate::founding::leave_markers(&config, genesis.cluster());
+        crate::founding::make_trial_journal_directory(&config, &local)?;
         let number = current.cluster().store_number(id);
         let info = StoreInfo { cluster: genesis.cluster(), node: id, store: own.store, number };
         local.attach_archive(Archive::new(&config.archive_directory(), Some(&config.archive_keys())).store(info));

@@ -14,7 +14,7 @@ use warifu_protocol::{ClusterId, NodeId, StoreId};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::manager::connect;
 use crate::kek::{FileKek, KekError};
-use crate::local::LocalStore;
+use crate::local::{LocalStore, Mark};
 use crate::start_files::{StartFiles, refuse_root};
 use crate::store::{Database, DatabaseOptions};
 
@@ -86,6 +86,18 @@ pub(crate) fn leave_markers(config: &NodeConfig, cluster: ClusterId) {
             tracing::debug!(%error, path = %path.display(), "cannot record here that the node has run");
         }
     }
+}
+
+/// Creates the directory for a trial's first journal. Any other missing directory may be a volume that is not mounted.
+pub(crate) fn make_trial_journal_directory(config: &NodeConfig, local: &LocalStore) -> anyhow::Result<()> {
+    if let Some(directory) = &config.node.journal
+        && config.node.allow_backups_on_data_disk == Some(true)
+        && local.mark(Mark::JournalBytes)? == 0
+        && !directory.exists()
+    {
+        crate::durable::create_directory(directory)?;
+    }
+    Ok(())
 }
 
 fn markers(config: &NodeConfig, cluster: ClusterId) -> impl Iterator<Item = PathBuf> {

@@ -21,7 +21,11 @@ impl OutcomeUnknown {
 }
 
 /// Has the node submit an order.
-pub(crate) async fn send(socket: &Path, order: &Order) -> anyhow::Result<Submission> {
+pub(crate) async fn send(socket: &Path, order: &Order, receipts: Option<&Path>) -> anyhow::Result<Submission> {
+    anyhow::ensure!(
+        receipts.is_none() || order.body.command.is_stopping(),
+        "nothing was submitted: only a stop has receipts, so omit --receipts"
+    );
     match admin::ask(socket, &AdminRequest::Submit { order: Box::new(order.clone()) }).await {
         Ok(AdminReply::Submitted(submission)) => Ok(*submission),
         Ok(AdminReply::Error(error)) if error.starts_with(UNREADABLE) => {
@@ -30,9 +34,12 @@ pub(crate) async fn send(socket: &Path, order: &Order) -> anyhow::Result<Submiss
         Ok(AdminReply::Error(error)) => anyhow::bail!(error),
         Ok(_) => Err(OutcomeUnknown.into()),
         Err(error) => match error.kind() {
-            ErrorKind::NotFound | ErrorKind::PermissionDenied | ErrorKind::ConnectionRefused => {
-                Err(error).context("nothing was submitted")
-            }
+            // Only connecting fails in these ways.
+            ErrorKind::NotFound
+            | ErrorKind::NotADirectory
+            | ErrorKind::InvalidInput
+            | ErrorKind::PermissionDenied
+            | ErrorKind::ConnectionRefused => Err(error).context("nothing was submitted"),
             _ => Err(error).context(OutcomeUnknown),
         },
     }
@@ -40,10 +47,7 @@ pub(crate) async fn send(socket: &Path, order: &Order) -> anyhow::Result<Submiss
 
 /// Says what is known, and fails unless the order is done. A stop that is done gets its file of `receipts`.
 pub(crate) fn conclude(order: Order, submission: &Submission, receipts: Option<&Path>) -> anyhow::Result<()> {
-    if let LogOutcome::Refused { code, reason } = &submission.log {
-        anyhow::bail!("the cluster refuses the order ({code}): {reason}");
-    }
-    for line in describe(submission) {
+    for line in describe(submission)? {
         // The exit code must tell the outcome, also without a terminal.
         let _ = writeln!(std::io::stderr(), "{}", printable::line(&line));
     }
@@ -64,10 +68,11 @@ fn is_done(submission: &Submission) -> bool {
     submission.log == LogOutcome::Applied && submission.stop.as_ref().is_none_or(|stop| stop.over_at.is_some())
 }
 
-fn describe(Submission { order, log, needed, stop, journalled_by }: &Submission) -> Vec<String> {
+/// Returns the lines for the administrator, or the refusal as an error.
+fn describe(Submission { order, log, needed, stop, journalled_by }: &Submission) -> anyhow::Result<Vec<String>> {
     let mut lines = vec![match log {
         LogOutcome::Applied => format!("order {order} was applied"),
-        LogOutcome::Refused { reason, .. } => format!("order {order} is refused: {reason}"),
+        LogOutcome::Refused { code, reason } => anyhow::bail!("the cluster refuses the order ({code}): {reason}"),
         LogOutcome::Unknown { reason } => format!("NOT KNOWN whether the log takes order {order}: {reason}"),
     }];
     lines.extend(stop.iter().flat_map(|stop| describe_stop(stop, *needed)));
@@ -78,7 +83,7 @@ fn describe(Submission { order, log, needed, stop, journalled_by }: &Submission)
              keep the order file, and have the sites check `admin backups`"
         ),
     }));
-    lines
+    Ok(lines)
 }
 
 fn describe_stop(StopOutcome { receipts, missing, over_at }: &StopOutcome, needed: usize) -> Vec<String> {
@@ -93,10 +98,36 @@ fn describe_stop(StopOutcome { receipts, missing, over_at }: &StopOutcome, neede
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{OrderId, UnixMillis};
-    use warifu_testkit::node;
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::UnixListener;
+    use warifu_protocol::{OrderCommand, OrderId, UnixMillis};
+    use warifu_testkit::{World, node};
 
     use super::*;
+
+    #[tokio::test]
+    async fn only_an_order_that_no_node_has_read_is_called_unsubmitted() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let socket = directory.path().join("socket");
+        let order = World::founded().order(OrderCommand::SetMinorityThreshold { allowed: true });
+        let failure = async |receipts| send(&socket, &order, receipts).await.expect_err("it fails").to_string();
+        assert!(failure(Some(directory.path())).await.contains("omit --receipts"));
+        assert_eq!(failure(None).await, "nothing was submitted");
+
+        let listener = UnixListener::bind(&socket)?;
+        let of_old_node = serde_json::to_string(&AdminReply::Error(UNREADABLE.to_owned()))?;
+        for (reply, words) in [(of_old_node.as_str(), "restart it first"), ("", "the outcome is unknown")] {
+            let answer = async {
+                let mut stream = BufReader::new(listener.accept().await?.0);
+                stream.read_line(&mut String::new()).await?;
+                stream.write_all(reply.as_bytes()).await
+            };
+            let (said, answered) = tokio::join!(failure(None), answer);
+            answered?;
+            assert!(said.contains(words), "{said}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn a_submitted_stop_is_done_only_with_the_log_and_its_receipts() {
@@ -114,7 +145,7 @@ mod tests {
                 stop: Some(StopOutcome { receipts: Vec::new(), missing: [(3, "down".to_owned())].into(), over_at }),
                 journalled_by: Some((1..=journals).map(node).collect()),
             };
-            let said = describe(&submission).join("\n");
+            let said = describe(&submission).expect("no refusal").join("\n");
             assert_eq!(is_done(&submission), expected, "{said}");
             assert!(said.contains(words) && said.contains("node 3 gave no receipt: down"), "{said}");
         }

@@ -10,6 +10,8 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 use warifu_node::keys::NodeKeys;
+use warifu_protocol::KeyRules;
+use warifu_testkit::Officers;
 use warifu_trial::cluster::NODE_COMMAND;
 
 const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
@@ -535,11 +537,6 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     let offline = "--genesis genesis.toml --roster roster.json --object-version 1 --order-out";
     desk.refuses(&format!("roster remove-officer so-3 {offline} remove.json"), 0, FINAL);
     desk.refuses(&approval("remove.json", "so-1"), 0, FINAL);
-    desk.refuses(
-        "roster remove-officer so-3 --genesis genesis.toml --roster roster.json",
-        0,
-        "no coordinator responds",
-    );
     let entry = fs::read_to_string(desk.path("so-3.toml")).unwrap();
     desk.write("auditor.toml", entry.replace("security-officer", "auditor"));
     desk.refuses(&format!("roster put-officer auditor.toml {offline} role.json"), 0, FINAL);
@@ -644,4 +641,28 @@ fn a_command_that_reads_a_key_has_turned_core_dumps_off_before() {
     child.wait().unwrap();
     let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();
     assert_eq!(core.split_whitespace().collect::<Vec<_>>(), ["0", "0", "bytes"]);
+}
+
+#[test]
+fn a_roster_file_is_enough_to_order_a_coordinator_when_none_responds() {
+    let desk = Desk::new();
+    let genesis = Officers::default().found(|body| {
+        body.make_strict(KeyRules::default());
+        body.coordinators.truncate(1);
+    });
+    desk.write("genesis.toml", genesis.document().to_toml());
+    desk.write("roster.json", r#"{"orders":[]}"#);
+    desk.refuses("roster show --genesis genesis.toml", 0, "only one coordinator");
+    desk.write("spare.toml", desk.must("genesis new-coordinator --id spare --dir spare"));
+    let put = "roster put-coordinator spare.toml --genesis genesis.toml";
+    desk.refuses(&format!("{put} --roster roster.json"), 0, "no coordinator responds");
+
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let dead = format!(
+        "--api https://{} --ca spare/identity.pem --cert spare/identity.pem --key spare/identity.key --timeout 1",
+        silent.local_addr().unwrap()
+    );
+    desk.refuses(&format!("{put} {dead} --roster roster.json --order-out order.json"), 0, "no coordinator responds");
+    assert!(desk.path("order.json").exists());
+    desk.refuses(&format!("{put} {dead} --roster roster.json --approve-with so-1.key"), 3, "new-coordinator.md");
 }

@@ -78,7 +78,9 @@ pub(crate) fn of_trial(setup: &Setup) -> String {
     let coordinators =
         coordinators.map(|name| format!("warifu-coordinator --config {name}/coordinator.toml 2> {name}/log &"));
     let backups = sites().map(|site| {
-        format!("warifu-node backup --config {site}/node.toml --to {site}/backup --keys-to {site}/backup-keys")
+        format!(
+            "warifu-node backup --config {site}/node.toml --to {site}/trial-backup --keys-to {site}/trial-backup-keys"
+        )
     });
     let steps = [
         (

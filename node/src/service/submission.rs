@@ -183,7 +183,8 @@ impl SubmissionService {
     }
 }
 
-/// Answers a node that submits an order. Nodes have their own state and propose through consensus, so they get no more.
+/// Answers the two calls of a node that submits an order. It needs no other, because it reads its own state and proposes
+/// through consensus.
 pub(super) async fn answer_node(
     orders: &Arc<OrderService>,
     stops: &Arc<StopService>,

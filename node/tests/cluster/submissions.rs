@@ -1,14 +1,20 @@
 //! Orders that a site's administrator submits at the node's socket.
 
+use std::fs;
+
 use anyhow::{Context as _, bail, ensure};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::keys::NodeKeys;
 use warifu_node::service::{LogOutcome, Submission};
-use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{CredentialId, Order, OrderCommand};
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, name};
+use warifu_protocol::directory::SEARCH_BYTES_MAX;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{ObjectRef, OrderCall};
+use warifu_protocol::{Command, CredentialId, Order, OrderCommand, Policy};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, name, until};
 
 use crate::cluster::clinic::Clinic;
-use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::corrupt_members::client;
+use crate::cluster::support::{CALL, TestCluster, node_id};
 
 async fn submit(cluster: &TestCluster, order: &Order) -> anyhow::Result<Submission> {
     let request = AdminRequest::Submit { order: Box::new(order.clone()) };
@@ -32,24 +38,81 @@ async fn ends(cluster: &TestCluster, order: &Order, outcome: &str) -> anyhow::Re
     .await
 }
 
+/// Repeats the administrator's command until it has this exit code and says these words.
+async fn command_ends(
+    cluster: &TestCluster,
+    order: &Order,
+    options: &[&str],
+    code: i32,
+    words: &str,
+) -> anyhow::Result<()> {
+    fs::write(cluster.directory.path().join("order.json"), serde_json::to_vec(order)?)?;
+    eventually(async || {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_warifu-node"));
+        command.args(["admin", "--socket"]).arg(cluster.config(node_id(1)).admin_socket());
+        command.args(["submit", "--order", "order.json"]).args(options);
+        let output = command.current_dir(cluster.directory.path()).output()?;
+        ensure!(output.status.code() == Some(code), "{output:?}");
+        ensure!(String::from_utf8_lossy(&output.stderr).contains(words), "{output:?}");
+        Ok(())
+    })
+    .await
+}
+
+async fn a_node_relays_no_closing(clinic: &Clinic) -> anyhow::Result<()> {
+    let Clinic { cluster, physician, .. } = clinic;
+    let closing = Command::SessionClosed(clinic.session(physician, 1).closing()).as_stop().context("it is a stop")?;
+    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(closing)))?;
+    let peer = client(cluster, &NodeKeys::load(&cluster.config(node_id(2)).node.keys)?.tls)?;
+    let reply = peer.call(node_id(1), Role::Order, &call, CALL).await;
+    ensure_contains!(format!("{reply:?}"), "only relay stop orders");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_journal_is_gone_does_not_take_the_leaders_word() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::found(3, 2, Policy::default())?;
+    let [trial, unmounted] = ["trial", "unmounted"].map(|name| cluster.directory.path().join(name));
+    cluster.config_mut(node_id(1)).node.journal = Some(trial.clone());
+    cluster.config_mut(node_id(1)).node.allow_backups_on_data_disk = Some(true);
+    cluster.config_mut(node_id(2)).node.journal = Some(unmounted.clone());
+    cluster.start_all().await?;
+    ensure!(trial.exists() && !unmounted.exists(), "only a trial's node creates the directory");
+    let has_line = |file: fs::DirEntry| file.metadata().is_ok_and(|file| file.len() > 1);
+    until("the journal has a line", async || Ok(fs::read_dir(&trial)?.flatten().any(has_line))).await?;
+    let order = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic") }, 2);
+    ends(&cluster, &order, "done").await?;
+
+    cluster.stop_node(node_id(1)).await?;
+    fs::remove_dir_all(&trial)?;
+    cluster.start_node(node_id(1), false);
+    command_ends(&cluster, &order, &[], 3, "the leader reports it as applied").await?;
+    ensure!(!trial.exists(), "only the first journal gets a directory");
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_socket_takes_approved_orders_and_holds_a_stop_without_a_leader() -> anyhow::Result<()> {
-    let Clinic { mut cluster, physician, .. } = Clinic::open().await?;
+    let clinic = Clinic::open().await?;
+    a_node_relays_no_closing(&clinic).await?;
+    let Clinic { mut cluster, physician, .. } = clinic;
     let credential = physician.view.credential;
     let revoke = OrderCommand::Revoke { credential };
     let unknown = OrderCommand::Revoke { credential: CredentialId::new([99; CredentialId::LEN]) };
     let minority = OrderCommand::SetMinorityThreshold { allowed: true };
     ends(&cluster, &cluster.order(202, revoke.clone(), 1), "revocation-incomplete").await?;
-    ends(&cluster, &cluster.order(203, unknown, 2), "credential-unknown").await?;
+    command_ends(&cluster, &cluster.order(203, unknown, 2), &[], 1, "credential-unknown").await?;
     ends(&cluster, &cluster.change(204, 1, minority, &[1]).await?, "consents-missing").await?;
     let dealing = submit(&cluster, &cluster.order(205, OrderCommand::DealKeys { keys: Vec::new() }, 2)).await;
     ensure_contains!(format!("{dealing:?}"), "only a coordinator delivers");
 
     let suspension = cluster.order(206, OrderCommand::Suspend { credential }, 1);
-    for _ in 0..2 {
-        ends(&cluster, &suspension, "done").await?;
-    }
+    let receipts = ["--receipts", "receipts.json"];
+    command_ends(&cluster, &suspension, &receipts, 0, "NOT KNOWN whether a recovery").await?;
+    command_ends(&cluster, &suspension, &receipts, 1, "with a new file name").await?;
     let socket = cluster.config(node_id(1)).admin_socket();
+    let long_search = admin::ask(&socket, &AdminRequest::Find { text: "x".repeat(SEARCH_BYTES_MAX + 1) }).await?;
+    ensure_contains!(format!("{long_search:?}"), "a search has at most");
     let version_of = async |object| admin::ask(&socket, &AdminRequest::ObjectVersion(object)).await;
     ensure!(matches!(version_of(ObjectRef::Facility(name("nowhere"))).await?, AdminReply::Error(_)));
     let AdminReply::ObjectVersion(version) = version_of(ObjectRef::Credential(credential)).await? else {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_api::{ApiError, OrderAnswer, ProblemCode};
+use warifu_api::{OrderAnswer, ProblemCode};
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_desk::directory::CredentialRef;
@@ -100,6 +100,7 @@ impl OrderArgs {
     pub(crate) fn desk(&self) -> Result<Desk, CommandError> {
         let mut desk = self.pin.desk(&self.genesis, self.roster.as_deref(), &self.connection)?;
         desk.order_life_millis = self.valid_hours * HOUR_MILLIS;
+        desk.plans_offline = self.roster.is_some() && !self.submits();
         Ok(desk)
     }
 
@@ -175,34 +176,12 @@ impl OrderArgs {
             _ => Some(Inbox::open(desk).await?),
         };
         let desk = inbox.as_ref().map_or(desk, Inbox::desk);
-        let mut plan = Box::pin(self.plan(desk, request, console)).await?;
+        let mut plan = Box::pin(desk.plan(request, &console)).await?;
         if !further.is_empty() {
             plan = Plan::new([plan.orders(), &further].concat(), Attachment::None);
         }
         self.show(desk, &plan, console).await?;
         Box::pin(self.finish(desk, inbox.as_ref(), plan, console)).await
-    }
-
-    /// Plans a request. Without a coordinator, a change of the cluster takes its version from the roster file. The nodes
-    /// refuse the order if that file is outdated.
-    async fn plan(&self, desk: &Desk, request: Request, console: Console) -> Result<Plan, OrderError> {
-        let by_file = match &request {
-            Request::Order { command, version: None } if self.roster.is_some() && !self.submits() => {
-                desk.cluster.version_for(command).map(|version| (command.clone(), version))
-            }
-            _ => None,
-        };
-        let planned = desk.plan(request, &console).await;
-        let is_offline = matches!(
-            planned,
-            Err(OrderError::Connection(_) | OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }))
-        );
-        let Some((command, version)) = by_file.filter(|_| is_offline) else { return planned };
-        console.warn(
-            "no coordinator responds, so the order follows this machine's roster; a site can submit it with \
-             `warifu-node admin submit`",
-        );
-        desk.plan(Request::Order { command, version: Some(version) }, &console).await
     }
 
     /// Writes a plan that was shown to files, or has it approved and then submits or posts it.

@@ -58,6 +58,8 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     let error = setup(here, "sign-sample trial --wait 0", 3)?;
     ensure!(error.contains("start its daemons"), "{error}");
 
+    // Scripts for version 0.4.0 do this.
+    fs::create_dir(trial.join("site-2/journal"))?;
     let start = |member: &str, command: &str, config: &str, more: &[&str]| {
         let (config, log) = (trial.join(member).join(config), trial.join(member).join("log"));
         let mut arguments = vec![Path::new(command), Path::new("--config"), &config, Path::new(EXIT_WITH_STDIN)];

@@ -24,7 +24,6 @@ use super::clients::ClientIdentity;
 use super::error::LocalClusterError;
 use super::officers::Officers;
 use super::process::Process;
-use super::setup::JOURNAL_DIRECTORY;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
 use crate::pki::{TrialHpki, TrialJpki};
 
@@ -159,9 +158,8 @@ impl LocalCluster {
     /// Gives each node a journal beside its stores, and lets backups on that disk count.
     pub fn keep_journals(&self) -> Result<(), LocalClusterError> {
         self.nodes.keys().try_for_each(|id| {
-            files::make_directory(&self.node_directory(*id).join(JOURNAL_DIRECTORY))?;
             self.configure_node(*id, |config| {
-                config.node.journal = Some(JOURNAL_DIRECTORY.into());
+                config.node.journal = Some("journal".into());
                 config.node.allow_backups_on_data_disk = Some(true);
             })
         })

@@ -20,7 +20,6 @@ use crate::pki::{HttpsCa, TrialHpki, TrialJpki, TrialJpkiSignature};
 pub(super) const HPKI_DIRECTORY: &str = "trial-hpki";
 pub(super) const JPKI_DIRECTORY: &str = "trial-jpki";
 pub(super) const APPLICANTS_CA_DIRECTORY: &str = "trial-jpki-signature";
-pub(super) const JOURNAL_DIRECTORY: &str = "journal";
 /// The CAs that verify the coordinators.
 pub(super) const HTTPS_CA_FILE: &str = "https-ca.pem";
 /// The largest certificate file that is read.
@@ -84,10 +83,11 @@ pub(super) fn set_up_with_keys(
     Ok((report, keys))
 }
 
-/// Creates the directories at which a real site mounts volumes.
+/// Creates the directories for backups. That of the journal is left to the node's first start, because scripts for
+/// version 0.4.0 create it themselves.
 fn make_backup_directories(setup: &Setup, directory: &Path) -> Result<(), LocalClusterError> {
     for site in setup.people().iter().filter(|person| matches!(person.duty, Duty::Site(..))) {
-        for name in [JOURNAL_DIRECTORY, "backup", "backup-keys"] {
+        for name in ["trial-backup", "trial-backup-keys"] {
             files::make_directory(&directory.join(site.name.as_str()).join(name))?;
         }
     }

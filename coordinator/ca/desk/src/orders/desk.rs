@@ -41,6 +41,9 @@ pub struct Desk {
     pub connection: Connection,
     /// The validity of new orders; the policy may shorten it.
     pub order_life_millis: u64,
+    /// Whether a change of the cluster takes its version from this desk's roster if no coordinator responds. The nodes
+    /// refuse the order if that roster is outdated.
+    pub plans_offline: bool,
     fallback: Fallback,
     lacks_roster: bool,
     sites: Arc<OnceLock<Sites>>,
@@ -87,7 +90,16 @@ impl Desk {
             trust.roster = newer;
         }
         let cluster = trust.roster.cluster().clone();
-        Self { trust, cluster, connection, order_life_millis, fallback, lacks_roster: false, sites: Arc::default() }
+        Self {
+            trust,
+            cluster,
+            connection,
+            order_life_millis,
+            plans_offline: false,
+            fallback,
+            lacks_roster: false,
+            sites: Arc::default(),
+        }
     }
 
     /// Returns the sites. Nothing is sent.
@@ -231,14 +243,15 @@ impl Desk {
                     (None, _) => draft(command, UNVERSIONED),
                     (Some(_), Some(version)) => draft(command, version),
                     (Some(object), None) => {
-                        let sites = self.sites()?;
                         let row = match object {
-                            ObjectRef::Credential(id) => sites.by_id(&[id]).await?.remove(&id),
+                            ObjectRef::Credential(id) => self.sites()?.by_id(&[id]).await?.remove(&id),
                             _ => None,
                         };
-                        match row {
-                            Some(row) => draft(command, row.version).for_row(&row),
-                            None => draft(command, *sites.version(&object).await?),
+                        if let Some(row) = row {
+                            draft(command, row.version).for_row(&row)
+                        } else {
+                            let version = self.current_version(&command, &object, progress).await?;
+                            draft(command, version)
                         }
                     }
                 };
@@ -279,6 +292,29 @@ impl Desk {
             }
             Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
         })
+    }
+
+    async fn current_version(
+        &self,
+        command: &OrderCommand,
+        object: &ObjectRef,
+        progress: &dyn Progress,
+    ) -> Result<ObjectVersion, FactsError> {
+        let signed = match self.sites() {
+            Ok(sites) => sites.version(object).await,
+            Err(error) => Err(FactsError::from(error)),
+        };
+        match (signed, self.cluster.version_for(command)) {
+            (Err(error), Some(known)) if self.plans_offline && error.is_offline() => {
+                progress.warn(&Text::new(
+                    "コーディネーターが応答しないため、この端末の名簿に基づいて指示を作成します。拠点が `warifu-node admin submit` で提出できます",
+                    "no coordinator responds, so the order follows this machine's roster; a site can submit it with \
+                     `warifu-node admin submit`",
+                ));
+                Ok(known)
+            }
+            (signed, _) => Ok(*signed?),
+        }
     }
 
     /// Checks that the sites of this roster can generate RSA keys of this size.

@@ -13,7 +13,8 @@ use warifu_protocol::{
 use warifu_testkit::{DAY, MockTls, World, identity, name, node, node_entry_of};
 use warifu_threshold::rsa::KeySize;
 
-use super::coordinator::{Coordinator, desk};
+use super::coordinator::{Coordinator, Facts, desk};
+use super::memory::Machine;
 use super::results::operator_key;
 use crate::inbox::{Caveat, Inbox};
 use crate::orders::conversion::{ConversionFault, command};
@@ -208,4 +209,14 @@ async fn officer_whom_a_refused_roster_hides_can_still_stop() {
         approve(&desk, &key, OrderCommand::Resume { credential }),
         Err(OrderError::OfficerUnknown { .. })
     ));
+}
+
+#[tokio::test]
+async fn a_coordinator_that_lies_about_a_version_does_not_count_as_offline() {
+    let Machine { world, tls, .. } = Machine::strict();
+    let liar = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::OfAnotherNonce);
+    let mut desk = desk(&world, &tls, &[&liar]);
+    desk.plans_offline = true;
+    let planned = desk.plan(Request::order(OrderCommand::SetMinorityThreshold { allowed: true }), &Silent).await;
+    assert!(matches!(planned, Err(OrderError::Facts(_))), "{planned:?}");
 }
