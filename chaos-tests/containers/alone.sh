@@ -23,8 +23,9 @@ node:
 END
 }
 
+# install_site ID HELM-OPTION...
 install_site() {
-    local pod="warifu-node-$1" options=(--set node.maintenance=true --wait)
+    local pod="warifu-node-$1" options=(--set node.maintenance=true --wait "${@:2}")
     [ "$1" != 4 ] || options+=(--values token.yaml --set image=warifu.test/softhsm:1)
     install_member "site-$1" "10.78.0.1$1" "real/site-$1/keys" node "${options[@]}"
     if [ "$1" = 4 ]; then

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Steps that both Kubernetes stories take. They run in the scratch directory, and in the namespace of `use_namespace`.
+# Steps that the Kubernetes stories take. They run in the scratch directory, and in the namespace of `use_namespace`.
 
 chart="${checkout:?}/deploy/helm/warifu"
 

@@ -1,5 +1,16 @@
 # shellcheck shell=bash
-# Three running sites add backups, two lose everything else, and all recover as deploy/helm/README.md does it.
+# One site is installed with backups, and two add them to a released chart. Two then lose everything else, and all
+# recover as deploy/helm/README.md does it.
+
+BACKUP_OPTIONS=(--set node.backup.enabled=true --set node.backup.storageClassName=remote)
+
+# install_released ID COMMIT: installs a site with that release's chart, and upgrades it without new values.
+install_released() {
+    mkdir "$2"
+    git -C "${checkout:?}" archive "$2" deploy/helm deploy/observability | tar -x -C "$2"
+    chart="$2/deploy/helm/warifu" install_site "$1"
+    expect 'WARNING: .* no backups' helm upgrade warifu "${chart:?}" --reuse-values
+}
 
 at_sites() {
     local site
@@ -9,10 +20,7 @@ at_sites() {
     done
 }
 
-add_backups() {
-    helm upgrade warifu "${chart:?}" --reset-then-reuse-values --wait \
-        --set node.backup.enabled=true --set node.backup.storageClassName=remote >/dev/null
-}
+add_backups() { helm upgrade warifu "$chart" --reset-then-reuse-values --wait "${BACKUP_OPTIONS[@]}" >/dev/null; }
 
 # A point that opened before a site had its journal does not count there, and the nodes pause before the next.
 ask_for_backup() { kubectl exec "warifu-node-$1" --container backup -- touch /data/store/backup-due; }
@@ -54,22 +62,28 @@ apply_plan() {
 }
 
 recovered() {
-    local officer site
-    step "install three sites without backups, and sign"
+    local officer
+    step "install three sites, and sign"
     rm -rf real
     sed -E '/^(coordinator-2|4|5) /d; s/^threshold = 3/threshold = 2/; s/"site-/"10.78.0.1/g; s/"coordinator-/"10.78.0.2/g' \
         "${checkout:?}/deploy/compose/setup.toml" >setup.toml
     warifu setup --trial setup.toml --out real >/dev/null
     sed -i /^allow_backups_on_data_disk/d real/site-?/node.toml
-    for site in 1 2 3; do install_site "$site"; done
+    install_site 1 "${BACKUP_OPTIONS[@]}"
+    install_released 2 87c1f2b
+    install_released 3 51cd4c6
     install_member coordinator-1 10.78.0.21 real/coordinator-1 coordinator
     warifu setup sign-sample real --wait 300
 
     step "an upgrade adds backups that count"
-    at_sites add_backups 1 2 3
+    at_sites add_backups 2 3
     at_sites ask_for_backup 1 2 3
     at_sites has_point 1 2 3
     expect '"yes"' admin 3 backups
+
+    step "the sidecar replaces lost saved keys"
+    kubectl exec warifu-node-3 --container backup -- sh -c 'rm /backup-keys/node-3/site-*/identity.key'
+    eventually kubectl exec warifu-node-3 --container backup -- sh -c 'ls /backup-keys/node-3/site-*/identity.key /backup/node-3.done'
 
     step "two sites keep only their backup volumes, and the cluster recovers"
     at_sites move_to_spare 2 3
@@ -88,5 +102,12 @@ recovered() {
     eventually warifu setup sign-sample real
     eventually ready 4
     at_sites has_point 1 2 3
+
+    step "a site runs without its backup volumes, and gets them back"
+    use_namespace site-1
+    helm upgrade warifu "$chart" --reuse-values --wait --set node.backup.enabled=false >/dev/null
+    eventually expect ' 1/1 +Running ' kubectl get pod warifu-node-1
+    add_backups
+    eventually kubectl exec warifu-node-1 --container backup -- sh -c 'ls /backup/node-1/point-*'
     kubectl delete namespace site-{1..3} coordinator-1
 }

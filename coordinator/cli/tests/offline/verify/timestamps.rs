@@ -139,6 +139,24 @@ fn a_doctors_timestamp_still_counts_inside_a_stamped_dispensing_record() {
 }
 
 #[test]
+fn an_untrusted_token_hides_no_earlier_one_and_the_first_problem_is_named() {
+    let pharmacy = Pharmacy::new();
+    let stranger = authority(&Ca::new(AnchorKind::HpkiSigning, "Other CA"), |_| {});
+    let later = timestamp(&stranger.stamp(&pharmacy.signed, TODAY).unwrap()).token;
+    let stamped = pharmacy.stamped();
+    let own = timestamp(&stamped).token;
+    let twice = with_token(&stamped, 0, &later).replace(
+        "</xa:EncapsulatedTimeStamp>",
+        &format!(
+            "</xa:EncapsulatedTimeStamp><xa:EncapsulatedTimeStamp>{}</xa:EncapsulatedTimeStamp>",
+            BASE64.encode(own)
+        ),
+    );
+    pharmacy.assert_counts(&twice);
+    pharmacy.assert_void(&with_token(&twice, 1, &[]), "trusted timestamp CA");
+}
+
+#[test]
 fn a_token_of_another_signature_or_an_unreadable_one_is_void() {
     let pharmacy = Pharmacy::new();
     let (xml, other) = (pharmacy.stamped(), signed_prescription(&pharmacy.signing_ca.doctor()));
