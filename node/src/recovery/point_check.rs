@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use warifu_core::recovery::{Extract, OfferedPoint, PointSummary};
-use warifu_core::registry::{Registry as _, applied_consents, consent_rule};
 use warifu_protocol::{NodeId, Sha256};
 
 use super::point_files::{Part, PointFiles, count_matching, digest_of};
@@ -61,12 +60,7 @@ impl<'a> PointCheck<'a> {
         let shares = stored.find(Part::Shares, self.scratch, self.say).context(OWN_SHARES)?;
         let Loaded { state, point, is_own } = self.registry(stored)?;
         let view = state.view()?;
-        let roster = Extract {
-            roster: view.roster_orders(0, usize::MAX)?,
-            consents: applied_consents(&view)?,
-            has_consent_rule: consent_rule(&view)?.holds,
-            ..Extract::default()
-        };
+        let roster = Extract::of_point(&view)?;
         let files = PointFiles { shares, ..PointFiles::new(self.scratch, stored.store, stored.index) };
         let shares = files
             .count_shares(&view, self.node, kek, |batch| count_matching(self.node, batch, &mut self.matched))

@@ -78,10 +78,7 @@ impl Site {
         let is_current = points.iter().all(|one| journals.reaches(one.point.index));
         points.iter_mut().for_each(|one| one.is_journalled = is_current && journals.covers(one.point.index));
         let mut journal = journals.into_extract();
-        journal.has_consent_rule |= of_point.has_consent_rule;
-        if of_point.roster.len() > journal.roster.len() {
-            (journal.roster, journal.consents) = (of_point.roster, of_point.consents);
-        }
+        journal.complete(of_point);
         // A lost store journals nothing until its replacement has caught up. A recovery leaves no such gap.
         let was_lost = |order: &Order| matches!(&order.body.command, OrderCommand::ReplaceStore { node: new, store } if new.id == node && *store != store_of(&new.identity));
         points.iter_mut().for_each(|one| {

@@ -14,11 +14,28 @@ pub struct Refusal {
 }
 
 impl Refusal {
+    /// Returns the refusal of an application that a recovery of the cluster has undone. Released clients cannot read a
+    /// new reason, so it has one with the same remedy.
+    #[must_use]
+    pub fn lost() -> Self {
+        Reason::ApplicationExpired.because("lost in a recovery")
+    }
+
+    fn texts(&self) -> (&'static str, &'static str) {
+        if *self != Self::lost() {
+            return self.reason.texts();
+        }
+        (
+            "署名サービスをバックアップから復旧したため、この申請の結果は失われました。申請し直してください。",
+            "The signing service went back to a backup from before this application was finished. Apply again.",
+        )
+    }
+
     /// Returns the English text, with the particulars and the code.
     #[must_use]
     pub fn english(&self) -> String {
         let particulars = self.particulars.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
-        format!("{} ({}{particulars})", self.reason.texts().1, self.reason.code())
+        format!("{} ({}{particulars})", self.texts().1, self.reason.code())
     }
 
     /// Returns the Japanese text, with the code and an officer's words.
@@ -26,7 +43,7 @@ impl Refusal {
     pub fn japanese(&self) -> String {
         let words = self.particulars.as_ref().filter(|_| self.reason == Reason::RefusedByOfficer);
         let words = words.map(|text| format!(": {}", notes::shown(Language::Japanese, text))).unwrap_or_default();
-        format!("{} ({}{words})", self.reason.texts().0, self.reason.code())
+        format!("{} ({}{words})", self.texts().0, self.reason.code())
     }
 }
 

@@ -4,18 +4,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::CrlNumber;
+use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{
     Consent, NodeSigned, Order, OrderCommand, RecoveryFate, Sha256, StopCommand, StopId, UnixMillis,
 };
 
 use super::indexes::{begins_recovery, first_index, recoveries_before};
-use crate::registry::{CrlTally, Registry as _, StateStore, StateStoreError, crl_number, crl_tally, crls_after};
+use crate::registry::{
+    CrlTally, Registry as _, StateStore, StateStoreError, applied_consents, consent_rule, crl_number, crl_tally,
+    crls_after, log_version,
+};
 
 /// No order has this log index, so version 4 ignores the dates that [`Extract::others`] has under it.
 const DATE_INDEX: u64 = 0;
 /// The digest under which every extract since version 5 dates its own end.
 const END: Sha256 = Sha256::new([0; 32]);
+/// The digest under which it dates the site's newest point, if the log had left version 4 by then.
+const UPGRADED: Sha256 = Sha256::new([1; 32]);
 
 /// One line of a journal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -161,6 +167,39 @@ pub struct Extract {
 }
 
 impl Extract {
+    /// Returns what the registry of a point knows without a journal.
+    pub fn of_point<S: StateStore>(state: &S) -> Result<Self, StateStoreError> {
+        let mut extract = Self {
+            roster: state.roster_orders(0, usize::MAX)?,
+            consents: applied_consents(state)?,
+            has_consent_rule: consent_rule(state)?.holds,
+            ..Self::default()
+        };
+        if log_version(state)? >= STRICT_SINCE {
+            extract.add_date(UPGRADED, state.time()?);
+        }
+        Ok(extract)
+    }
+
+    /// Adds what [`Self::of_point`] returned for the site's newest point.
+    pub fn complete(&mut self, of_point: Self) {
+        self.has_consent_rule |= of_point.has_consent_rule;
+        self.others.extend(of_point.others);
+        if of_point.roster.len() > self.roster.len() {
+            self.roster = of_point.roster;
+            self.consents = of_point.consents;
+        }
+    }
+
+    fn add_date(&mut self, digest: Sha256, at: UnixMillis) {
+        self.others.push(LostOrder { digest, not_after: at, index: DATE_INDEX, summary: String::new() });
+    }
+
+    /// Returns true if release 0.4.0 could no longer follow the log at the site's newest point.
+    pub(super) fn has_left_version_4(&self) -> bool {
+        self.dates().contains_key(&UPGRADED)
+    }
+
     /// Returns the orders that a recovery from an earlier point loses.
     pub fn other_orders(&self) -> impl Iterator<Item = &LostOrder> {
         self.others.iter().filter(|one| one.index != DATE_INDEX)
@@ -273,10 +312,11 @@ impl Journals {
         let matters = |one: &Restriction| one.index.is_none() || one.order.body.not_after >= self.extract.since;
         let restrictions = Vec::from_iter(self.restrictions.into_values().filter(matters));
         let orders = restrictions.iter().map(|one| &one.order).chain(&self.extract.roster);
-        let dates = orders.filter_map(|order| self.dates.remove_entry(&order.body.digest()));
-        for (digest, at) in dates.chain([(END, self.extract.end)]) {
-            self.extract.others.push(LostOrder { digest, not_after: at, index: DATE_INDEX, summary: String::new() });
+        let dates = Vec::from_iter(orders.filter_map(|order| self.dates.remove_entry(&order.body.digest())));
+        for (digest, at) in dates {
+            self.extract.add_date(digest, at);
         }
+        self.extract.add_date(END, self.extract.end);
         Extract { restrictions, crls: Vec::from_iter(self.crls), ..self.extract }
     }
 }

@@ -62,8 +62,7 @@ impl Plan {
         if present < needed.into() && (body.is_drill || !body.accepts_journal_gaps) {
             return Err(RecoveryError::JournalGaps { present, needed });
         }
-        let follows_version_4 =
-            !chain.cluster().is_strict() && body.offers.iter().any(|offer| offer.body.journal.is_of_version_4());
+        let follows_version_4 = must_follow_version_4(chain.cluster(), &body.offers)?;
         let restrictions = Restrictions::of(&body, &point, &rosters[point.revision as usize..], follows_version_4)?;
         let dates = median_dates(&body.offers);
         // Every version counts, so that one site can hide neither an order's holders nor its expiry.
@@ -215,6 +214,15 @@ impl Plan {
 pub fn recovered_node(order: &Order) -> Option<&NodeEntry> {
     let OrderCommand::ReplaceStore { node, store } = &order.body.command else { return None };
     (*store == store_of(&node.identity)).then_some(node)
+}
+
+/// The rules of release 0.4.0 are weaker, so one site's offer selects them only while that release could still run a node.
+fn must_follow_version_4(cluster: &ClusterRecord, offers: &[NodeSigned<Offer>]) -> Result<bool, RecoveryError> {
+    let Some(outdated) = offers.iter().find(|offer| offer.body.journal.is_of_version_4()) else { return Ok(false) };
+    match offers.iter().find(|offer| offer.body.journal.has_left_version_4()) {
+        Some(witness) => Err(RecoveryError::Outdated { site: outdated.node, witness: witness.node }),
+        None => Ok(!cluster.is_strict()),
+    }
 }
 
 fn median_dates(offers: &[NodeSigned<Offer>]) -> BTreeMap<Sha256, UnixMillis> {

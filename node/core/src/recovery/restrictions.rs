@@ -38,7 +38,9 @@ impl Restrictions {
         for order in &body.added {
             let added = check_added(order, point, rosters)?;
             let digest = order.body.digest();
-            if !is_irreversible(order) || authorizes(newest, order) || follows_version_4 {
+            // An order that had expired by the point cannot have been in the lost log.
+            let is_current = order.body.not_after >= point.at && authorizes(newest, order);
+            if !is_irreversible(order) || is_current || follows_version_4 {
                 offered.remove(&digest);
                 all.certain.push(added);
             } else if !offered.contains_key(&digest) {

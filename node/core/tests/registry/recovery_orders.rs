@@ -3,8 +3,8 @@
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    JournalEntry, JournalLine, Journals, LostOrder, Offer, Plan, PlanBody, PlanFile, RecoveryError, Restriction,
-    is_carried,
+    Extract, JournalEntry, JournalLine, Journals, LostOrder, Offer, Plan, PlanBody, PlanFile, RecoveryError,
+    Restriction, is_carried,
 };
 use warifu_core::registry::{self, Carried, MemoryStore, Registry as _};
 use warifu_protocol::facts::{Answer, Question};
@@ -13,12 +13,15 @@ use warifu_protocol::{
     Command, CredentialId, KeyRules, LogEntry, NodeEntry, Order, OrderCommand, Period, RecoveryFate, Refusal,
     RetentionOrder, RetentionRule, StopCommand, UnixMillis,
 };
-use warifu_testkit::{Card, Holder, World, apply_to, assert_each_variant, golden, name, node, node_entry_of, node_key};
+use warifu_testkit::{
+    Card, DAY, Holder, World, apply_to, assert_each_variant, golden, identity, name, node, node_entry_of, node_key,
+    trial_key_pair,
+};
 
 use crate::inbox::{endorse, post};
 use crate::new_keys::new_keys;
 use crate::recovery::{Disaster, lines, read, ready};
-use crate::support::enrolment;
+use crate::support::{enrolment, install};
 
 /// A log index after every point of these tests.
 const LATER: Option<u64> = Some(1_000);
@@ -39,6 +42,27 @@ fn legacy_and_strict() -> [Disaster; 2] {
     let mut legacy = World::founded();
     legacy.upgrade();
     [legacy, World::strict(KeyRules::default())].map(Disaster::after)
+}
+
+/// Returns a strict cluster with one certified RSA key.
+fn with_rsa_key() -> (World, CredentialId) {
+    let mut world = World::strict(KeyRules::default());
+    world.renew_lists(1);
+    let holder = enrolment(70, "dentist");
+    world.generate_as_if(holder.clone(), 0);
+    let certificate =
+        world.signing_ca.certify(70, trial_key_pair(1).public_key_raw(), &holder.subject, "Dentist", |_| {});
+    world.must_order(install(holder.credential, certificate));
+    (world, holder.credential)
+}
+
+fn with_legacy_key() -> (World, CredentialId) {
+    let (world, [holder, _]) = ready();
+    (world, holder.credential)
+}
+
+fn state_of(store: &MemoryStore, credential: CredentialId) -> CredentialState {
+    store.credential(credential).unwrap().unwrap().state
 }
 
 fn plan(disaster: &Disaster, added: &[Order]) -> Result<Plan, RecoveryError> {
@@ -220,7 +244,7 @@ fn one_site_cannot_have_an_order_that_holds_called_lost() {
 
 #[test]
 fn an_erasure_that_the_recovered_rule_forbids_is_lost() {
-    let mut disaster = Disaster::after(ready().0);
+    let mut disaster = Disaster::after(World::strict(KeyRules::default()));
     let through = Period::of(disaster.world.now);
     let erasure = disaster.world.order(OrderCommand::Retention(RetentionOrder::EraseCards { through }));
     disaster.note(&erasure, LATER);
@@ -229,8 +253,7 @@ fn an_erasure_that_the_recovered_rule_forbids_is_lost() {
 }
 
 /// Returns a revocation that no log has seen, and whose officer is removed after the point.
-fn with_removed_officer() -> (Disaster, Order, CredentialId) {
-    let (world, [Holder { credential, .. }, _]) = ready();
+fn with_removed_officer((world, credential): (World, CredentialId)) -> (Disaster, Order, CredentialId) {
     let mut disaster = Disaster::after(world);
     let revocation = disaster.world.order(OrderCommand::Revoke { credential });
     let mut cluster = disaster.world.store.cluster().unwrap();
@@ -246,7 +269,7 @@ fn with_removed_officer() -> (Disaster, Order, CredentialId) {
 #[test]
 fn a_removed_officers_revocation_only_suspends_unless_enough_journals_show_it_applied() {
     for way in ["added", "held", "claimed", "applied", "applied and added"] {
-        let (mut disaster, order, credential) = with_removed_officer();
+        let (mut disaster, order, credential) = with_removed_officer(with_rsa_key());
         let holds = way.starts_with("applied");
         if way != "added" {
             disaster.note(&order, LATER.filter(|_| holds));
@@ -261,15 +284,53 @@ fn a_removed_officers_revocation_only_suspends_unless_enough_journals_show_it_ap
             text.split_once("ONLY SUSPEND").is_some_and(|(_, rest)| rest.contains(&order.body.id.to_string()));
         let (store, carried) = derive(&disaster, &signed);
         let expected = if holds { CredentialState::Revoked } else { CredentialState::Suspended };
-        assert_eq!((store.credential(credential).unwrap().unwrap().state, is_named), (expected, !holds), "{way}");
+        assert_eq!((state_of(&store, credential), is_named), (expected, !holds), "{way}");
         assert_eq!(store.history(credential).unwrap().pop().unwrap().order, Some(order.body.id), "{way}");
         assert_eq!(matches!(carried[..], [Carried::Applied { .. }, Carried::Suspended { .. }]), !holds, "{way}");
     }
 }
 
 #[test]
+fn an_added_revocation_that_had_expired_by_the_point_only_suspends_unless_enough_sites_held_it() {
+    let (mut world, credential) = with_rsa_key();
+    let order = world.order(OrderCommand::Revoke { credential });
+    world.now = world.now.plus(DAY);
+    let mut disaster = Disaster::after(world);
+    for expected in [CredentialState::Suspended, CredentialState::Revoked] {
+        let body = PlanBody { added: vec![order.clone()], ..disaster.body(|_| {}) };
+        assert_eq!(state_of(&derive(&disaster, &disaster.signed(body.clone())).0, credential), expected);
+        let again = second_plan(&disaster, body).0.restrictions.certain;
+        assert_eq!(again.is_empty(), expected == CredentialState::Suspended, "a second recovery judges it otherwise");
+        disaster.note(&order, None);
+    }
+}
+
+#[test]
+fn a_doubtful_revocation_keeps_a_lost_credential_from_coming_back() {
+    let late = enrolment(71, "late");
+    let (disaster, order, _) = with_removed_officer((World::strict(KeyRules::default()), late.credential));
+    let (store, _) = derive(&disaster, &disaster.signed(PlanBody { added: vec![order], ..disaster.body(|_| {}) }));
+    let mut world = disaster.world;
+    world.store = store;
+    let again = world.generation_order(vec![late], 2048);
+    world.refuses("the same identifier", "credential-exists", Command::Order(again));
+}
+
+#[test]
+fn one_sites_false_copy_neither_redates_an_order_nor_has_it_called_ignored() {
+    let (world, credential) = with_rsa_key();
+    let mut disaster = Disaster::after(world);
+    let mut order = disaster.order(OrderCommand::Revoke { credential });
+    order.approvals.clear();
+    let entry = JournalEntry::of_order(&disaster.point, order.clone(), LATER).unwrap();
+    let lie = read(vec![Some(JournalLine { number: 1, at: UnixMillis(u64::MAX), entry })]).into_extract();
+    let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal = lie.clone()));
+    assert_eq!((plan.time_of(&order), plan.restrictions.ignored.len()), (plan.point.at, 0));
+}
+
+#[test]
 fn a_plan_shows_each_restriction_whole_and_a_roster_by_its_difference() {
-    let (mut disaster, revocation, _) = with_removed_officer();
+    let (mut disaster, revocation, _) = with_removed_officer(with_rsa_key());
     disaster.order(NO_CARDS);
     let text = text(&disaster);
     let names_removed =
@@ -280,7 +341,7 @@ fn a_plan_shows_each_restriction_whole_and_a_roster_by_its_difference() {
 
 #[test]
 fn a_carried_order_has_its_journalled_time_between_the_point_and_the_plan() {
-    let (world, [Holder { credential, .. }, _]) = ready();
+    let (world, credential) = with_rsa_key();
     let mut disaster = Disaster::after(world);
     let point = disaster.world.now;
     let order = disaster.order(OrderCommand::Revoke { credential });
@@ -312,6 +373,43 @@ fn with_a_site_of_version_4_a_legacy_plan_follows_that_version_and_says_so() {
     }
 }
 
+/// Otherwise the sites of the two versions would derive different states.
+#[test]
+fn a_plan_that_follows_version_4_takes_stops_and_unfinished_orders_as_that_version_does() {
+    for is_added in [true, false] {
+        let (mut world, credential) = with_legacy_key();
+        let queued = world.generation_order(vec![enrolment(71, "queued")], 2048);
+        world.must(Command::Order(queued.clone()));
+        let (mut disaster, order, _) = with_removed_officer((world, credential));
+        if !is_added {
+            disaster.note(&order, None);
+        }
+        let mut body = disaster.body(|offer| offer.journal.others.clear());
+        body.added.extend(is_added.then_some(order));
+        let signed = disaster.signed(body);
+        let (store, _) = derive(&disaster, &signed);
+        assert_eq!(state_of(&store, credential), CredentialState::Revoked);
+        assert_eq!(store.history(credential).unwrap().pop().unwrap().at, signed.0.body.at);
+        assert_eq!([fact(&store, &queued), fact(&store, &signed.0.chain.orders()[0])], ["applied", "unknown"]);
+    }
+}
+
+#[test]
+fn an_offer_of_version_4_is_refused_once_the_log_has_left_that_version() {
+    for (version, expected) in
+        [(4_u16, Ok(true)), (5, Err(RecoveryError::Outdated { site: node(1), witness: node(2) }))]
+    {
+        let mut world = World::founded();
+        world.put(registry::table::LOG_VERSION, &[], registry::encode(&version));
+        let disaster = Disaster::after(world);
+        let mut body = disaster.body(|offer| offer.journal.others.clear());
+        let mut honest = body.offers[1].body.clone();
+        honest.journal.complete(Extract::of_point(&disaster.point).unwrap());
+        body.offers[1] = identity(disaster.world.cluster(), 2).sign(honest);
+        assert_eq!(Plan::of(&disaster.world.genesis, body).map(|plan| plan.follows_version_4), expected);
+    }
+}
+
 /// Returns what a site reads after a recovery, if it has only the plan's own journal.
 fn journals_after(disaster: &Disaster, body: PlanBody) -> Journals {
     let (plan, file) = disaster.signed(body);
@@ -335,15 +433,12 @@ fn second_plan(disaster: &Disaster, first: PlanBody) -> (Plan, PlanFile) {
 
 #[test]
 fn a_second_recovery_keeps_what_the_first_decided_and_tells_it_briefly() {
-    let (mut disaster, revocation, credential) = with_removed_officer();
+    let (mut disaster, revocation, credential) = with_removed_officer(with_rsa_key());
     let lost = disaster.world.order(OrderCommand::EnrolFacility { facility: name("lost-clinic") });
     disaster.note(&lost, LATER);
     let second = second_plan(&disaster, PlanBody { added: vec![revocation], ..disaster.body(|_| {}) });
     let (store, _) = derive(&disaster, &second);
-    assert_eq!(
-        (fact(&store, &lost), store.credential(credential).unwrap().unwrap().state),
-        ("lost", CredentialState::Suspended)
-    );
+    assert_eq!((fact(&store, &lost), state_of(&store, credential)), ("lost", CredentialState::Suspended));
     let text = second.0.describe();
     assert!(text.len() < 32 && !text.concat().contains("lost-clinic"), "{text:#?}");
 }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The stages between the acceptance and the end follow from what is observed, so a crash loses no step, and officers may
-//! take one by other commands.
+//! take one by other commands. An application that was done is shown as refused while a recovery has undone it.
 
 use warifu_application::{
     Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision,
@@ -17,7 +17,7 @@ use warifu_pages::{Explain, text};
 use warifu_protocol::UnixMillis;
 
 use super::holder::{Existing, place};
-use super::needs::{Need, Rules, hindrance, need};
+use super::needs::{Need, Rules, hindrance, is_undone, need};
 use super::observed::Observed;
 
 /// Something that happens to an application.
@@ -70,6 +70,12 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             (dossier.issued, dossier.findings.ca_problem) = (Some(issued), None);
         }
         Event::Certified(Err(reason)) => dossier.findings.ca_problem = Some(reason),
+        // It is not opened again: its card may have been bound by a later application, and been stolen since.
+        Event::Observed(observed, _) if stage == Stage::Done && is_undone(dossier, observed) => {
+            dossier.standing.stage = Stage::Refused;
+            dossier.standing.refusal = Some(Refusal::lost());
+            dossier.standing.hindrance = None;
+        }
         Event::Observed(observed, _) if stage == Stage::Done => {
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now)
         }
@@ -194,13 +200,16 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
         Need::Orders(_) => {
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now);
             let has_failed = dossier.findings.hold.take().is_some_and(|hold| !matches!(hold, Hold::Unchecked(_)));
+            let warning = text!(
+                "実行済みですが、最後の再確認を通過しませんでした。資格とカードを確認し、必要なら加入者を一時停止してください。",
+                "it was carried out, but did not pass its last checks; check the licence and the card, and suspend the holder if needed"
+            );
             match &dossier.standing.hindrance {
-Some(passing @ (Hindrance::CrlStale | Hindrance::Unknown)) => (Stage::Installation, Some(passing.text())),
-_ => (Stage::Done, has_failed.then(|| text!(
-"実行済みですが、最後の再確認を通過しませんでした。資格とカードを確認し、必要なら加入者を一時停止してください。",
-"it was carried out, but did not pass its last checks; check the licence and the card, and suspend the holder if needed"
-))),
-}
+                Some(passing @ (Hindrance::CrlStale | Hindrance::Unknown)) => {
+                    (Stage::Installation, Some(passing.text()))
+                }
+                _ => (Stage::Done, has_failed.then_some(warning)),
+            }
         }
     };
     dossier.standing.stage = stage;

@@ -87,6 +87,10 @@ pub fn need(dossier: &Dossier, observed: &Observed, rules: &Rules, now: UnixMill
     let need = match &observed.row {
         Some(row) => step(dossier, row, observed, rules, now).unwrap_or_else(Need::Blocked),
         None if observed.is_enrolled => Need::Blocked(Obstacle::OtherCredential),
+        // A new key would fit neither the issued certificate nor what the officer accepted.
+        None if observed.was_recovered && (dossier.issued.is_some() || dossier.task != Task::New) => {
+            Need::Blocked(Obstacle::KeyLost)
+        }
         None => Need::Key,
     };
     let is_carried_out = matches!(&need, Need::Orders(changes) if changes.is_empty());
@@ -129,7 +133,7 @@ fn step(
     if observed.is_void {
         return Err(Obstacle::BindingVoid);
     }
-    let install = row.certificate.is_none() || dossier.task == Task::Renewal { replaces: row.certificate };
+    let install = lacks_certificate(dossier, row);
     let bind = !has_card(row, application.binding.card);
     if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(rules.suite) {
         return Err(Obstacle::OtherSuite { suite: rules.suite.to_string() });
@@ -157,6 +161,18 @@ fn step(
             .map_err(|fault| Obstacle::Certificate { reason: warifu_pages::Detail(chain(&fault)) })?;
     }
     Ok(Need::Orders(Changes { annotate: !observed.is_noted, install, unbind, bind, row: row.clone() }))
+}
+
+fn lacks_certificate(dossier: &Dossier, row: &HolderRow) -> bool {
+    row.certificate.is_none() || dossier.task == Task::Renewal { replaces: row.certificate }
+}
+
+/// Returns true if a recovery has lost the key, the certificate or the card of an application that was done.
+pub(super) fn is_undone(dossier: &Dossier, observed: &Observed) -> bool {
+    // A card that officers have unbound leaves the application's note behind.
+    let lacks_card = |row: &HolderRow| !observed.is_noted && !has_card(row, dossier.application.binding.card);
+    let is_incomplete = |row: &HolderRow| !has_ended(row) && (lacks_certificate(dossier, row) || lacks_card(row));
+    observed.was_recovered && observed.row.as_deref().is_none_or(is_incomplete)
 }
 
 /// Checks that the nodes would bind one more card. Returns the card that must be unbound first.

@@ -25,6 +25,8 @@ pub struct Observed {
     pub is_noted: bool,
     /// True if nodes refuse its binding.
     pub is_void: bool,
+    /// True if the cluster was recovered after the application came in.
+    pub was_recovered: bool,
     /// For a withdrawal, on a coordinator's word: true if an order for it is open.
     pub has_open_order: bool,
     /// Likewise: true if a CRL lists the certificate that the CA issued for it.
@@ -89,9 +91,11 @@ pub async fn observe(
         Some(answers) => answers,
         None => unsigned_answers(client, dossiers).await?,
     };
+    let recovered_at = sites.recovered_at();
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
         let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
+        observed.was_recovered = recovered_at > Some(dossier.standing.received_at);
         if withdraws(dossier) {
             observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
             observed.is_issued_revoked =

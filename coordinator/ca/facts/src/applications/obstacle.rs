@@ -19,6 +19,9 @@ messages! {
         CredentialEnded =>
             "鍵が失効または廃棄されています。申請を却下してください。",
             "its credential has been revoked or destroyed; refuse the application";
+        KeyLost =>
+            "鍵がクラスターの復旧で失われました。申請を却下して、申請し直してもらってください。",
+            "its key was lost in the recovery; refuse the application, and have her apply again";
         OtherSuite { suite: String } =>
             "この鍵は {suite} 以外の種類で登録されています。申請を却下してください。",
             "its credential was enrolled with another suite than {suite}; refuse the application";
@@ -32,8 +35,8 @@ messages! {
             "発行された証明書は、申請と合わないか無効なため、登録できません{reason}。申請を却下してください。",
             "the registrar's certificate cannot be installed: {reason}; refuse the application";
         BindingCancelled =>
-            "カードのひも付けが、予告期間中に取り消されました。申請を却下してください。",
-            "the card's binding was cancelled during its notice period; refuse the application";
+            "カードのひも付けが、予告期間中に取り消されたか、クラスターの復旧で失われました。申請を却下してください。",
+            "the card's binding was cancelled during its notice period, or lost in a recovery; refuse the application";
         BindingVoid =>
             "この申請は以前に却下され、ひも付けが無効になっています。もう一度却下してください。",
             "its binding is void after an earlier refusal; repeat the refusal";

@@ -10,14 +10,17 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use serde_json::json;
 use warifu_application::{
-    Decision, Dossier, Hold, Issued, LicenceAnswer, LicenceVerdict, Reason, SignedDecision, Stage, Verdict,
+    Decision, Dossier, Hold, Issued, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision, Stage, Task,
+    Verdict,
 };
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::registry::Registry as _;
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, ObjectVersion, OrderBody, OrderCommand, SubjectFields};
 use warifu_testkit::{Card, DAY, World, name, trial_key_pair};
 
-use super::{Checks, Event, Existing, Match, Need, Observed, Rules, advance, cards, carries_out, need, orders_for};
+use super::{
+    Checks, Event, Existing, Match, Need, Observed, Obstacle, Rules, advance, cards, carries_out, need, orders_for,
+};
 
 const ID: CredentialId = CredentialId::new([7; 16]);
 const SEEDS: u64 = 48;
@@ -347,9 +350,56 @@ fn an_application_that_a_restore_reopens_is_done_whatever_has_happened_since() {
 }
 
 #[test]
+fn an_application_that_a_recovery_undid_is_not_called_done() {
+    // A new key, an additional card, and a renewal.
+    for earlier in [None, Some(("Hanako", true)), Some(("Maiden", true))] {
+        let mut model = Model::new(0, earlier);
+        model.world.convert();
+        let before = model.observe();
+        [&[Step::Accept], ROUND, ROUND, ROUND, &[Step::Wait], ROUND]
+            .concat()
+            .into_iter()
+            .for_each(|step| model.take(step));
+        let done = model.observe();
+        model.world.must_order(OrderCommand::UnbindAuthenticator { credential: ID, card: model.card.hash() });
+        let unbound = model.observe();
+        model.world.must_order(OrderCommand::Destroy { credential: ID });
+        let destroyed = Observed { is_noted: false, ..model.observe() };
+        let shown = |observed: &Observed, was_recovered| {
+            let mut shown = model.dossier.clone();
+            let observed = Observed { was_recovered, ..observed.clone() };
+            advance(&mut shown, Event::Observed(&observed, &model.rules), model.world.now).unwrap();
+            (shown.standing.stage, shown.standing.refusal)
+        };
+        // Only an additional card is told by its note.
+        let point = Observed { is_noted: model.dossier.task != Task::FurtherCard, ..before };
+        assert_eq!(shown(&point, true), (Stage::Refused, Some(Refusal::lost())), "{earlier:?}");
+        for (observed, was_recovered) in [(&point, false), (&done, true), (&unbound, true), (&destroyed, true)] {
+            assert_eq!(shown(observed, was_recovered), (Stage::Done, None), "{earlier:?}");
+        }
+    }
+    assert!(Refusal::lost().japanese().contains("復旧"));
+}
+
+#[test]
+fn a_key_that_a_recovery_lost_is_ordered_again_only_before_its_certificate() {
+    let mut model = Model::new(0, None);
+    model.world.convert();
+    let point = Observed { was_recovered: true, ..model.observe() };
+    let next = |model: &Model| need(&model.dossier, &point, &model.rules, model.world.now);
+    [&[Step::Accept], ROUND].concat().into_iter().for_each(|step| model.take(step));
+    assert!(matches!(next(&model), Need::Key));
+    ROUND.iter().for_each(|step| model.take(*step));
+    assert!(matches!(next(&model), Need::Blocked(Obstacle::KeyLost)));
+    model.dossier.issued = None;
+    model.dossier.task = Task::FurtherCard;
+    assert!(matches!(next(&model), Need::Blocked(Obstacle::KeyLost)));
+}
+
+#[test]
 fn a_certificate_with_the_name_from_before_a_marriage_is_not_installed() {
     let mut model = Model::new(0, Some(("Hanako", true)));
-    model.dossier.task = warifu_application::Task::Renewal { replaces: model.observe().row.unwrap().certificate };
+    model.dossier.task = Task::Renewal { replaces: model.observe().row.unwrap().certificate };
     model.dossier.doubts = vec![warifu_application::Doubt::NewName];
     model.dossier.standing.stage = Stage::Installation;
     let (subject, key) = (model.world.credential(ID).subject, trial_key_pair(1));

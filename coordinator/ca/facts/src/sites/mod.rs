@@ -17,7 +17,7 @@ use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
 use warifu_protocol::recovery_light::RecoveryLight;
-use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256};
+use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256, UnixMillis};
 
 use self::rosters::roster_of;
 pub use self::rosters::served_roster;
@@ -166,13 +166,18 @@ impl Sites {
         Some(true)
     }
 
+    /// Returns the time of the last recovery in the known roster.
+    pub(crate) fn recovered_at(&self) -> Option<UnixMillis> {
+        let trust = self.trust()?;
+        let first = trust.roster.orders().iter().rfind(|order| warifu_core::recovery::begins_recovery(order))?;
+        Some(first.body.not_after)
+    }
+
     /// Returns those of the orders that t nodes show as lost in a recovery. An order that is not returned may be lost too,
     /// since nodes of version 4 cannot say; the log refuses it then.
     pub async fn lost_orders(&self, orders: &[Sha256]) -> BTreeSet<Sha256> {
         let mut lost = BTreeSet::new();
-        let was_recovered =
-            |trust: &Arc<Trust>| trust.roster.orders().iter().any(warifu_core::recovery::begins_recovery);
-        let Some(trust) = self.trust().filter(was_recovered) else { return lost };
+        let Some(trust) = self.trust().filter(|_| self.recovered_at().is_some()) else { return lost };
         for part in orders.chunks(QUESTIONS_MAX) {
             let questions = Vec::from_iter(part.iter().copied().map(Question::Lost));
             let Ok(answers) = from_any(&self.client, |one| self.ask_one(one, &trust, &questions)).await else { break };
