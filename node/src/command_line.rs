@@ -216,7 +216,7 @@ enum AdminCommand {
         #[arg(long)]
         hash: Sha256,
     },
-    /// Let a node that waits for its journal sign without it, until its next start.
+    /// Let a node that waits for its journal go on without it, or begin it again.
     ///
     /// Make sure first that the cluster was not recovered on other machines: this node could then sign with keys that
     /// were revoked since. The decision is written to the audit log.

@@ -253,7 +253,7 @@ impl Node {
             checker: crate::recovery::SiteChecker::open(config.clone(), context.local.meta().store),
             data: data.clone(),
         });
-        let journal_watch = Arc::new(JournalWatch::new(context.clone(), config.node.journal.clone()));
+        let journal_watch = Arc::new(JournalWatch::new(context.clone(), backups.journal.clone()));
         let confirm = ConfirmService::new(
             context.clone(),
             Arc::clone(&orders),

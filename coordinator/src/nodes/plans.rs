@@ -36,13 +36,12 @@ impl Nodes {
         let mut until = Instant::now() + READ_TRANSFER_DEADLINE;
         while let Ok(Some(reply)) = timeout_at(until, asked.next()).await {
             let Ok(OrderReply::Plans(of_node)) = reply else { continue };
-            proofs.extend(of_node.into_iter().take(PLANS_MAX).map(|proof| (encode(&proof), proof)));
+            proofs.extend(within_limits(of_node));
             answered += 1;
             if answered == majority {
                 until = Instant::now() + READ_GRACE;
             }
         }
-        proofs.retain(|bytes, _| bytes.len() <= PROOF_BYTES_MAX);
         proofs.into_values().collect()
     }
 
@@ -66,6 +65,12 @@ impl Nodes {
     }
 }
 
+/// Returns the proofs of one node that are relayed, each with its encoding.
+fn within_limits(proofs: Vec<PlanProof>) -> impl Iterator<Item = (Vec<u8>, PlanProof)> {
+    let encoded = proofs.into_iter().take(PLANS_MAX).map(|proof| (encode(&proof), proof));
+    encoded.filter(|(bytes, _)| bytes.len() <= PROOF_BYTES_MAX)
+}
+
 /// Leaves out as few of the oldest orders as it must, because a node that was away may lack later ones.
 fn call_within(mut plan: FinishedPlan, frame_max: usize) -> Option<OrderCall> {
     let mut size = encode(&plan).len() + CALL_BYTES;
@@ -83,6 +88,14 @@ mod tests {
     use warifu_testkit::{Recovery, World};
 
     use super::*;
+
+    #[test]
+    fn one_node_cannot_swell_the_relayed_proofs() {
+        let proof = Recovery::first(&World::founded()).finished.proof;
+        let with_consents = |count| PlanProof { consents: vec![proof.consents[0].clone(); count], ..proof.clone() };
+        assert_eq!(within_limits(vec![with_consents(15); PLANS_MAX + 1]).count(), PLANS_MAX);
+        assert_eq!(within_limits(vec![with_consents(30)]).count(), 0);
+    }
 
     #[test]
     fn a_plan_that_exceeds_a_frame_goes_without_its_oldest_orders() {

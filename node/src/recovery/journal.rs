@@ -38,7 +38,7 @@ const LINE_BYTES_MAX: u64 = 8 * LOG_ENTRY_BYTES_MAX as u64;
 /// The journal of a running node.
 pub struct Journal {
     context: NodeContext,
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// Held during a write, so that a hanging mount occupies one thread.
     turn: Arc<tokio::sync::Mutex<Written>>,
     trouble: parking_lot::Mutex<Option<String>>,
@@ -111,9 +111,21 @@ impl Journal {
 
     /// Writes all waiting lines durably.
     pub(crate) async fn sync(self: &Arc<Self>) -> anyhow::Result<()> {
+        self.in_turn(Self::write).await
+    }
+
+    /// Begins the journal again if its file has lost lines. The caller has just ruled out a recovery.
+    pub(super) async fn begin_again(self: &Arc<Self>) -> anyhow::Result<()> {
+        self.in_turn(Self::accept_loss).await
+    }
+
+    async fn in_turn(self: &Arc<Self>, work: fn(&Self, &mut Written) -> anyhow::Result<()>) -> anyhow::Result<()> {
         let write = async {
-            let (journal, mut turn) = (Arc::clone(self), Arc::clone(&self.turn).lock_owned().await);
-            blocking::run(move || journal.write(&mut turn)).await?
+            let mut turn = Arc::clone(&self.turn).lock_owned().await;
+            // The directory belongs to this store's successor by now.
+            ensure!(self.context.gate.stopped_for_good().is_none(), "this node has stopped for good");
+            let journal = Arc::clone(self);
+            blocking::run(move || work(&journal, &mut turn)).await?
         };
         let written = tokio::time::timeout(PATIENCE, write).await.context("it does not respond").flatten();
         written.with_context(|| format!("cannot write the journal {}", self.path.display()))
@@ -121,8 +133,6 @@ impl Journal {
 
     fn write(&self, written: &mut Written) -> anyhow::Result<()> {
         let local = &self.context.local;
-        // The directory belongs to this store's successor by now.
-        ensure!(self.context.gate.stopped_for_good().is_none(), "this node has stopped for good");
         let known = local.mark(Mark::JournalBytes)?;
         // A missing file is not created again: the directory may be a bare mount point.
         let mut file = File::options()
@@ -131,11 +141,11 @@ impl Journal {
             .mode(0o600)
             .open(&self.path)
             .context("create or mount its directory; if the file is lost for good, see runbooks/restore.md")?;
-        let length = file.metadata()?.len();
-        if length < known {
-            self.begin_again(&mut file)?;
-            *written = Written::default();
-        }
+        let mut length = file.metadata()?.len();
+        ensure!(
+            length >= known,
+            "it has lost lines, and begins again once a recovery is ruled out: see runbooks/node-unconfirmed.md"
+        );
         self.queue_roster(&mut written.has_rule)?;
         // CRLs come in thousands, and each look reads them all.
         if written.crls_read_at.is_none_or(|at| at.elapsed() >= TICK) {
@@ -163,25 +173,28 @@ impl Journal {
                 text.append(&mut encode(&JournalLine { number, at, entry }));
             }
             drop(state);
+            // Measuring the file would hide that somebody has emptied it meanwhile.
+            length += text.len() as u64;
             file.write_all(&std::mem::take(&mut text))?;
             file.sync_all()?;
             if known == 0 {
                 sync_parent(&self.path)?;
             }
-            local.note_journalled(last, file.metadata()?.len(), orders)?;
+            local.note_journalled(last, length, orders)?;
         }
         Ok(())
     }
 
-    /// Begins the journal again in a file that has lost lines.
-    fn begin_again(&self, file: &mut File) -> anyhow::Result<()> {
-        let NodeContext { gate, local, .. } = &self.context;
-        // Otherwise an old machine would take any empty file for its journal.
-        ensure!(gate.was_confirmed(), "it has lost lines, and begins again only once the node is confirmed");
-        let length = make_nonempty(file)?;
-        tracing::warn!("the journal has lost lines, and begins again; this site needs a new backup point");
-        local.begin_journal(0)?;
-        Ok(local.set_mark(Mark::JournalBytes, length)?)
+    fn accept_loss(&self, written: &mut Written) -> anyhow::Result<()> {
+        let local = &self.context.local;
+        let mut file = File::options().append(true).open(&self.path)?;
+        if file.metadata()?.len() < local.mark(Mark::JournalBytes)? {
+            tracing::warn!("the journal has lost lines, and begins again; this site needs a new backup point");
+            local.begin_journal(0)?;
+            *written = Written::default();
+            local.set_mark(Mark::JournalBytes, end_line(&mut file)?)?;
+        }
+        self.write(written)
     }
 
     /// Takes the roster from the state, because a snapshot brings it too.
@@ -206,19 +219,17 @@ impl Journal {
 pub(super) fn create(directory: &Path, node: NodeId, local: &LocalStore) -> anyhow::Result<()> {
     let path = path(directory, node, local.meta().store);
     let create = || {
-        let length = make_nonempty(&mut File::options().append(true).create(true).mode(0o600).open(&path)?)?;
+        let length = end_line(&mut File::options().append(true).create(true).mode(0o600).open(&path)?)?;
         sync_parent(&path).map(|()| length)
     };
     let length = create().with_context(|| format!("cannot write {}", path.display()))?;
     Ok(local.set_mark(Mark::JournalBytes, length)?)
 }
 
-/// Returns the file's length, which must not be 0: a store that remembers 0 needs no journal to start.
-fn make_nonempty(file: &mut File) -> std::io::Result<u64> {
-    if file.metadata()?.len() == 0 {
-        file.write_all(b"\n")?;
-        file.sync_all()?;
-    }
+/// Ends a line that may be cut, and returns the file's length. That is never 0, which would need no journal to start.
+fn end_line(file: &mut File) -> std::io::Result<u64> {
+    file.write_all(b"\n")?;
+    file.sync_all()?;
     Ok(file.metadata()?.len())
 }
 

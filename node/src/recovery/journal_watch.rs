@@ -1,20 +1,24 @@
 //! A running node's looks at its journal: for the marker of a recovery, and for its own and other nodes' confirmations.
+//! It also decides when a journal that has lost lines begins again.
 
 use std::os::unix::fs::FileExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use futures::future::join_all;
 use tokio::sync::watch;
-use warifu_core::site::JournalFinding;
-use warifu_protocol::wire::{CeremonyReply, JournalFound};
-use warifu_protocol::{AuditEntry, AuditEvent};
+use warifu_core::site::{ANSWER_MILLIS, JournalFinding, JournalTally, TooFewJournals};
+use warifu_protocol::since::JOURNAL_CHECK_SINCE;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
+use warifu_protocol::{AuditEntry, AuditEvent, NodeId, NodeSigned};
 
 use super::fence::{MOUNT_PATIENCE, marker_name, stop_for_good};
-use super::journal;
-use crate::local::{AuditWrite, Mark};
+use super::journal::{self, Journal};
+use crate::local::{AuditWrite, Mark, draw_boot};
 use crate::service::NodeContext;
 use crate::{blocking, clock, durable};
 
@@ -24,31 +28,85 @@ const TICK: Duration = Duration::from_secs(2);
 const DANGER: &str = "DANGER: if the sites have recovered the cluster on other machines, this node would join a second \
     cluster, which signs with keys that were revoked since. Ask the CA's desk and the other sites first.";
 
+#[derive(Debug, thiserror::Error)]
+#[error("it has only {length} of its {remembered} bytes")]
+struct LostLines {
+    length: u64,
+    remembered: u64,
+}
+
 /// Looks at the journal's directory. It exists without a `journal` setting too, because the store may remember one.
 pub struct JournalWatch {
     context: NodeContext,
-    directory: Option<PathBuf>,
+    journal: Option<Arc<Journal>>,
     /// Held during a look, so that a hanging mount occupies one thread.
     turn: Arc<tokio::sync::Mutex<()>>,
     is_overruled: AtomicBool,
+    /// Why a confirmed node's journal does not begin again, while it has lost lines.
+    held_back: parking_lot::Mutex<Option<TooFewJournals>>,
 }
 
 impl JournalWatch {
-    pub(crate) fn new(context: NodeContext, directory: Option<PathBuf>) -> Self {
-        Self { context, directory, turn: Arc::default(), is_overruled: AtomicBool::default() }
+    pub(crate) fn new(context: NodeContext, journal: Option<Arc<Journal>>) -> Self {
+        Self {
+            context,
+            journal,
+            turn: Arc::default(),
+            is_overruled: AtomicBool::default(),
+            held_back: parking_lot::Mutex::default(),
+        }
     }
 
     pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let work = async {
-            while self.directory.is_some() {
-                // The journal's writer reports a failure.
-                let _ = self.length().await;
+            while self.journal.is_some() {
+                let held_back = self.tick().await.err();
+                let before = std::mem::replace(&mut *self.held_back.lock(), held_back);
+                if let Some(too_few) = held_back.filter(|_| before != held_back) {
+                    tracing::warn!("the journal does not begin again: {too_few}");
+                }
                 tokio::time::sleep(TICK).await;
             }
         };
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => {}
             () = work => {}
+        }
+    }
+
+    /// Looks for the marker, and begins a journal that has lost lines again if the peers allow that.
+    async fn tick(self: &Arc<Self>) -> Result<(), TooFewJournals> {
+        let NodeContext { gate, current, identity, .. } = &self.context;
+        // Until then the confirmation asks the peers.
+        let was_confirmed = gate.was_confirmed();
+        let Some(journal) = self.cut_journal().await.filter(|_| was_confirmed) else { return Ok(()) };
+        // A new boot id makes every earlier answer useless.
+        let question = JournalFound { boot: draw_boot(), round: 0 };
+        let mut tally = JournalTally::new(current.cluster(), identity.node(), question);
+        for (node, answer) in join_all(tally.silent().into_iter().map(|node| self.ask(node, question))).await {
+            tally.hear(node, answer.as_ref());
+        }
+        tally.verdict()?;
+        // The journal's writer reports a failure.
+        let _ = journal.begin_again().await;
+        Ok(())
+    }
+
+    /// Looks at the journal now, and returns it if it has lost lines.
+    async fn cut_journal(self: &Arc<Self>) -> Option<Arc<Journal>> {
+        let is_cut = self.look().await.is_err_and(|error| error.is::<LostLines>());
+        self.journal.clone().filter(|_| is_cut)
+    }
+
+    /// Returns a node's statement that it has its journal, if it gives one.
+    pub(crate) async fn ask(&self, node: NodeId, question: JournalFound) -> (NodeId, Option<NodeSigned<JournalFound>>) {
+        let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
+        let in_version = |version: u8| (version >= JOURNAL_CHECK_SINCE).then_some(request.as_slice());
+        let deadline = Duration::from_millis(ANSWER_MILLIS);
+        let reply = self.context.peers.call_by_version(node, Role::Ceremony, in_version, deadline).await;
+        match reply.map(|reply| postcard::from_bytes(&reply)) {
+            Ok(Ok(CeremonyReply::JournalFound(signed))) => (node, Some(signed)),
+            _ => (node, None),
         }
     }
 
@@ -59,7 +117,7 @@ impl JournalWatch {
         let remembered = blocking::run(move || local.mark(Mark::JournalBytes)).await??;
         let length = self.length().await;
         match JournalFinding::of(remembered, length.as_ref().ok().copied()) {
-            JournalFinding::Missing => bail!("it has only {} of its {remembered} bytes", length?),
+            JournalFinding::Missing => Err(LostLines { length: length?, remembered }.into()),
             finding => Ok(finding),
         }
     }
@@ -78,13 +136,18 @@ impl JournalWatch {
         Ok(vec![self.why_waiting()?, DANGER.to_owned()])
     }
 
-    /// Lets this process be confirmed without the journal, once the audit log says so.
-    pub(crate) async fn overrule(&self) -> anyhow::Result<()> {
-        let text = format!("the administrator has overruled the journal check of this start: {}", self.why_waiting()?);
+    /// Lets this process be confirmed without the journal, once the audit log says so. A journal that has lost lines
+    /// begins again now; the decision covers no later loss.
+    pub(crate) async fn overrule(self: &Arc<Self>) -> anyhow::Result<()> {
+        let text = format!("the administrator has overruled the journal check: {}", self.why_waiting()?);
         tracing::warn!("{text}");
         // Released auditors can read an alarm, and the report lists it as an incident.
         let entry = AuditEntry::new(clock::now(), AuditEvent::Alarm { text });
         self.context.local.record(vec![AuditWrite::plain(entry)]).await.context("cannot write the audit log")?;
+        if let Some(journal) = self.cut_journal().await {
+            // A journal that cannot be written must not keep the node from signing.
+            let _ = journal.begin_again().await;
+        }
         self.is_overruled.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -95,7 +158,7 @@ impl JournalWatch {
 
     /// Ends a journal that is no longer configured. The node must be confirmed.
     pub(crate) async fn end_if_unconfigured(&self) -> anyhow::Result<()> {
-        if self.directory.is_some() {
+        if self.journal.is_some() {
             return Ok(());
         }
         let local = Arc::clone(&self.context.local);
@@ -103,39 +166,41 @@ impl JournalWatch {
     }
 
     fn why_waiting(&self) -> anyhow::Result<String> {
-        let reason = self.context.gate.missing_journal();
+        let held_back = *self.held_back.lock();
+        let while_running = held_back.map(|too_few| format!("the node's journal has lost lines, and {too_few}"));
+        let reason = self.context.gate.missing_journal().or(while_running);
         reason.context("this node does not wait for its journal; `admin status` gives any other reason")
     }
 
     /// Returns the length of the journal, or stops the node for good if a marker lies beside it.
     async fn length(self: &Arc<Self>) -> anyhow::Result<u64> {
-        let directory = self.directory.as_ref().context("`journal` is no longer set in [node]")?;
+        let path = &self.journal.as_ref().context("`journal` is no longer set in [node]")?.path;
         let read = async {
             let turn = Arc::clone(&self.turn).lock_owned().await;
-            let (watch, directory) = (Arc::clone(self), directory.clone());
+            let watch = Arc::clone(self);
+            let path = path.clone();
             blocking::run(move || {
                 let _turn = turn;
-                watch.read(&directory)
+                watch.read(&path)
             })
             .await?
         };
         let length = tokio::time::timeout(MOUNT_PATIENCE, read).await;
-        length.ok().with_context(|| format!("{} does not respond", directory.display()))?
+        length.ok().with_context(|| format!("{} does not respond", path.display()))?
     }
 
-    fn read(&self, directory: &Path) -> anyhow::Result<u64> {
-        let NodeContext { identity, local, .. } = &self.context;
+    fn read(&self, path: &Path) -> anyhow::Result<u64> {
+        let directory = path.parent().expect("a journal lies in a directory");
         // One listing shows both files, so a volume that is mounted meanwhile cannot hide its marker.
         let names = durable::names(directory)?;
-        let marker = marker_name(&identity.public_key());
+        let marker = marker_name(&self.context.identity.public_key());
         if names.contains(&marker) {
             let cause = format!("{} shows this site's consent", directory.join(marker).display());
             stop_for_good(&self.context, &cause)?;
             bail!(cause);
         }
-        let path = journal::path(directory, identity.node(), local.meta().store);
         ensure!(names.iter().any(|name| path.ends_with(name)), "{} is missing", path.display());
-        let file = durable::open(&path)?;
+        let file = durable::open(path)?;
         let read_end = || {
             let length = file.metadata()?.len();
             file.read_at(&mut [0], length.saturating_sub(1)).map(|_| length)

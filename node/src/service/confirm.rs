@@ -9,9 +9,8 @@ use warifu_core::site::gate::Confirmed;
 use warifu_core::site::{
     ANSWER_MILLIS, ConfirmStep, Confirming, JournalCheck, JournalFinding, JournalStep, RETRY_MILLIS,
 };
-use warifu_protocol::since::JOURNAL_CHECK_SINCE;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound, OrderReply};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, Command, NodeId, NodeSigned, Sha256, StateRoot};
 
 use super::context::NodeContext;
@@ -100,12 +99,11 @@ impl ConfirmService {
                 }
                 Some(ConfirmStep::Journal(JournalStep::Look)) => trouble = self.look(confirming.journal()).await,
                 Some(ConfirmStep::Journal(JournalStep::Ask { question, nodes })) => {
-                    journals = nodes.into_iter().map(|node| self.ask_journal(node, question)).collect()
+                    journals = nodes.into_iter().map(|node| self.journal.ask(node, question)).collect()
                 }
-                Some(ConfirmStep::Journal(JournalStep::Wait { found, needed })) => {
-                    self.context.gate.note_missing_journal(format!(
-                        "the node cannot find its journal ({trouble}), and {found} of the required {needed} other nodes have found theirs, so a recovery may have replaced this machine"
-                    ));
+                Some(ConfirmStep::Journal(JournalStep::Wait(too_few))) => {
+                    let reason = format!("the node cannot find its journal ({trouble}), and {too_few}");
+                    self.context.gate.note_missing_journal(reason);
                 }
                 Some(ConfirmStep::Open { root, confirmed }) => {
                     self.open(boot, root, confirmed).await;
@@ -164,18 +162,6 @@ impl ConfirmService {
         }
         check.looked(*finding.as_ref().unwrap_or(&JournalFinding::Missing));
         finding.err().map(|error| format!("{error:#}")).unwrap_or_default()
-    }
-
-    /// A node's statement that it has its journal, if it gives one.
-    async fn ask_journal(&self, node: NodeId, question: JournalFound) -> (NodeId, Option<NodeSigned<JournalFound>>) {
-        let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
-        let in_version = |version: u8| (version >= JOURNAL_CHECK_SINCE).then_some(request.as_slice());
-        let deadline = Duration::from_millis(ANSWER_MILLIS);
-        let reply = self.context.peers.call_by_version(node, Role::Ceremony, in_version, deadline).await;
-        match reply.map(|reply| postcard::from_bytes(&reply)) {
-            Ok(Ok(CeremonyReply::JournalFound(signed))) => (node, Some(signed)),
-            _ => (node, None),
-        }
     }
 
     async fn open(&self, boot: BootId, root: Sha256, confirmed: Confirmed) {

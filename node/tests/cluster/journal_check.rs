@@ -1,4 +1,4 @@
-//! A start needs the node's journal or those of its peers, and the marker of a recovery stops a node for good.
+//! A start needs the node's journal or those of its peers, and a recovery's marker or plan stops a node for good.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,13 +10,14 @@ use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::keys::NodeKeys;
 use warifu_node::recovery::BackupRequest;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
-use warifu_protocol::{AuditEvent, BootId, NodeId, OrderCommand, Policy};
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, until};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound, OrderCall, OrderReply, StopAnswer};
+use warifu_protocol::{AuditEvent, BootId, Genesis, NodeId, OrderCommand, Policy, RosterChain, StopCommand};
+use warifu_testkit::{Recovery, World, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
 use crate::cluster::corrupt_members::client;
 use crate::cluster::replacements::{fails, start_fails};
-use crate::cluster::signing::{csr, enrol, until_generated_at};
+use crate::cluster::roster::{export, must};
+use crate::cluster::signing::{CREDENTIAL, csr, enrol, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, name, node_id};
 
 async fn with_journals() -> anyhow::Result<(TestCluster, [NodeId; 3])> {
@@ -67,6 +68,13 @@ async fn alarms(cluster: &TestCluster, node: NodeId, part: &str) -> anyhow::Resu
     Ok(events.iter().filter(|event| matches!(event, AuditEvent::Alarm { text } if text.contains(part))).count())
 }
 
+async fn find_journal(cluster: &TestCluster, asker: NodeId, node: NodeId) -> anyhow::Result<CeremonyReply> {
+    let peer = client(cluster, &NodeKeys::load(&cluster.config(asker).node.keys)?.tls)?;
+    let question = JournalFound { boot: BootId::new([9; 16]), round: 1 };
+    let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question))?;
+    Ok(postcard::from_bytes(&peer.call(node, Role::Ceremony, &request, CALL).await?)?)
+}
+
 fn overrule(cluster: &TestCluster, node: NodeId, options: &[&str]) -> anyhow::Result<()> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_warifu-node"));
     command.args(["admin", "--socket"]).arg(cluster.config(node).admin_socket());
@@ -83,6 +91,8 @@ async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrat
     fails(overrule(&cluster, first, &["--yes"]), "does not wait for its journal")?;
 
     let lost = journal(&cluster, first)?;
+    fs::write(&lost, "")?;
+    until_written(&cluster, first).await?;
     fs::remove_file(&lost)?;
     restart(&mut cluster, first).await?;
     cluster.until_confirmed(&[first]).await?;
@@ -107,6 +117,14 @@ async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrat
     until_written(&cluster, first).await?;
     ensure_eq!(alarms(&cluster, first, "overruled").await?, 1);
 
+    // Neither its confirmation nor that decision lets a running node take another empty file for its journal.
+    fs::write(&lost, "")?;
+    eventually(async || fails(overrule(&cluster, first, &[]), "has lost lines, and 1 of the required 2")).await?;
+    ensure_eq!(find_journal(&cluster, third, first).await?, CeremonyReply::NotYet);
+    csr(&cluster, &credential, &[first, third]).await?;
+    overrule(&cluster, first, &["--yes"])?;
+    ensure_matches!(find_journal(&cluster, third, first).await?, CeremonyReply::JournalFound(_));
+
     // A node that keeps no journal vouches for nobody, and needs nobody's.
     let unmounted = cluster.directory.path().join("unmounted");
     fs::rename(volume(&cluster, first), &unmounted)?;
@@ -121,6 +139,8 @@ async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrat
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -> anyhow::Result<()> {
     let (mut cluster, [running, stopped, other]) = with_journals().await?;
+    enrol(&cluster).await?;
+    until_generated_at(&cluster, &[running]).await?;
     cluster.stop_node(stopped).await?;
     fs::write(marker(&cluster, stopped)?, "")?;
     start_fails(&mut cluster, stopped, "has retired").await?;
@@ -132,13 +152,15 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
     until_closed(&cluster, running, "stopped for good").await?;
     fs::remove_file(marker(&cluster, running)?)?;
     until("the stop is audited", async || Ok(alarms(&cluster, running, "stopped for good").await? == 1)).await?;
-    let order = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic") }, 1);
+    let order = cluster.order(2, OrderCommand::EnrolFacility { facility: name("clinic") }, 1);
     fails(cluster.propose(running, warifu_protocol::Command::Order(order)).await, "stopped for good")?;
-    let peer = client(&cluster, &NodeKeys::load(&cluster.config(stopped).node.keys)?.tls)?;
-    let question = JournalFound { boot: BootId::new([9; 16]), round: 1 };
-    let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question))?;
-    let reply = peer.call(running, Role::Ceremony, &request, CALL).await?;
-    ensure_eq!(postcard::from_bytes::<CeremonyReply>(&reply)?, CeremonyReply::NotYet);
+    ensure_eq!(find_journal(&cluster, stopped, running).await?, CeremonyReply::NotYet);
+    // It still holds a stop, but its journal's directory is its successor's.
+    let stop = StopCommand::Order(cluster.order(3, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
+    let reply = cluster.call(running, &OrderCall::Stop(Box::new(stop))).await?;
+    ensure_matches!(reply, OrderReply::Stop(StopAnswer::Unconfirmed));
+    let written = fs::read_to_string(journal(&cluster, running)?)?;
+    ensure!(!written.contains("revoke"), "{written}");
     fails(overrule(&cluster, running, &["--yes"]), "stopped for good")?;
     for request in [AdminRequest::SendBackup, AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
         ensure_matches!(admin::ask(&cluster.config(running).admin_socket(), &request).await?, AdminReply::Error(_));
@@ -148,6 +170,36 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
     ensure_eq!(reasons.len(), 1);
     ensure_contains!(reasons.concat(), "retired-");
 
+    let [to, keys_to] = ["backup", "saved-keys"].map(|name| cluster.directory.path().join(name));
+    [&to, &keys_to].into_iter().try_for_each(fs::create_dir)?;
+    fs::write(keys_to.join(marker(&cluster, other)?.file_name().context("a name")?), "")?;
+    fails(warifu_node::site_backup::run(cluster.config(other), &to, &keys_to).await.map(drop), "has retired")?;
+
     cluster.stop_node(running).await?;
     start_fails(&mut cluster, running, "stopped for good").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::start(3, 2).await?;
+    let [first, second] = [1, 2].map(node_id);
+    let policy = Policy { session_signatures_max: 77, ..Policy::default() };
+    must(&cluster, 1, cluster.change(1, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?).await?;
+    let orders = export(&cluster, 1, &cluster.directory.path().join("roster.json")).await?;
+    let mut world = World::founded();
+    world.genesis = Genesis::clone(&cluster.genesis);
+    let identity =
+        |node| NodeKeys::load(&cluster.config(node).node.keys).map(|keys| keys.identity(node, world.cluster()));
+    let chain = RosterChain::verify(&world.genesis, orders, &[])?;
+    let mut plan = Box::new(Recovery::of(&world, &chain, &[identity(first)?, identity(second)?], 40).finished);
+    plan.orders.remove(0);
+
+    let reply = cluster.call(first, &OrderCall::ShowPlan { skipped: 0, plan: plan.clone() }).await?;
+    ensure_matches!(reply, OrderReply::PlanShown(Err(_)));
+    ensure!(cluster.status(first).await?.confirmed);
+    let reply = cluster.call(first, &OrderCall::ShowPlan { skipped: 1, plan }).await?;
+    ensure_matches!(reply, OrderReply::PlanShown(Ok(())));
+    ensure!(!cluster.status(first).await?.confirmed);
+    cluster.stop_node(first).await?;
+    start_fails(&mut cluster, first, "stopped for good").await
 }

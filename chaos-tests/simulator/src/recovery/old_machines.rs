@@ -26,13 +26,6 @@ pub(super) struct Fate {
     pub(super) keeps_running: bool,
 }
 
-impl Fate {
-    /// Returns true if it can vouch for others. A node that is still confirmed begins an empty journal again.
-    fn finds_journal(self) -> bool {
-        self.mount == Mount::Whole || (self.mount == Mount::Empty && self.keeps_running)
-    }
-}
-
 impl World {
     /// The named sites mostly treat their journals alike. The absent ones leave theirs alone.
     pub(super) fn draw_fates(&mut self, recovery: &Recovery) -> BTreeMap<NodeId, Fate> {
@@ -65,7 +58,7 @@ impl World {
         self.recovering.is_left_behind = true;
         self.faults = Faults::none();
         self.cuts.clear();
-        let without_journal = fates.values().filter(|fate| !fate.finds_journal()).count();
+        let without_journal = fates.values().filter(|fate| fate.mount != Mount::Whole).count();
         let too_few_vouch = without_journal >= self.log.cluster().recovery_quorum();
         for place in self.places() {
             let Fate { mount, keeps_running } = fates[&place.node];

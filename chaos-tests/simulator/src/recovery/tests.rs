@@ -94,7 +94,9 @@ fn each_flaw_in_a_recovered_state_breaks_its_invariant() -> Result<()> {
 #[test]
 fn old_machines_with_a_moved_or_empty_journal_stay_unconfirmed() -> Result<()> {
     let mut world = with_point(faultless(3, 2, 0))?;
-    let fates = [Mount::Gone, Mount::Empty, Mount::Whole].map(|mount| Fate { mount, keeps_running: false });
+    // The machine that kept running must not take its empty file for a journal, and vouch beside the absent site.
+    let fates =
+        [Mount::Gone, Mount::Empty, Mount::Whole].map(|mount| Fate { mount, keeps_running: mount == Mount::Empty });
     world.leave_behind(&world.reached.keys().copied().zip(fates).collect());
     world.run_for(2 * UNMET_MILLIS);
     assert_eq!(world.violations, []);

@@ -1,11 +1,13 @@
 //! The fences against old machines, as the daemon drives them: the journal at a start, the marker, and a shown plan.
 
+use std::sync::Arc;
+
 use anyhow::Result;
 use warifu_core::recovery::judge_plan;
 use warifu_core::registry::{Registry as _, applied_consents};
-use warifu_core::site::{ANSWER_MILLIS, JournalCheck, JournalFinding, JournalStep};
+use warifu_core::site::{ANSWER_MILLIS, JournalCheck, JournalFinding, JournalStep, JournalTally};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
-use warifu_protocol::{FinishedPlan, NodeId, RosterChain};
+use warifu_protocol::{FinishedPlan, NodeId, NodeSigned, RosterChain};
 
 use super::Site;
 use crate::event::{Party, Place, Reply, ReplyTo, Request, Then};
@@ -35,17 +37,34 @@ impl Site {
         };
         Some(JournalFinding::of(remembered, length))
     }
+
+    fn vouch(&self, question: JournalFound) -> Option<NodeSigned<JournalFound>> {
+        (self.find_journal() == Some(JournalFinding::Found)).then(|| self.identity.sign(question))
+    }
 }
 
 impl World {
     pub(super) fn fence_tick(&mut self, place: Place) {
-        let Some(site) = self.sites.get_mut(&place) else { return };
-        let was_confirmed = site.process.as_ref().is_some_and(|process| process.gate.was_confirmed());
-        match site.mount {
+        let Some(mount) = self.sites.get(&place).map(|site| site.mount) else { return };
+        match mount {
             Mount::Marked => self.stop_for_good(place),
-            Mount::Empty if was_confirmed => site.mount = Mount::Whole,
+            Mount::Empty if self.may_begin_journal(place) => {
+                self.sites.entry(place).and_modify(|site| site.mount = Mount::Whole);
+            }
             Mount::Whole | Mount::Gone | Mount::Empty => {}
         }
+    }
+
+    /// Every running peer answers at once, which is the worst case for the fence.
+    fn may_begin_journal(&self, place: Place) -> bool {
+        let confirmed = self.process(place).filter(|process| process.gate.was_confirmed());
+        let Some((process, cluster)) = confirmed.zip(self.cluster_of(place)) else { return false };
+        let question = JournalFound { boot: process.gate.boot(), round: 0 };
+        let mut tally = JournalTally::new(Arc::clone(cluster), place.node, question);
+        for (peer, site) in self.sites.iter().filter(|(_, site)| site.process.is_some()) {
+            tally.hear(peer.node, site.vouch(question).as_ref());
+        }
+        tally.verdict().is_ok()
     }
 
     pub(super) fn journal_step(&mut self, place: Place, step: JournalStep) {
@@ -60,14 +79,13 @@ impl World {
                     self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Journal(node));
                 }
             }
-            JournalStep::Wait { .. } => self.counters.injected("start held for its journal", 1),
+            JournalStep::Wait(_) => self.counters.injected("start held for its journal", 1),
         }
     }
 
     pub(super) fn journal_called(&mut self, place: Place, from: ReplyTo, question: JournalFound) {
-        let site = self.sites.get(&place).filter(|site| site.find_journal() == Some(JournalFinding::Found));
-        let reply =
-            site.map_or(CeremonyReply::NotYet, |site| CeremonyReply::JournalFound(site.identity.sign(question)));
+        let signed = self.sites.get(&place).and_then(|site| site.vouch(question));
+        let reply = signed.map_or(CeremonyReply::NotYet, CeremonyReply::JournalFound);
         self.reply(place, from, Reply::Ceremony(reply));
     }
 

@@ -258,7 +258,6 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         };
         let take = |secret, binding| self.take_secret(gate, from, secret, binding, state);
         match call {
-            _ if gate.stopped_for_good().is_some() => Ok(CeremonyReply::NotYet),
             CeremonyCall::Bound(bound) => take(bound.secret, Some(bound.binding)),
             CeremonyCall::Round2(message) => take(CeremonySecret::Round2(*message), None),
             CeremonyCall::Repair(message) => take(CeremonySecret::Repair(*message), None),

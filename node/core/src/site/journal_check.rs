@@ -3,6 +3,9 @@
 //! Old machines agree on their state root, so roots cannot show that. But each of a recovery's q sites has put a marker
 //! beside its journal. A node therefore needs its own journal without a marker, or n − q + 1 other nodes that have just
 //! found theirs so: one of them would have taken part.
+//!
+//! A running node needs as many before it begins a lost journal again. Otherwise an old machine would take any empty file
+//! for its journal, and then vouch for the other old machines.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,6 +40,53 @@ impl JournalFinding {
     }
 }
 
+/// The other nodes' answers to one question. A node counts once, and only under its key in the roster.
+#[derive(Debug)]
+pub struct JournalTally {
+    cluster: Arc<ClusterRecord>,
+    question: JournalFound,
+    waits: BTreeSet<NodeId>,
+    found: usize,
+}
+
+impl JournalTally {
+    /// For node `own`, which has never asked this question before.
+    #[must_use]
+    pub fn new(cluster: Arc<ClusterRecord>, own: NodeId, question: JournalFound) -> Self {
+        let waits = cluster.node_ids().into_iter().filter(|node| *node != own).collect();
+        Self { cluster, question, waits, found: 0 }
+    }
+
+    /// Returns the nodes that have yet to answer.
+    #[must_use]
+    pub fn silent(&self) -> BTreeSet<NodeId> {
+        self.waits.clone()
+    }
+
+    /// Takes the answer of a node that was asked, or that it gave none.
+    pub fn hear(&mut self, from: NodeId, answer: Option<&NodeSigned<JournalFound>>) {
+        let is_valid = answer.zip(self.cluster.node(from)).is_some_and(|(signed, entry)| {
+            let is_fresh = signed.body == self.question;
+            is_fresh && signed.node == from && signed.verify(self.cluster.cluster, &entry.identity).is_ok()
+        });
+        self.found += usize::from(self.waits.remove(&from) && is_valid);
+    }
+
+    /// Succeeds if the answers rule a recovery out.
+    pub fn verdict(&self) -> Result<(), TooFewJournals> {
+        let needed = self.cluster.nodes.len().saturating_sub(self.cluster.recovery_quorum()) + 1;
+        if self.found >= needed { Ok(()) } else { Err(TooFewJournals { found: self.found, needed }) }
+    }
+}
+
+/// The reason why a node cannot do without its own journal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{found} of the required {needed} other nodes have found theirs, so a recovery may have replaced this machine")]
+pub struct TooFewJournals {
+    found: usize,
+    needed: usize,
+}
+
 /// The next action of the check.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum JournalStep {
@@ -45,7 +95,7 @@ pub enum JournalStep {
     /// Ask these nodes to look at theirs, and give each answer to [`JournalCheck::hear`].
     Ask { question: JournalFound, nodes: BTreeSet<NodeId> },
     /// Tell the administrator that too few other nodes have found theirs. Another round follows.
-    Wait { found: usize, needed: usize },
+    Wait(TooFewJournals),
 }
 
 /// The check of one start. It goes in rounds, and only the answers of one round count together.
@@ -62,7 +112,7 @@ enum Stage {
     Pausing { until: MonotonicMillis },
     Looking,
     Missing,
-    Asking { cluster: Arc<ClusterRecord>, waits: BTreeSet<NodeId>, found: usize },
+    Asking(JournalTally),
     Passed,
 }
 
@@ -82,15 +132,15 @@ impl JournalCheck {
             Stage::Pausing { until } if now >= *until => (Stage::Looking, JournalStep::Look),
             Stage::Missing => {
                 self.question.round += 1;
-                let nodes: BTreeSet<_> = cluster.node_ids().into_iter().filter(|node| *node != self.node).collect();
-                let asking = Stage::Asking { cluster: Arc::clone(cluster), waits: nodes.clone(), found: 0 };
-                (asking, JournalStep::Ask { question: self.question, nodes })
+                let tally = JournalTally::new(Arc::clone(cluster), self.node, self.question);
+                let nodes = tally.silent();
+                (Stage::Asking(tally), JournalStep::Ask { question: self.question, nodes })
             }
-            Stage::Asking { cluster, waits, found } if waits.is_empty() => {
+            Stage::Asking(tally) if tally.waits.is_empty() => {
                 let until = MonotonicMillis(now.0.saturating_add(PAUSE_MILLIS));
-                (Stage::Pausing { until }, JournalStep::Wait { found: *found, needed: journals_needed(cluster) })
+                (Stage::Pausing { until }, JournalStep::Wait(tally.verdict().err()?))
             }
-            Stage::Pausing { .. } | Stage::Looking | Stage::Asking { .. } | Stage::Passed => return None,
+            Stage::Pausing { .. } | Stage::Looking | Stage::Asking(_) | Stage::Passed => return None,
         };
         self.stage = stage;
         Some(step)
@@ -106,13 +156,9 @@ impl JournalCheck {
 
     /// Takes the answer of a node that was asked, or that it gave none.
     pub fn hear(&mut self, from: NodeId, answer: Option<&NodeSigned<JournalFound>>) {
-        let Stage::Asking { cluster, waits, found } = &mut self.stage else { return };
-        let is_valid = answer.zip(cluster.node(from)).is_some_and(|(signed, entry)| {
-            let is_fresh = signed.body == self.question;
-            is_fresh && signed.node == from && signed.verify(cluster.cluster, &entry.identity).is_ok()
-        });
-        *found += usize::from(waits.remove(&from) && is_valid);
-        if *found >= journals_needed(cluster) {
+        let Stage::Asking(tally) = &mut self.stage else { return };
+        tally.hear(from, answer);
+        if tally.verdict().is_ok() {
             self.stage = Stage::Passed;
         }
     }
@@ -121,10 +167,6 @@ impl JournalCheck {
     pub const fn overrule(&mut self) {
         self.is_overruled = true;
     }
-}
-
-fn journals_needed(cluster: &ClusterRecord) -> usize {
-    cluster.nodes.len().saturating_sub(cluster.recovery_quorum()) + 1
 }
 
 #[cfg(test)]
@@ -165,7 +207,7 @@ mod tests {
         vouch(&mut check, &[1, 2, 2, 3, 9], first);
         check.hear(node(4), None);
         check.hear(node(5), None);
-        assert_eq!(step(&mut check, 0), Some(JournalStep::Wait { found: 2, needed: 3 }));
+        assert_eq!(step(&mut check, 0), Some(JournalStep::Wait(TooFewJournals { found: 2, needed: 3 })));
         assert_eq!(step(&mut check, PAUSE_MILLIS - 1), None);
         let second = ask(&mut check, PAUSE_MILLIS);
         assert_ne!(first, second);
@@ -185,6 +227,6 @@ mod tests {
         check.hear(node(4), Some(&forged));
         forged.node = node(5);
         check.hear(node(5), Some(&forged));
-        assert_eq!(step(&mut check, 0), Some(JournalStep::Wait { found: 0, needed: 3 }));
+        assert_eq!(step(&mut check, 0), Some(JournalStep::Wait(TooFewJournals { found: 0, needed: 3 })));
     }
 }

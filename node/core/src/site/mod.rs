@@ -29,7 +29,7 @@ pub use audit_write::{AuditWrite, SpendOutcome};
 pub use ceremonies::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, Scans, StepBudget};
 pub use confirming::{ANSWER_MILLIS, ConfirmStep, Confirming, RETRY_MILLIS};
 pub use hold_record::{HoldEnd, HoldRecord};
-pub use journal_check::{JournalCheck, JournalFinding, JournalStep};
+pub use journal_check::{JournalCheck, JournalFinding, JournalStep, JournalTally, TooFewJournals};
 pub use own_shares::OwnShares;
 pub use query_guard::QueryGuard;
 pub use rate_bound::RateBound;

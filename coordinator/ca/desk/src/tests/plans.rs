@@ -159,6 +159,16 @@ async fn false_or_unapplied_plan_is_not_kept_and_the_loader_says_that_it_lacks_o
     assert_eq!((revision(&sites).await, machine.plans()), (Ok(5), Vec::new()));
     sites.client_for_crls(machine.world.cluster()).await.expect("the recovered cluster needs its CRLs");
     assert!(WARNINGS.lock().contains("lacks the plan"));
+    assert_eq!((revision(&sites).await, liar.calls(paths::ROSTER_PLANS)), (Ok(5), 1), "it pauses before it asks again");
+}
+
+#[tokio::test]
+async fn status_of_a_legacy_cluster_keeps_the_plan() {
+    let machine = Machine::of(World::founded());
+    let recovery = Recovery::first(&machine.world);
+    let new = machine.recovered(&[&recovery]);
+    let found = machine.sites(&new).assess(machine.world.cluster()).await;
+    assert_eq!((found.refusal, machine.plans()), (None, vec![recovery.finished]));
 }
 
 #[tokio::test]

@@ -85,6 +85,13 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     fs::write(&journal, "")?;
     fs::write(run.files("vault-3/journal", ".journal")?.remove(0), "")?;
     until("the point no longer counts", async || Ok(!is_recoverable()?)).await?;
+    // Two of three journals are gone, as after a recovery. Site 1 may have begun again before the second went.
+    eventually(async || {
+        let _ = run.admin(1, "overrule-journal --yes");
+        ensure!(!run.journal(1)?.trim().is_empty() && !run.journal(3)?.trim().is_empty(), "a journal is still empty");
+        Ok(())
+    })
+    .await?;
     says(&run.recover_at(1, 1, "offer --drill")?, "GAP")?;
     run.complete_point(&[1, 2]).await?;
     says(&run.recover_at(1, 0, "offer --drill")?, "1 of 1 keys\n")?;

@@ -1,5 +1,6 @@
-//! Machines that start without their journals: after recoveries, and during an upgrade.
+//! Machines that start without their journals: after recoveries, with a hanging mount, and during an upgrade.
 
+use std::ffi::OsString;
 use std::fs;
 
 use anyhow::{Context as _, ensure};
@@ -77,6 +78,34 @@ async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoverie
         rename_disks(&mut run, "", disks)?;
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and a release run"]
+async fn a_site_whose_journal_hangs_restarts_and_signs() -> anyhow::Result<()> {
+    // No server ever answers this mount, and only the node sees it.
+    const HANG: &str = r#"exec 9<>/dev/fuse
+        mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 hanging "$0"
+        exec "$@""#;
+    let mut run = with_journals(3, 2).await?;
+    let doctor = run.holder("doctor", DOCTOR).await?;
+    run.journalled(&SITES, "doctor").await?;
+    let mut launcher = Vec::from(["unshare", "--mount", "sh", "-ec", HANG].map(OsString::from));
+    launcher.push(run.desk().path("vault-1/journal").into());
+    let http = run.cluster.node_http(node(1)).context("an address")?;
+    run.cluster.move_node(node(1), http, launcher);
+    run.cluster.stop_node(node(1));
+    run.cluster.start_node(node(1))?;
+    run.cluster.wait_ready(READY).await?;
+
+    run.cluster.stop_node(node(2));
+    run.cluster.wait_ready(READY).await?;
+    run.sign_as(&doctor, "hanging").await?;
+    eventually(async || {
+        ensure_contains!(run.admin(1, "backups")?.to_string(), "does not respond");
+        Ok(())
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -47,9 +47,15 @@ async fn old_machines_stop(key_rules: Option<KeyRules>) -> anyhow::Result<()> {
         format!("credential import --rsa-key deposit --yes --approve-with {}", run.desk().key_of("security-2"));
     run.desk().by("security-1", 0, &import)?;
 
-    switch_on_old_machines(&mut run).await?;
+    // A round without a new CRL needs the plans too.
     let kept = run.files("state/warifu", ".plans.json")?.remove(0);
-    let [mut unfinished, _]: [FinishedPlan; 2] = serde_json::from_slice(&fs::read(kept)?)?;
+    let plans = fs::read(&kept)?;
+    fs::write(&kept, "[")?;
+    says(&run.desk().by("operator-1", 1, "crl fetch new.crl --yes --approve-with")?, "plans.json")?;
+    fs::write(&kept, &plans)?;
+
+    switch_on_old_machines(&mut run).await?;
+    let [mut unfinished, _]: [FinishedPlan; 2] = serde_json::from_slice(&plans)?;
     unfinished.proof.consents.pop();
     ensure!(run.cluster.client(LocalCluster::CLIENT_CA, READY)?.show_plan(&unfinished).await?.stopped.is_empty());
     run.sign_as(&doctor, "old").await?;
