@@ -105,7 +105,7 @@ async fn back_up(
 ) -> anyhow::Result<SiteBackup> {
     let socket = config.admin_socket();
     let (file, shares) = back_up_shares(&socket, &to).await?;
-    let site = Destinations { config, cluster, store: shares.store, to: &to, keys_to: &keys_to };
+    let mut site = Destinations { config, cluster, store: shares.store, to: &to, keys_to: &keys_to, verified: None };
     let has_journal = match ask(&socket, BackupRequest::Status).await {
         Err(error) if error.is::<OlderNode>() => false,
         status => status?.has_journal,
@@ -188,6 +188,8 @@ struct Destinations<'a> {
     store: StoreId,
     to: &'a Path,
     keys_to: &'a Path,
+    /// The daily point whose file this run has read back already.
+    verified: Option<u64>,
 }
 
 impl Destinations<'_> {
@@ -222,22 +224,33 @@ impl Destinations<'_> {
     }
 
     /// Writes or verifies the file of the latest daily point that this site has stored, and tells the node.
-    async fn write_daily(&self) -> anyhow::Result<()> {
+    async fn write_daily(&mut self) -> anyhow::Result<()> {
         let socket = self.config.admin_socket();
         let points = ask(&socket, BackupRequest::Status).await?.daily_points;
+        if points.last().map(|point| point.index) == self.verified {
+            return Ok(());
+        }
         if let Some(file) = DailyFile::write_latest(self.to, self.store, &points)? {
             ask(&socket, BackupRequest::DailyKept { point: file.index, generation: file.generation }).await?;
+            self.verified = Some(file.index);
         }
         Ok(())
     }
 
     /// Deletes the points and keys that no recovery needs. An earlier store's stay until this one has a complete point.
-    async fn prune(&self, notes: &mut Vec<String>) -> anyhow::Result<BackupStatus> {
+    async fn prune(&mut self, notes: &mut Vec<String>) -> anyhow::Result<BackupStatus> {
         let (socket, node) = (self.config.admin_socket(), self.config.node.id);
         // A failure must hold up neither a new point nor the deletion of keys.
         let daily = self.write_daily().await;
-        notes.extend(daily.err().map(|error| format!("this site LACKS THE DAILY POINT: {error:#}")));
-        let BackupStatus { points_kept, generation_kept, .. } = ask(&socket, BackupRequest::Status).await?;
+        let BackupStatus { points_kept, generation_kept, daily_points, .. } =
+            ask(&socket, BackupRequest::Status).await?;
+        let mut unpacked = None;
+        if let Err(error) = daily {
+            notes.push(format!("this site LACKS THE DAILY POINT'S FILE: {error:#}"));
+            // A recovery takes the separate files too, and the next backup packs them.
+            let has_files = |index: &u64| PointFiles::new(self.to, self.store, *index).shares.exists();
+            unpacked = daily_points.iter().map(|point| point.index).rfind(has_files);
+        }
         let mut earlier = SavedKeys::list(self.keys_to, node)?;
         earlier.retain(|keys| *keys != self.keys());
         for point in std::collections::BTreeSet::from(points_kept).into_iter().filter(|point| *point > 0) {
@@ -248,7 +261,8 @@ impl Destinations<'_> {
         let stays = points_kept[0] == 0 && !earlier.is_empty();
         earlier.retain(|_| !stays);
         for point in PointFiles::list(self.to)? {
-            let is_own_old = point.store == self.store && !points_kept.contains(&point.index);
+            let is_needed = points_kept.contains(&point.index) || unpacked == Some(point.index);
+            let is_own_old = point.store == self.store && !is_needed;
             if is_own_old || earlier.contains(&SavedKeys::new(self.keys_to, node, point.store)) {
                 point.remove()?;
             }

@@ -215,6 +215,15 @@ mod tests {
     use crate::store::DatabaseOptions;
 
     #[test]
+    fn receipts_wait_for_the_generations_before_their_rotation_only() {
+        let shredded =
+            Shredded { current: KekGeneration(2), destroyed: Vec::new(), resealed: 0, proves_destruction: false };
+        let rotated = Rotated { waiting: Vec::new(), shredded };
+        let is_complete = |retired, saved| rotated.is_complete(&[KekGeneration(retired)].into(), saved);
+        assert_eq!([is_complete(1, 2), is_complete(2, 1), is_complete(2, 2)], [false, false, true]);
+    }
+
+    #[test]
     fn the_wait_for_the_next_rotation_ends_after_a_day() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let (path, kek) =

@@ -118,7 +118,7 @@ impl Site {
         let (node, cluster, stores) = (self.config.node.id, self.genesis.cluster(), staging.join("stores"));
         let store = store_of(&self.offered_keys(plan)?.identity(node, cluster).public_key());
         let is_own = |point: &StoredPoint| point.index == plan.point.index && self.kek_of(point.store).is_ok();
-        let points = StoredPoint::list(&self.backups)?;
+        let points = StoredPoint::list(&self.backups, drop)?;
         let own = points
             .iter()
             .find(|point| is_own(point))

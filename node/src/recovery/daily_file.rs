@@ -3,13 +3,14 @@
 //! The registry comes last, and the file is read from its beginning. A copy that is cut short thus loses first what
 //! any other site can replace.
 
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io::{self, BufReader, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use warifu_core::registry::{DAILY_POINTS_KEPT, DailyPoint};
 use warifu_protocol::StoreId;
 use zip::read::read_zipfile_from_stream;
+use zip::result::ZipError;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
@@ -19,6 +20,8 @@ use crate::local::BackupSummary;
 
 /// Bytes in one system call.
 const BUFFER_BYTES: usize = 256 * 1024;
+/// Other programs compress, and put the parts into a folder.
+const UNZIP: &str = "if another program has packed it, unpack its point-* files beside it, as `unzip -j` does";
 
 /// The file `daily-DATE-STORE-INDEX-kekGENERATION.zip`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,7 +29,7 @@ pub(crate) struct DailyFile {
     pub(crate) path: PathBuf,
     pub(crate) store: StoreId,
     pub(crate) index: u64,
-    /// The oldest KEK generation that its shares need.
+    /// The oldest KEK generation that its shares need; 0 if the file was renamed.
     pub(crate) generation: u64,
 }
 
@@ -50,6 +53,32 @@ impl DailyFile {
             Vec::from_iter(durable::names(directory)?.iter().filter_map(|name| Self::named(directory, name)));
         files.sort_by_key(|file| file.index);
         Ok(files)
+    }
+
+    /// As [`Self::list`], in any order and with the files that were renamed on their way. `say` gets those that only look
+    /// like one.
+    pub(super) fn search(directory: &Path, say: impl Fn(String)) -> anyhow::Result<Vec<Self>> {
+        let mut files = Vec::new();
+        for name in durable::names(directory)? {
+            let lower = name.to_lowercase();
+            if lower.ends_with(".zip") || (lower.contains("daily") && !lower.ends_with(".tmp")) {
+                let path = directory.join(&name);
+                match Self::named(directory, &name).or_else(|| Self::renamed(&path)) {
+                    Some(file) => files.push(file),
+                    None => {
+                        say(format!("{} is ignored, because it does not open as a daily file; {UNZIP}", path.display()))
+                    }
+                }
+            }
+        }
+        Ok(files)
+    }
+
+    fn renamed(path: &Path) -> Option<Self> {
+        let mut file = durable::open(path).ok()?;
+        let first = read_zipfile_from_stream(&mut file).ok()??;
+        let (index, store) = PointFiles::parse_name(str::from_utf8(first.name_raw()).ok()?)?;
+        Some(Self { path: path.to_owned(), store, index, generation: 0 })
     }
 
     /// Writes the file of the latest of these points that the directory has, unless it is there and whole.
@@ -119,10 +148,18 @@ impl DailyFile {
     pub(super) fn extract(&self, part: Part, out: &mut impl Write) -> anyhow::Result<()> {
         let mut file = BufReader::with_capacity(BUFFER_BYTES, durable::open(&self.path)?);
         let name = self.name_of(part);
+        let explain = |error: ZipError| match error {
+            ZipError::Io(error) => anyhow!("it is cut or unreadable ({error})"),
+            error => anyhow!("it is not as this site wrote it ({error}); {UNZIP}"),
+        };
         let mut copy = || {
-            while let Some(mut entry) = read_zipfile_from_stream(&mut file).context("it is cut or damaged")? {
-                if entry.name_raw() == name.as_bytes() {
-                    ensure!(io::copy(&mut entry, &mut *out)? == entry.size(), "it is cut");
+            while let Some(mut entry) = read_zipfile_from_stream(&mut file).map_err(explain)? {
+                if entry.name_raw().rsplit(|byte| *byte == b'/').next() == Some(name.as_bytes()) {
+                    let copied = io::copy(&mut entry, &mut *out).map_err(|error| match error.kind() {
+                        ErrorKind::InvalidData | ErrorKind::UnexpectedEof => anyhow!("it is cut or damaged ({error})"),
+                        _ => error.into(),
+                    })?;
+                    ensure!(copied == entry.size(), "it is cut");
                     return Ok(());
                 }
             }
@@ -148,6 +185,7 @@ pub(super) mod tests {
     use std::sync::Arc;
 
     use warifu_protocol::{ClusterId, UnixMillis};
+    use warifu_testkit::ensure_contains;
 
     use super::*;
     use crate::kek::FileKek;
@@ -201,6 +239,30 @@ pub(super) mod tests {
         parts.remove()?;
         DailyFile::prune(directory.path(), STORE, 2)?;
         assert!(durable::names(directory.path())?.is_empty());
+        Ok(())
+    }
+
+    #[test]
+    fn a_daily_file_is_found_under_another_name_and_a_foreign_or_compressed_one_is_explained() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let (_, file) = stored(directory.path())?;
+        let path = directory.path().join("月曜日 (1).ZIP");
+        fs::rename(&file.path, &path)?;
+        fs::write(directory.path().join("daily.tar.gz"), "")?;
+        let said = std::cell::RefCell::new(String::new());
+        let found = DailyFile::search(directory.path(), |line| said.borrow_mut().push_str(&line))?;
+        let renamed = DailyFile { path, generation: 0, ..file };
+        assert_eq!(found, std::slice::from_ref(&renamed));
+        ensure_contains!(said.take(), "daily.tar.gz is ignored");
+
+        let refusal =
+            |file: &DailyFile| format!("{:#}", file.extract(Part::Shares, &mut io::sink()).expect_err("no shares"));
+        ensure_contains!(refusal(&DailyFile { index: 10, ..renamed.clone() }), "another point or site");
+        let mut bytes = fs::read(&renamed.path)?;
+        // This makes Deflate the method of the first part.
+        bytes[8] = 8;
+        fs::write(&renamed.path, bytes)?;
+        ensure_contains!(refusal(&renamed), "unzip -j");
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use warifu_core::recovery::{Extract, OfferedPoint, PointSummary};
 use warifu_protocol::{NodeId, Sha256};
 
@@ -13,9 +13,6 @@ use crate::durable;
 use crate::kek::KekProvider;
 use crate::local::BackupError;
 use crate::state::StateDatabase;
-
-const OWN_SHARES: &str =
-    "no other site has these shares: use another copy of this site's backups, or take part without them";
 
 /// Checks one point after the other.
 pub(super) struct PointCheck<'a> {
@@ -57,7 +54,7 @@ impl<'a> PointCheck<'a> {
         kek: &dyn KekProvider,
     ) -> anyhow::Result<(OfferedPoint, Option<Extract>)> {
         durable::remove(self.scratch)?;
-        let shares = stored.find(Part::Shares, self.scratch, self.say).context(OWN_SHARES)?;
+        let shares = stored.find(Part::Shares, self.scratch, self.say).map_err(advise_own_copy)?;
         let Loaded { state, point, is_own } = self.registry(stored)?;
         let view = state.view()?;
         let roster = Extract::of_point(&view)?;
@@ -120,7 +117,13 @@ fn advise(error: anyhow::Error) -> anyhow::Error {
         Some(BackupError::Shredded { generation }) => anyhow::anyhow!(
             "it needs KEK generation {generation}: use the copy of this site's saved keys, or of its token, that was taken with it"
         ),
-        Some(BackupError::Damaged { .. } | BackupError::Foreign { .. }) => error.context(OWN_SHARES),
+        Some(BackupError::Damaged { .. } | BackupError::Foreign { .. }) => advise_own_copy(error),
         _ => error,
     }
+}
+
+fn advise_own_copy(error: anyhow::Error) -> anyhow::Error {
+    anyhow::anyhow!(
+        "{error:#}. No other site has these shares: correct that, use another copy of this site's backups, or take part without them"
+    )
 }

@@ -1,6 +1,6 @@
 //! The two files of a backup point: a snapshot of the registry, and a backup of the shares from the same instant.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
@@ -55,13 +55,15 @@ impl PointFiles {
         Self { store, index, registry, shares }
     }
 
+    /// Returns the index and the store in the name of a point's file.
+    pub(super) fn parse_name(name: &str) -> Option<(u64, StoreId)> {
+        let (store, index) = name.strip_prefix("point-")?.split_once('.')?.0.split_once('-')?;
+        Some((index.parse().ok()?, store.parse().ok()?))
+    }
+
     /// Lists the points of which a directory has any file, the oldest first.
     pub(crate) fn list(directory: &Path) -> anyhow::Result<Vec<Self>> {
-        let parse = |name: &String| {
-            let (store, index) = name.strip_prefix("point-")?.split_once('.')?.0.split_once('-')?;
-            Some((index.parse().ok()?, store.parse().ok()?))
-        };
-        let points = std::collections::BTreeSet::from_iter(durable::names(directory)?.iter().filter_map(parse));
+        let points = BTreeSet::from_iter(durable::names(directory)?.iter().filter_map(|name| Self::parse_name(name)));
         Ok(points.into_iter().map(|(index, store)| Self::new(directory, store, index)).collect())
     }
 

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, watch};
 use warifu_core::recovery::{JournalEntry, PointSummary};
 use warifu_core::registry;
 use warifu_metrics::whole;
-use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS, SiteCheck};
 use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
 use warifu_protocol::since::{BACKUP_CHECKS_SINCE, BACKUP_POINTS_SINCE};
 use warifu_protocol::{Command, LogEntry, NodeId, Sha256, UnixMillis};
@@ -324,28 +324,25 @@ impl BackupService {
     /// Takes a backup's result, and tells the cluster before the command ends.
     async fn note_outcome(self: &Arc<Self>, outcome: BackupOutcome) -> anyhow::Result<()> {
         let Some(journal) = &self.journal else { return Ok(()) };
-        // An older log takes no check, so there the site can only give its points up.
-        let gives_up_all = outcome == BackupOutcome::Failed(BackupFault::KeysUnusable)
-            && self.context.current.log_version() < BACKUP_CHECKS_SINCE;
         let record = move |this: &Self| {
             this.checker.record(outcome);
-            let Backups { complete, open, .. } = registry::backups(&this.context.state.view()?)?;
-            let own = open.into_iter().chain(complete).filter(|one| one.stored.contains(&this.context.identity.node()));
-            anyhow::Ok(Vec::from_iter(own.map(|point| point.index)))
+            anyhow::Ok(())
         };
-        let points = self.on_disk(record).await?;
+        self.on_disk(record).await?;
         self.check().await;
-        let lost = if gives_up_all {
-            points
-        } else if journal.sync().await.is_ok() {
-            self.on_disk(move |this| this.checker.not_journalled(points)).await?
-        } else {
-            Vec::new()
-        };
-        for point in lost {
-            self.give_up(point).await?;
+        if journal.sync().await.is_ok() {
+            for point in self.on_disk(|this| this.checker.not_journalled(this.stored_points()?)).await? {
+                self.give_up(point).await?;
+            }
         }
         Ok(())
+    }
+
+    /// Returns the points that the log shows as stored at this site, the newer first.
+    fn stored_points(&self) -> anyhow::Result<Vec<u64>> {
+        let Backups { complete, open, .. } = registry::backups(&self.context.state.view()?)?;
+        let own = open.into_iter().chain(complete).filter(|one| one.stored.contains(&self.context.identity.node()));
+        Ok(own.map(|point| point.index).collect())
     }
 
     /// Checks this site, and logs the result if it is new. The next check tries again if that fails.
@@ -364,7 +361,9 @@ impl BackupService {
             let status = self.on_disk(Self::review).await?.status;
             let needed = Needed { point: status.points_kept[0], oldest_generation: status.generation_kept };
             let check = self.checker.look(needed, journal).await;
-            if logged != Some(check) && self.context.current.log_version() >= BACKUP_CHECKS_SINCE {
+            if self.context.current.log_version() < BACKUP_CHECKS_SINCE {
+                self.give_up_unless_passed(check).await?;
+            } else if logged != Some(check) {
                 self.log(BackupStep::Checked { after: after.unwrap_or(0), check }).await?;
             }
             anyhow::Ok(())
@@ -372,6 +371,18 @@ impl BackupService {
         if let Err(error) = check.await {
             tracing::debug!("cannot log the check of the backups: {error:#}");
         }
+    }
+
+    /// An older log takes no check, so there a site that fails one can only give its points up. A failing journal keeps
+    /// the time to come back that it had in that version.
+    async fn give_up_unless_passed(self: &Arc<Self>, check: SiteCheck) -> anyhow::Result<()> {
+        let grade = check.grade(self.context.current.cluster().is_strict());
+        if grade.is_err_and(|fault| fault != BackupFault::JournalFailing) {
+            for point in self.on_disk(Self::stored_points).await? {
+                self.give_up(point).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the cluster's light. This site's own check counts even while the log cannot take it.

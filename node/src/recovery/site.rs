@@ -183,7 +183,7 @@ impl Site {
         let mut check = PointCheck::new(self.config.node.id, scratch, registries, &load, say)?;
         let mut points = Vec::new();
         let mut newest = None;
-        for stored in StoredPoint::list(&self.backups)? {
+        for stored in StoredPoint::list(&self.backups, say)? {
             say(format!("checking point {} in {}", stored.index, stored.describe()));
             match self.open_kek(stored.store).and_then(|kek| check.check(&stored, &*kek)) {
                 Ok((point, roster)) => {
@@ -196,7 +196,12 @@ impl Site {
         check.finish()?;
         if points.is_empty() {
             say(format!(
-                "no point in {} opens: correct what is named above, or pass another copy with --from and --keys-from; its files must keep their names",
+                "no point in {} opens: correct what is named above, or pass another copy with --from and --keys-from; point-* files must keep their names",
+                self.backups.display()
+            ));
+        } else if !self.backups.join("archive").exists() {
+            say(format!(
+                "{} has NO AUDIT ARCHIVE: put a copy of this site's `archive` there, or the new store lacks the evidence for earlier keys and signatures",
                 self.backups.display()
             ));
         }

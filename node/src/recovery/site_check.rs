@@ -268,6 +268,21 @@ mod tests {
         Ok(())
     }
 
+    #[tokio::test]
+    async fn a_site_asks_for_a_backup_only_if_that_can_help() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let site = checker(directory.path())?;
+        site.look(NEEDED, Ok(())).await;
+        assert!(site.needs_backup(true), "an earlier release has stored the point");
+        assert!(!site.needs_backup(false));
+        site.record(BackupOutcome::Failed(BackupFault::BackupFailed));
+        site.look(NEEDED, Ok(())).await;
+        assert!(site.needs_backup(false));
+        site.look(NEEDED, Err(BackupFault::JournalFailing)).await;
+        assert!(!site.needs_backup(true));
+        Ok(())
+    }
+
     #[test]
     fn a_journal_alone_puts_a_site_on_the_data_disk() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;

@@ -23,9 +23,9 @@ pub(super) struct StoredPoint {
 }
 
 impl StoredPoint {
-    /// Lists each point of a directory once, the oldest first.
-    pub(super) fn list(directory: &Path) -> anyhow::Result<Vec<Self>> {
-        let daily = DailyFile::list(directory)?;
+    /// Lists each point of a directory once, the oldest first. `say` gets the files that are ignored.
+    pub(super) fn list(directory: &Path, say: impl Fn(String)) -> anyhow::Result<Vec<Self>> {
+        let daily = DailyFile::search(directory, say)?;
         let mut points = BTreeSet::from_iter(daily.iter().map(|file| (file.index, file.store)));
         points.extend(PointFiles::list(directory)?.iter().map(|files| (files.index, files.store)));
         let point = |(index, store)| Self {
@@ -126,7 +126,7 @@ mod tests {
         let scratch = directory.path().join("scratch");
         let (parts, daily) = stored(directory.path())?;
         let [registry, shares] = parts.digests()?;
-        let points = StoredPoint::list(directory.path())?;
+        let points = StoredPoint::list(directory.path(), drop)?;
         let [point] = &points[..] else { bail!("{} points are listed", points.len()) };
         let said = RefCell::new(String::new());
         let find = |part| digest_of(&point.find(part, &scratch, |line| said.borrow_mut().push_str(&line))?);

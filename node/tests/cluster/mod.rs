@@ -2,6 +2,7 @@
 //! members can do.
 
 mod archive;
+mod backups;
 mod clinic;
 mod corrupt_members;
 mod dealings;

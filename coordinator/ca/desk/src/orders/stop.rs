@@ -172,13 +172,9 @@ impl SentStop {
     /// Updates the report until the stop is complete or `until` has passed. The first query is immediate and is made even
     /// after `until`, because a stop that was sent long before may be over already.
     async fn wait(&mut self, sites: &Sites, until: Instant, updated: impl Fn(&StopReport)) -> Result<(), OrderError> {
-        // A destruction is complete when every node has reported that its shares are gone.
-        let is_over = |report: &StopReport| {
-            let nodes = report.receipts.len() + report.missing.len();
-            report.state == StopReportState::Done && (report.kind != StopKind::Destroy || report.gone.len() == nodes)
-        };
+        let is_strict = self.roster.as_ref().is_some_and(|roster| roster.chain.cluster().is_strict());
         let (stop, mut pause) = (self.report.stop, Duration::ZERO);
-        while !is_over(&self.report) && (pause.is_zero() || Instant::now() < until) {
+        while !is_over(&self.report, is_strict) && (pause.is_zero() || Instant::now() < until) {
             tokio::time::sleep(std::mem::replace(&mut pause, STOP_PAUSE)).await;
             match patiently(|| sites.client().stop(stop)).await {
                 Ok(claimed) => self.update(sites, claimed)?,
@@ -199,6 +195,14 @@ impl SentStop {
         let is_true = is_admitted || self.report.state != StopReportState::Incomplete;
         if is_true { Ok(()) } else { Err(unproved(sites, Some(&self.report))) }
     }
+}
+
+/// Returns true if waiting adds nothing. A destruction also waits for every node's word that its shares are gone. In a strict
+/// cluster where none has given it by the end of the stop, that comes only with the next daily point.
+fn is_over(report: &StopReport, is_strict: bool) -> bool {
+    let is_attested = report.gone.len() == report.receipts.len() + report.missing.len();
+    let is_deferred = is_strict && report.gone.is_empty();
+    report.state == StopReportState::Done && (report.kind != StopKind::Destroy || is_attested || is_deferred)
 }
 
 fn rules(cluster: &ClusterRecord) -> StopRules {
@@ -282,3 +286,30 @@ pub fn stop_text(report: &StopReport) -> Text {
 /// Longer than a nonce lives, with time for nodes that are slow to respond.
 const STOP_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_PAUSE: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{CredentialId, StopId, StopObject};
+
+    use super::*;
+
+    #[test]
+    fn a_strict_destruction_waits_for_the_stop_but_not_for_the_daily_point() {
+        let done = StopReport {
+            stop: StopId::new([1; 32]),
+            object: StopObject::Credential(CredentialId::new([1; 16])),
+            kind: StopKind::Destroy,
+            state: StopReportState::Done,
+            until: None,
+            needed: 0,
+            liars: 0,
+            receipts: Vec::new(),
+            missing: vec![MissingReceipt { node: warifu_testkit::node(1), reason: String::new() }],
+            logged: None,
+            gone: Vec::new(),
+        };
+        assert!(is_over(&done, true));
+        assert!(!is_over(&done, false));
+        assert!(!is_over(&StopReport { state: StopReportState::Draining, ..done }, true));
+    }
+}

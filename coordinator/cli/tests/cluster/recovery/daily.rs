@@ -19,7 +19,7 @@ use crate::cluster::{READY, Running};
 const ALL: &[u8] = &[1, 2, 3, 4, 5];
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs libfaketime"]
+#[ignore = "needs libfaketime and a release run"]
 async fn copies_of_five_different_hours_recover_the_daily_point_though_a_key_is_destroyed_each_day()
 -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
@@ -114,7 +114,7 @@ async fn nodes_request_daily_points_and_wait_two_days_at_most_for_one() -> anyho
     Ok(())
 }
 
-/// Damages the backups of the stopped site 2 in ways that it can overcome, and puts them back.
+/// Damages the backups of the stopped site 2 in ways that it can overcome, and puts them back with the daily points as one file only.
 pub(super) fn an_offer_names_each_way_that_is_left(run: &Running) -> anyhow::Result<()> {
     run.shell("cp -a vault-2 whole && chmod 755 vault-2/keys/site-*/kek/*")?;
     says(&run.recover_at(2, 1, "offer --drill")?, "chmod -R go= vault-2/keys")?;
@@ -131,12 +131,15 @@ pub(super) fn an_offer_names_each_way_that_is_left(run: &Running) -> anyhow::Res
     says(&run.recover_at(2, 0, &borrowing)?, "2 of 2 keys")?;
     run.shell(&format!("sed -i '1s/^[0-9a-f]*/{}/' vault-2/backup/*.sha256", "0".repeat(64)))?;
     says(&run.recover_at(2, 1, &borrowing)?, "is not used")?;
-    run.shell("rm vault-2/backup/*.sha256")?;
-    says(&run.recover_at(2, 0, &borrowing)?, "NO CHECKSUM")?;
+    run.shell("rm -r vault-2/backup/*.sha256 vault-2/backup/archive")?;
+    let offered = run.recover_at(2, 0, &borrowing)?;
+    says(&offered, "NO CHECKSUM")?;
+    says(&offered, "NO AUDIT ARCHIVE")?;
 
     run.shell("cd vault-2/keys/site-*/kek && mv kek-00000001 kek-00000002")?;
     says(&run.recover_at(2, 1, &borrowing)?, "that was taken with it")?;
-    run.shell("rm -r vault-2 && mv whole vault-2")
+    run.shell("rm -r vault-2 && mv whole vault-2")?;
+    run.shell("cd vault-2/backup && for file in daily-*; do rm -f point-*-$(echo $file | cut -d- -f4).*; done")
 }
 
 /// Checks that site 2 takes no roster from a registry that it cannot confirm. The cluster has been recovered before.

@@ -1,0 +1,225 @@
+//! A site counts for a recovery only while its backups pass their checks, and keeps its daily point.
+
+use std::fs;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail, ensure};
+use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::keys::NodeKeys;
+use warifu_node::recovery::{BackupRequest, BackupStatus};
+use warifu_node::site_backup::{self, REQUEST_FILE, SiteBackup};
+use warifu_protocol::backup::BackupFault;
+use warifu_protocol::facts::{Answer, FactQuery, Question};
+use warifu_protocol::recovery_light::{LackingSite, Recoverable};
+use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
+use warifu_protocol::{BootId, Challenge, Command, NodeStarted, Policy, StoreId};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, until, until_some};
+
+use crate::cluster::replacements::fails;
+use crate::cluster::signing::{CREDENTIAL, enrol, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
+
+/// A cluster of 2 of 3, in which sites 1 and 2 back up. The tests damage site 1, and ask site 2.
+struct Sites(TestCluster);
+
+impl Sites {
+    fn with_journals(cluster: TestCluster) -> anyhow::Result<Self> {
+        let mut sites = Self(cluster);
+        for site in [1, 2] {
+            for part in ["backup", "keys", "journal"] {
+                fs::create_dir(sites.volume(site, part))?;
+            }
+            let journal = sites.volume(site, "journal");
+            sites.0.config_mut(node_id(site)).node.journal = Some(journal);
+        }
+        Ok(sites)
+    }
+
+    async fn strict() -> anyhow::Result<Self> {
+        let mut sites = Self::with_journals(TestCluster::found(3, 2, Policy::default())?)?;
+        sites.0.configure(|config| config.node.allow_backups_on_data_disk = Some(true));
+        sites.0.start_all().await?;
+        enrol(&sites.0).await?;
+        until_generated_at(&sites.0, &[1, 2].map(node_id)).await?;
+        Ok(sites)
+    }
+
+    /// Site 3 logs a start as the fourth release does, and stays away.
+    async fn of_version_4() -> anyhow::Result<Self> {
+        let mut sites = Self::with_journals(TestCluster::found_legacy(3, 2)?)?;
+        let [first, second, older] = [1, 2, 3].map(node_id);
+        sites.0.start_node(first, true);
+        sites.0.start_node(second, true);
+        sites.0.until_confirmed(&[first, second]).await?;
+        let keys = NodeKeys::load(&sites.0.config(older).node.keys)?;
+        let started = keys.identity(older, sites.0.genesis.cluster()).sign(NodeStarted {
+            store: StoreId::new([3; 16]),
+            incarnation: 1,
+            boot: BootId::new([3; 16]),
+            audit_size: 0,
+            raft_index: 0,
+            earlier: Vec::new(),
+            log_version: 4,
+        });
+        sites.0.until_proposed(second, Command::NodeStarted(started)).await?.outcome?;
+        eventually(async || sites.backed_up().await).await?;
+        Ok(sites)
+    }
+
+    fn volume(&self, site: u8, part: &str) -> PathBuf {
+        self.0.directory.path().join(format!("{part}-{site}"))
+    }
+
+    /// Returns the file on a volume of site 1 that has this text in its name.
+    fn file(&self, volume: &str, text: &str) -> anyhow::Result<PathBuf> {
+        let mut entries = fs::read_dir(self.volume(1, volume))?.flatten();
+        let found = entries.find(|entry| entry.file_name().to_string_lossy().contains(text));
+        Ok(found.with_context(|| format!("no file has `{text}` in its name"))?.path())
+    }
+
+    fn request(&self) -> PathBuf {
+        self.0.config(node_id(1)).node.data.join(REQUEST_FILE)
+    }
+
+    async fn back_up(&self, site: u8) -> anyhow::Result<SiteBackup> {
+        let [to, keys_to] = ["backup", "keys"].map(|part| self.volume(site, part));
+        Box::pin(site_backup::run(self.0.config(node_id(site)), &to, &keys_to)).await
+    }
+
+    /// Backs up until both sites know a complete point after this index, and returns it.
+    async fn complete_point(&self, after: u64) -> anyhow::Result<u64> {
+        eventually(async || {
+            let point = self.back_up(1).await?.point.filter(|point| *point > after);
+            self.back_up(2).await?;
+            for site in [1, 2] {
+                let status = self.status(site).await?;
+                ensure!(Some(status.points_kept[0]) == point && status.recoverable_from.is_some(), "{status:?}");
+            }
+            point.context("no point")
+        })
+        .await
+    }
+
+    async fn status(&self, site: u8) -> anyhow::Result<BackupStatus> {
+        let request = AdminRequest::Backups(BackupRequest::Status);
+        match admin::ask(&self.0.config(node_id(site)).admin_socket(), &request).await? {
+            AdminReply::Backups(status) => Ok(*status),
+            other => bail!("{other:?}"),
+        }
+    }
+
+    async fn backed_up(&self) -> anyhow::Result<Vec<Answer>> {
+        let query = FactQuery { nonce: Challenge::new([1; 32]), questions: vec![Question::BackedUp(CREDENTIAL)] };
+        match self.0.call(node_id(2), &OrderCall::Read(Read::Facts(query))).await? {
+            OrderReply::View(Some(View::Facts(signed))) => Ok(signed.body.answers),
+            other => bail!("{other:?}"),
+        }
+    }
+
+    async fn lacks(&self, asked: u8, reason: BackupFault) -> anyhow::Result<()> {
+        let light = self.status(asked).await?.recovery;
+        let is_named = light.lacking.contains(&LackingSite { node: node_id(1), reason });
+        ensure!(light.state == Recoverable::No && is_named, "not {reason:?}: {light:?}");
+        Ok(())
+    }
+
+    async fn until_lacking(&self, reason: BackupFault) -> anyhow::Result<()> {
+        eventually(async || self.lacks(2, reason).await).await?;
+        ensure_eq!(self.backed_up().await?, [Answer::BackedUp(Some(false))]);
+        Ok(())
+    }
+
+    async fn until_backed_up(&self) -> anyhow::Result<()> {
+        until("the key is backed up", async || Ok(self.backed_up().await? == [Answer::BackedUp(Some(true))])).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_site_counts_only_while_its_saved_keys_files_and_journal_are_sound() -> anyhow::Result<()> {
+    let sites = Sites::strict().await?;
+    sites.complete_point(0).await?;
+    a_saved_kek_is_mended_from_a_sound_one(&sites).await?;
+
+    // The node notices these without a backup.
+    let away = sites.volume(1, "away");
+    for (volume, fault) in [("backup", BackupFault::FilesMissing), ("journal", BackupFault::JournalFailing)] {
+        fs::rename(sites.volume(1, volume), &away)?;
+        sites.until_lacking(fault).await?;
+        fs::rename(&away, sites.volume(1, volume))?;
+    }
+    sites.until_backed_up().await?;
+
+    // Only reading the journal back finds a changed line.
+    let journal = fs::File::options().write(true).open(sites.file("journal", ".journal")?)?;
+    journal.write_all_at(b"?", journal.metadata()?.len() - 3)?;
+    eventually(async || sites.back_up(1).await).await?;
+    sites.until_lacking(BackupFault::PointLost).await
+}
+
+async fn a_saved_kek_is_mended_from_a_sound_one(sites: &Sites) -> anyhow::Result<()> {
+    let saved = sites.file("keys", "site-")?.join("kek/kek-00000001");
+    let own = sites.0.config(node_id(1)).kek_directory().join("kek-00000001");
+    let key = fs::read(&own)?;
+    for (path, damage) in [(&saved, [7_u8; 32]), (&own, [8; 32])] {
+        fs::write(path, damage)?;
+        sites.back_up(1).await?;
+        ensure!(fs::read(&saved)? == key, "the copy is wrong after {damage:?} in {path:?}");
+    }
+    fs::write(&saved, [7; 32])?;
+    fails(sites.back_up(1).await, "rotate the KEK")?;
+    sites.lacks(1, BackupFault::KeysUnusable).await?;
+    sites.until_lacking(BackupFault::KeysUnusable).await?;
+    until("the node asks for a backup", async || Ok(sites.request().exists())).await?;
+    fs::write(&own, key)?;
+    fs::write(&saved, "")?;
+    sites.back_up(1).await?;
+    sites.until_backed_up().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_daily_point_keeps_its_separate_files_until_it_can_be_packed() -> anyhow::Result<()> {
+    let sites = Sites::strict().await?;
+    let daily = until_some("site 1 has a point", async || Ok(sites.back_up(1).await?.point)).await?;
+    until_some("it is complete", async || Ok(sites.back_up(2).await?.recoverable_from)).await?;
+    until("site 1 asks for a backup that packs it", async || Ok(sites.request().exists())).await?;
+    let file = eventually(async || sites.back_up(1).await.and_then(|_| sites.file("backup", "daily-"))).await?;
+    let shares = sites.file("backup", &format!("-{daily}.shares"))?;
+
+    fs::remove_file(&file)?;
+    fs::create_dir(&file)?;
+    sites.0.write(node_id(1), 2).await?;
+    sites.complete_point(daily).await?;
+    if sites.status(1).await?.daily_points.len() > 1 {
+        // Midnight has passed, and brought the next daily point.
+        return Ok(());
+    }
+    ensure_contains!(sites.back_up(1).await?.notes.concat(), "LACKS THE DAILY");
+    ensure!(shares.exists(), "the daily point is gone");
+    fs::remove_dir(&file)?;
+    sites.back_up(1).await?;
+    ensure!(file.is_file() && !shares.exists(), "the daily point is not packed");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_a_log_of_version_4_a_site_that_fails_its_check_gives_its_point_up() -> anyhow::Result<()> {
+    let sites = Sites::of_version_4().await?;
+    ensure_eq!(sites.backed_up().await?, [Answer::BackedUp(Some(false))], "the node knows of its own journal");
+    let point = sites.complete_point(0).await?;
+    ensure_eq!(sites.status(2).await?.recovery.state, Recoverable::OnDataDisk);
+
+    let away = sites.volume(1, "away");
+    fs::rename(sites.volume(1, "journal"), &away)?;
+    sites.back_up(1).await?;
+    sites.lacks(1, BackupFault::JournalFailing).await?;
+    ensure!(sites.status(1).await?.latest.is_some_and(|point| point.lost.is_empty()), "a journal may come back");
+    fs::rename(&away, sites.volume(1, "journal"))?;
+
+    fs::rename(sites.volume(1, "backup"), &away)?;
+    fails(sites.back_up(1).await, "create or mount")?;
+    sites.lacks(1, BackupFault::FilesMissing).await?;
+    sites.until_lacking(BackupFault::PointLost).await?;
+    fs::rename(&away, sites.volume(1, "backup"))?;
+    sites.complete_point(point).await.map(drop)
+}
