@@ -164,3 +164,9 @@ fn sites_and_coordinators_of_the_fourth_release_work_beside_todays() {
     must_open(FOURTH, &Released { sites: &[2, 4], coordinator: false, client: false });
     must_open(FOURTH, &Released { sites: &[], coordinator: true, client: false });
 }
+
+#[test]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
+fn sites_of_the_fourth_release_recover_beside_todays_until_the_upgrade_is_over() {
+    must_run("recover", FOURTH, &Released { sites: &[2, 4], coordinator: false, client: false });
+}

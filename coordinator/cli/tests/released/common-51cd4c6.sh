@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the two scripts for the fourth release's cluster share.
+# What the scripts for the fourth release's cluster share.
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
 
@@ -109,11 +109,11 @@ stops_cluster() {
 
 count_state_roots() { grep -h state_root applied-?.json | uniq -c; }
 
-# Makes new stores from the backups and journals, and writes roster.json.
+# applies_a_plan [PLAN_OPTION...]: makes new stores from the backups and journals, and writes roster.json.
 applies_a_plan() {
     local site officer
     for site in 1 2 3 4 5; do run "the offer of site $site" recover "$site" "offer-$site.json" offer; done
-    run "the plan" "$warifu" recover plan offer-?.json --out plan.json
+    run "the plan" "$warifu" recover plan offer-?.json --out plan.json "$@"
     for officer in security-1 security-2; do run "approving the plan" with_key_of "$officer" recover approve plan.json; done
     for site in 1 2 3 4 5; do
         run "the consent of site $site" recover "$site" "consent-$site.json" consent --plan plan.json --yes
