@@ -110,6 +110,7 @@ stops_cluster() {
 count_state_roots() { grep -h state_root applied-?.json | uniq -c; }
 
 # applies_a_plan [PLAN_OPTION...]: makes new stores from the backups and journals, and writes roster.json.
+# shellcheck disable=SC2120 # Most callers have no options.
 applies_a_plan() {
     local site officer
     for site in 1 2 3 4 5; do run "the offer of site $site" recover "$site" "offer-$site.json" offer; done
