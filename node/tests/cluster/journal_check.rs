@@ -12,7 +12,7 @@ use warifu_node::recovery::BackupRequest;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{AuditEvent, BootId, Genesis, NodeId, OrderCommand, Policy, RosterChain, StopCommand};
-use warifu_testkit::{Recovery, World, ensure_contains, ensure_eq, ensure_matches, eventually, until};
+use warifu_testkit::{Officers, Recovery, World, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
 use crate::cluster::corrupt_members::client;
 use crate::cluster::replacements::{fails, start_fails};
@@ -188,6 +188,8 @@ async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> any
     let orders = export(&cluster, 1, &cluster.directory.path().join("roster.json")).await?;
     let mut world = World::founded();
     world.genesis = Genesis::clone(&cluster.genesis);
+    world.officers = Officers::default();
+    world.now = warifu_node::clock::now();
     let identity =
         |node| NodeKeys::load(&cluster.config(node).node.keys).map(|keys| keys.identity(node, world.cluster()));
     let chain = RosterChain::verify(&world.genesis, orders, &[])?;

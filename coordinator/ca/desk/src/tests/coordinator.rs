@@ -61,6 +61,8 @@ pub(super) enum Facts {
     Unknown,
     Hang,
     OfAnotherNonce,
+    /// Only the roster is attested, as when the nodes disagree on a question.
+    OfRosterOnly,
 }
 
 pub(super) struct Coordinator {
@@ -191,6 +193,7 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     let mode = script.lock().facts;
     match mode {
         Facts::Relayed => {}
+        Facts::OfRosterOnly => query.questions.clear(),
         Facts::Unknown => return Err(StatusCode::NOT_FOUND),
         Facts::Hang => std::future::pending().await,
         Facts::OfAnotherNonce => query.nonce = warifu_protocol::Challenge::new([0; 32]),

@@ -9,7 +9,7 @@ use warifu_client::error::chain;
 use warifu_protocol::{FinishedPlan, Sha256};
 use warifu_testkit::{DAY, Recovery, World, identity};
 
-use super::coordinator::{Coordinator, connection};
+use super::coordinator::{Coordinator, Facts, connection};
 use super::memory::Machine;
 use super::rosters::{must_refuse, revision};
 use crate::crl::{crl_set, one_crl};
@@ -166,7 +166,7 @@ async fn false_or_unapplied_plan_is_not_kept_and_the_loader_says_that_it_lacks_o
 async fn status_of_a_legacy_cluster_keeps_the_plan() {
     let machine = Machine::of(World::founded());
     let recovery = Recovery::first(&machine.world);
-    let new = machine.recovered(&[&recovery]);
+    let new = machine.recovered(&[&recovery]).with(|script| script.facts = Facts::OfRosterOnly);
     let found = machine.sites(&new).assess(machine.world.cluster()).await;
     assert_eq!((found.refusal, machine.plans()), (None, vec![recovery.finished]));
 }
