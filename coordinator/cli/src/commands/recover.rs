@@ -145,7 +145,14 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
         RecoverCommand::Finish { consents, out, roster_out, cluster } => {
             let (genesis, mut file) = (load_genesis(&cluster.genesis)?, read(&consents[0])?);
             for path in &consents[1..] {
-                file.merge(read(path)?).map_err(|error| files::malformed(path, "consent", &error.to_string()))?;
+                let copy = read(path)?;
+                let plans = format!(
+                    "this one's is of {}, and that in `{}` of {}",
+                    copy.plan.at,
+                    consents[0].display(),
+                    file.plan.at
+                );
+                file.merge(copy).map_err(|error| files::malformed(path, "consent", &format!("{error}: {plans}")))?;
             }
             let plan = Plan::of(&genesis, file.plan.clone())?;
             let chain = plan.signed_chain(&genesis, &file)?;

@@ -101,6 +101,18 @@ impl Plan {
             "These plans are given up; ask each of their sites first that it has NOT APPLIED one",
             self.body.replaces.iter().map(ToString::to_string).collect(),
         );
+        lines.extend(self.describe_limits());
+        lines.push(format!("SHA-256 of the plan: {}", self.digest));
+        lines
+    }
+
+    /// Says what the plan cannot know or promise.
+    fn describe_limits(&self) -> Vec<String> {
+        let cluster = self.chain.cluster();
+        let end = self.body.offers.iter().map(|offer| offer.body.journal.end).fold(self.point.at, Ord::max);
+        let mut lines = vec![format!(
+            "Orders after {end} are in no offered journal. If the CA's records have a later stop, the desk must add it."
+        )];
         if self.body.accepts_journal_gaps {
             lines
                 .push("GAPS IN THE JOURNALS ARE ACCEPTED: what was revoked after the point may sign again.".to_owned());
@@ -125,7 +137,6 @@ impl Plan {
                 cluster.stop_quorum()
             ));
         }
-        lines.push(format!("SHA-256 of the plan: {}", self.digest));
         lines
     }
 
@@ -163,7 +174,9 @@ impl Plan {
 
     fn describe_origin(&self, order: &Order) -> String {
         let officers = Vec::from_iter(order.approvals.iter().map(|approval| approval.officer.as_str()));
-        format!("  order {} of {}, approved by {}", order.body.id, self.time_of(order), officers.join(", "))
+        let is_dated = self.dates.contains_key(&order.body.digest());
+        let time = if is_dated { self.time_of(order).to_string() } else { "an unknown time".to_owned() };
+        format!("  order {} of {time}, approved by {}", order.body.id, officers.join(", "))
     }
 
     fn describe_lost(&self) -> Vec<String> {

@@ -46,7 +46,7 @@ pub struct Plan {
     /// The cluster at each revision of the chain.
     rosters: Vec<ClusterRecord>,
     /// The median of the journals' times for each order, by digest.
-    dates: BTreeMap<Sha256, UnixMillis>,
+    pub(super) dates: BTreeMap<Sha256, UnixMillis>,
     /// The order that replaces each store, with the cluster before it. A drill has none.
     pub(super) replacements: Vec<(OrderBody, ClusterRecord)>,
 }

@@ -61,6 +61,11 @@ fn with_legacy_key() -> (World, CredentialId) {
     (world, holder.credential)
 }
 
+fn revocation_of(world: &mut World, credential: CredentialId) -> Order {
+    let body = world.order_body(OrderCommand::Revoke { credential });
+    world.approve(body, &["op-1", "op-2"])
+}
+
 fn state_of(store: &MemoryStore, credential: CredentialId) -> CredentialState {
     store.credential(credential).unwrap().unwrap().state
 }
@@ -255,7 +260,7 @@ fn an_erasure_that_the_recovered_rule_forbids_is_lost() {
 /// Returns a revocation that no log has seen, and whose officer is removed after the point.
 fn with_removed_officer((world, credential): (World, CredentialId)) -> (Disaster, Order, CredentialId) {
     let mut disaster = Disaster::after(world);
-    let revocation = disaster.world.order(OrderCommand::Revoke { credential });
+    let revocation = revocation_of(&mut disaster.world, credential);
     let mut cluster = disaster.world.store.cluster().unwrap();
     cluster.officers.retain(|officer| officer.id != revocation.approvals[0].officer);
     disaster.order(OrderCommand::UpdateRoster {
@@ -293,7 +298,7 @@ fn a_removed_officers_revocation_only_suspends_unless_enough_journals_show_it_ap
 #[test]
 fn an_added_revocation_that_had_expired_by_the_point_only_suspends_unless_enough_sites_held_it() {
     let (mut world, credential) = with_rsa_key();
-    let order = world.order(OrderCommand::Revoke { credential });
+    let order = revocation_of(&mut world, credential);
     world.now = world.now.plus(DAY);
     let mut disaster = Disaster::after(world);
     for expected in [CredentialState::Suspended, CredentialState::Revoked] {
@@ -320,7 +325,7 @@ fn a_doubtful_revocation_keeps_a_lost_credential_from_coming_back() {
 fn one_sites_false_copy_neither_redates_an_order_nor_has_it_called_ignored() {
     let (world, credential) = with_rsa_key();
     let mut disaster = Disaster::after(world);
-    let mut order = disaster.order(OrderCommand::Revoke { credential });
+    let mut order = disaster.order(OrderCommand::Suspend { credential });
     order.approvals.clear();
     let entry = JournalEntry::of_order(&disaster.point, order.clone(), LATER).unwrap();
     let lie = read(vec![Some(JournalLine { number: 1, at: UnixMillis(u64::MAX), entry })]).into_extract();
@@ -337,6 +342,12 @@ fn a_plan_shows_each_restriction_whole_and_a_roster_by_its_difference() {
         |line: &str| line.trim_start().starts_with("- ") && line.contains(revocation.approvals[0].officer.as_str());
     assert!(text.lines().any(names_removed) && !text.contains("op-2"), "{text}");
     assert!(text.contains("DO NOT KEEP cards' certificates"), "{text}");
+    assert!(
+        text.contains(&format!("Orders after {} are in no offered journal", disaster.point.time().unwrap())),
+        "{text}"
+    );
+    let added = plan(&disaster, &[revocation]).unwrap().describe().concat();
+    assert!(added.contains("of an unknown time") && !text.contains("of an unknown time"), "{added}");
 }
 
 #[test]
@@ -344,7 +355,7 @@ fn a_carried_order_has_its_journalled_time_between_the_point_and_the_plan() {
     let (world, credential) = with_rsa_key();
     let mut disaster = Disaster::after(world);
     let point = disaster.world.now;
-    let order = disaster.order(OrderCommand::Revoke { credential });
+    let order = disaster.order(OrderCommand::Suspend { credential });
     let entry = disaster.journal.remove(0);
     disaster.world.now = point.plus(99);
     for (at, expected) in [(point.plus(7), 7), (UnixMillis(0), 0), (UnixMillis(u64::MAX), 100)] {
@@ -440,7 +451,7 @@ fn a_second_recovery_keeps_what_the_first_decided_and_tells_it_briefly() {
     let (store, _) = derive(&disaster, &second);
     assert_eq!((fact(&store, &lost), state_of(&store, credential)), ("lost", CredentialState::Suspended));
     let text = second.0.describe();
-    assert!(text.len() < 32 && !text.concat().contains("lost-clinic"), "{text:#?}");
+    assert!(text.len() < 36 && !text.concat().contains("lost-clinic"), "{text:#?}");
 }
 
 #[test]
