@@ -54,6 +54,14 @@ pub(crate) fn conclude(order: Order, submission: &Submission, receipts: Option<&
     anyhow::ensure!(is_done(submission), OutcomeUnknown);
     let Some((path, stop)) = receipts.zip(submission.stop.as_ref()) else { return Ok(()) };
     let file = serde_json::json!({ "stop": StopCommand::Order(order), "receipts": stop.receipts });
+    // The runbook tells the administrator to repeat the command.
+    let earlier = path.is_file().then(|| std::fs::read(path).ok()).flatten();
+    let earlier = earlier.and_then(|bytes| serde_json::from_slice::<serde_json::Value>(&bytes).ok());
+    if earlier.is_some_and(|earlier| earlier["stop"] == file["stop"]) {
+        let _ =
+            writeln!(std::io::stderr(), "the file of receipts is from an earlier submission of this stop, and is kept");
+        return Ok(());
+    }
     File::create_new(path).and_then(|mut out| writeln!(out, "{file:#}").and_then(|()| out.sync_all())).with_context(
         || {
             format!(

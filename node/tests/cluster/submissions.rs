@@ -109,7 +109,8 @@ async fn a_socket_takes_approved_orders_and_holds_a_stop_without_a_leader() -> a
     let suspension = cluster.order(206, OrderCommand::Suspend { credential }, 1);
     let receipts = ["--receipts", "receipts.json"];
     command_ends(&cluster, &suspension, &receipts, 0, "NOT KNOWN whether a recovery").await?;
-    command_ends(&cluster, &suspension, &receipts, 1, "with a new file name").await?;
+    command_ends(&cluster, &suspension, &receipts, 0, "is kept").await?;
+    command_ends(&cluster, &suspension, &["--receipts", "order.json"], 1, "with a new file name").await?;
     let socket = cluster.config(node_id(1)).admin_socket();
     let long_search = admin::ask(&socket, &AdminRequest::Find { text: "x".repeat(SEARCH_BYTES_MAX + 1) }).await?;
     ensure_contains!(format!("{long_search:?}"), "a search has at most");
