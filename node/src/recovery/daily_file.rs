@@ -155,11 +155,12 @@ impl DailyFile {
         let mut copy = || {
             while let Some(mut entry) = read_zipfile_from_stream(&mut file).map_err(explain)? {
                 if entry.name_raw().rsplit(|byte| *byte == b'/').next() == Some(name.as_bytes()) {
-                    let copied = io::copy(&mut entry, &mut *out).map_err(|error| match error.kind() {
+                    ensure!(entry.compression() == CompressionMethod::Stored, "it is compressed; {UNZIP}");
+                    // The CRC finds a cut too.
+                    io::copy(&mut entry, &mut *out).map_err(|error| match error.kind() {
                         ErrorKind::InvalidData | ErrorKind::UnexpectedEof => anyhow!("it is cut or damaged ({error})"),
                         _ => error.into(),
                     })?;
-                    ensure!(copied == entry.size(), "it is cut");
                     return Ok(());
                 }
             }
@@ -256,7 +257,7 @@ pub(super) mod tests {
         ensure_contains!(said.take(), "daily.tar.gz is ignored");
 
         let refusal =
-            |file: &DailyFile| format!("{:#}", file.extract(Part::Shares, &mut io::sink()).expect_err("no shares"));
+            |file: &DailyFile| format!("{:#}", file.extract(Part::Checksums, &mut io::sink()).expect_err("a refusal"));
         ensure_contains!(refusal(&DailyFile { index: 10, ..renamed.clone() }), "another point or site");
         let mut bytes = fs::read(&renamed.path)?;
         // This makes Deflate the method of the first part.

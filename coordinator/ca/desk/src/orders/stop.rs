@@ -8,7 +8,7 @@ use warifu_api::{ApiError, MissingReceipt, OrderAnswer, ProblemCode, StopReport,
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_pages::{Text, text};
-use warifu_protocol::{ClusterRecord, ReceiptQuorum, RosterChain, StopCommand, StopKind};
+use warifu_protocol::{ClusterRecord, RosterChain, StopCommand, StopKind};
 
 use super::error::OrderError;
 use super::faults::{ReceiptFault, RequestFault};
@@ -93,7 +93,9 @@ impl<'a> StopVerifier<'a> {
             self.roster = Some(roster.map(|chain| Arc::new(CountedRoster { chain, remembered: Once::new() })));
         }
         let Some(Some(roster)) = &self.roster else { return Ok(None) };
-        StopProgress::new(rules(roster.chain.cluster()), stop).map(Some).ok_or_else(|| RequestFault::NoStop.into())
+        StopProgress::new(StopRules::of(roster.chain.cluster()), stop)
+            .map(Some)
+            .ok_or_else(|| RequestFault::NoStop.into())
     }
 }
 
@@ -203,15 +205,6 @@ fn is_over(report: &StopReport, is_strict: bool) -> bool {
     let is_attested = report.gone.len() == report.receipts.len() + report.missing.len();
     let is_deferred = is_strict && report.gone.is_empty();
     report.state == StopReportState::Done && (report.kind != StopKind::Destroy || is_attested || is_deferred)
-}
-
-fn rules(cluster: &ClusterRecord) -> StopRules {
-    StopRules {
-        cluster: cluster.cluster,
-        nodes: cluster.nodes.clone(),
-        quorum: ReceiptQuorum { nodes: cluster.nodes.len(), threshold: cluster.threshold, liars: cluster.liars },
-        clock_skew_millis_max: cluster.policy.clock_skew_millis_max,
-    }
 }
 
 /// Adds the valid receipts of a coordinator's report, and returns the report that all receipts so far prove.
