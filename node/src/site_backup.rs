@@ -105,7 +105,15 @@ async fn back_up(
 ) -> anyhow::Result<SiteBackup> {
     let socket = config.admin_socket();
     let (file, shares) = back_up_shares(&socket, &to).await?;
-    let mut site = Destinations { config, cluster, store: shares.store, to: &to, keys_to: &keys_to, verified: None };
+    let mut site = Destinations {
+        config,
+        cluster,
+        store: shares.store,
+        to: &to,
+        keys_to: &keys_to,
+        verified: None,
+        repairs: Vec::new(),
+    };
     let has_journal = match ask(&socket, BackupRequest::Status).await {
         Err(error) if error.is::<OlderNode>() => false,
         status => status?.has_journal,
@@ -153,6 +161,7 @@ async fn back_up(
             backup.describe(config, &status, stored.err());
         }
     }
+    backup.notes.append(&mut site.repairs);
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
     let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
     backup.notes.splice(..0, places.filter(|path| is_on_data_disk(config, path)).map(note));
@@ -190,6 +199,8 @@ struct Destinations<'a> {
     keys_to: &'a Path,
     /// The daily point whose file this run has read back already.
     verified: Option<u64>,
+    /// The notes on files that this run has written again.
+    repairs: Vec<String>,
 }
 
 impl Destinations<'_> {
@@ -230,7 +241,7 @@ impl Destinations<'_> {
         if points.last().map(|point| point.index) == self.verified {
             return Ok(());
         }
-        if let Some(file) = DailyFile::write_latest(self.to, self.store, &points)? {
+        if let Some(file) = DailyFile::write_latest(self.to, self.store, &points, &mut self.repairs)? {
             ask(&socket, BackupRequest::DailyKept { point: file.index, generation: file.generation }).await?;
             self.verified = Some(file.index);
         }
@@ -250,6 +261,9 @@ impl Destinations<'_> {
             // A recovery takes the separate files too, and the next backup packs them.
             let has_files = |index: &u64| PointFiles::new(self.to, self.store, *index).shares.exists();
             unpacked = daily_points.iter().map(|point| point.index).rfind(has_files);
+            if let Some(last) = daily_points.last() {
+                ask(&socket, BackupRequest::DailyMissing { point: last.index }).await?;
+            }
         }
         let mut earlier = SavedKeys::list(self.keys_to, node)?;
         earlier.retain(|keys| *keys != self.keys());
@@ -309,7 +323,9 @@ async fn back_up_shares(socket: &Path, directory: &Path) -> anyhow::Result<(Path
     let unfinished = directory.join(".shares.tmp");
     // A killed backup leaves it. If it cannot be removed, the next step reports that it exists.
     let _ = fs::remove_file(&unfinished);
-    let summary = backup_command::run(socket, &unfinished).await?;
+    let summary = backup_command::run(socket, &unfinished)
+        .await
+        .with_context(|| format!("cannot back up the shares into {}", directory.display()))?;
     // Only this store's files are pruned: after a disk loss, the old store's backups are the ones that matter.
     let prefix = format!("shares-{}-", summary.store);
     let file = directory.join(format!("{prefix}{}.warifu", summary.made_at.to_string().replace([':', '-'], "")));

@@ -59,23 +59,19 @@ impl DailyFile {
     /// like one.
     pub(super) fn search(directory: &Path, say: impl Fn(String)) -> anyhow::Result<Vec<Self>> {
         let mut files = Vec::new();
-        for name in durable::names(directory)? {
-            let lower = name.to_lowercase();
-            if lower.ends_with(".zip") || (lower.contains("daily") && !lower.ends_with(".tmp")) {
-                let path = directory.join(&name);
-                match Self::named(directory, &name).or_else(|| Self::renamed(&path)) {
-                    Some(file) => files.push(file),
-                    None => {
-                        say(format!("{} is ignored, because it does not open as a daily file; {UNZIP}", path.display()))
-                    }
-                }
+        for name in durable::names(directory)?.iter().filter(|name| !name.ends_with(".tmp")) {
+            let path = directory.join(name);
+            if let Some(file) = Self::named(directory, name).or_else(|| Self::renamed(&path)) {
+                files.push(file);
+            } else if ["daily", ".zip"].iter().any(|sign| name.to_lowercase().contains(sign)) {
+                say(format!("{} is ignored, because it does not open as a daily file; {UNZIP}", path.display()));
             }
         }
         Ok(files)
     }
 
     fn renamed(path: &Path) -> Option<Self> {
-        let mut file = durable::open(path).ok()?;
+        let mut file = path.is_file().then(|| durable::open(path))?.ok()?;
         let first = read_zipfile_from_stream(&mut file).ok()??;
         let (index, store) = PointFiles::parse_name(str::from_utf8(first.name_raw()).ok()?)?;
         Some(Self { path: path.to_owned(), store, index, generation: 0 })
@@ -86,6 +82,7 @@ impl DailyFile {
         directory: &Path,
         store: StoreId,
         points: &[DailyPoint],
+        notes: &mut Vec<String>,
     ) -> anyhow::Result<Option<Self>> {
         let written = Self::list(directory)?;
         for point in points.iter().rev() {
@@ -93,10 +90,17 @@ impl DailyFile {
             let file = written.iter().find(|file| (file.store, file.index) == (store, point.index));
             match file.map(Self::verify) {
                 Some(Ok(())) => return Ok(file.cloned()),
-                _ if parts.is_intact()? => {
+                found if parts.is_intact()? => {
                     let generation = BackupSummary::read(&durable::open(&parts.shares)?)?.oldest_generation();
                     let file = Self::new(directory, store, *point, generation);
-                    return file.write(&parts).map(|()| Some(file));
+                    file.write(&parts)?;
+                    if found.is_some() {
+                        notes.push(format!(
+                            "{} was damaged, and is written again: replace its copies",
+                            file.path.display()
+                        ));
+                    }
+                    return Ok(Some(file));
                 }
                 Some(Err(error)) => return Err(error),
                 None => {}
@@ -205,7 +209,7 @@ pub(super) mod tests {
         local.backup(&prepared.shares)?;
         fs::write(&prepared.registry, [7; 1000])?;
         prepared.copy_to(&parts, prepared.digests()?)?;
-        Ok((parts, DailyFile::write_latest(directory, STORE, &[POINT])?.context("no daily file")?))
+        Ok((parts, DailyFile::write_latest(directory, STORE, &[POINT], &mut Vec::new())?.context("no daily file")?))
     }
 
     #[test]
@@ -228,12 +232,15 @@ pub(super) mod tests {
         let mut damaged = whole.clone();
         damaged[whole.len() - 800] ^= 1;
         fs::write(&file.path, &damaged)?;
-        DailyFile::write_latest(directory.path(), STORE, &[POINT])?;
+        let mut notes = Vec::new();
+        DailyFile::write_latest(directory.path(), STORE, &[POINT], &mut notes)?;
+        ensure_contains!(notes.concat(), "replace its copies");
         assert_eq!(fs::read(&file.path)?, whole);
 
         fs::write(&file.path, &damaged)?;
         fs::write(&parts.registry, "cut")?;
-        let error = DailyFile::write_latest(directory.path(), STORE, &[POINT]).expect_err("no copy is whole");
+        let error =
+            DailyFile::write_latest(directory.path(), STORE, &[POINT], &mut notes).expect_err("no copy is whole");
         assert!(error.to_string().contains("kek1.zip is damaged"), "{error}");
 
         fs::write(file.path.with_added_extension("tmp"), "")?;
@@ -247,7 +254,7 @@ pub(super) mod tests {
     fn a_daily_file_is_found_under_another_name_and_a_foreign_or_compressed_one_is_explained() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let (_, file) = stored(directory.path())?;
-        let path = directory.path().join("月曜日 (1).ZIP");
+        let path = directory.path().join("月曜日 (1).bak");
         fs::rename(&file.path, &path)?;
         fs::write(directory.path().join("daily.tar.gz"), "")?;
         let said = std::cell::RefCell::new(String::new());

@@ -63,6 +63,10 @@ pub enum BackupRequest {
         point: u64,
         generation: u64,
     },
+    /// The file of a daily point is damaged, or cannot be written.
+    DailyMissing {
+        point: u64,
+    },
     /// The saved keys have no KEK generation below this one.
     Pruned {
         generation: u64,
@@ -239,6 +243,13 @@ impl BackupService {
             BackupRequest::DailyKept { point, generation } => {
                 let marks = [(Mark::DailyPoint, point), (Mark::DailyGeneration, generation)];
                 self.on_disk(move |this| Ok(this.context.local.set_marks(marks)?)).await?;
+            }
+            BackupRequest::DailyMissing { point } => {
+                let forget = move |this: &Self| {
+                    let kept = this.context.local.mark(Mark::DailyPoint)?.min(point.saturating_sub(1));
+                    anyhow::Ok(this.context.local.set_mark(Mark::DailyPoint, kept)?)
+                };
+                self.on_disk(forget).await?;
             }
             BackupRequest::Pruned { generation } => {
                 let generation = generation.min(status.generation_kept);

@@ -196,7 +196,7 @@ impl Site {
         check.finish()?;
         if points.is_empty() {
             say(format!(
-                "no point in {} opens: correct what is named above, or pass another copy with --from and --keys-from; point-* files must keep their names",
+                "no point in {} opens: correct anything that is named above, or pass another copy with --from and --keys-from; point-* files must keep their names. Otherwise send the offer anyway: the plan needs its journal",
                 self.backups.display()
             ));
         } else if !self.backups.join("archive").exists() {

@@ -17,8 +17,8 @@ use warifu_protocol::{BootId, Challenge, Command, NodeStarted, Policy, StoreId};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, until, until_some};
 
 use crate::cluster::replacements::fails;
-use crate::cluster::signing::{CREDENTIAL, enrol, until_generated_at};
-use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::signing::{CREDENTIAL, enrol, metric, until_generated_at};
+use crate::cluster::support::{TestCluster, free_port, node_id};
 
 /// A cluster of 2 of 3, in which sites 1 and 2 back up. The tests damage site 1, and ask site 2.
 struct Sites(TestCluster);
@@ -39,6 +39,7 @@ impl Sites {
     async fn strict() -> anyhow::Result<Self> {
         let mut sites = Self::with_journals(TestCluster::found(3, 2, Policy::default())?)?;
         sites.0.configure(|config| config.node.allow_backups_on_data_disk = Some(true));
+        sites.0.config_mut(node_id(1)).listen.http.set_port(free_port()?);
         sites.0.start_all().await?;
         enrol(&sites.0).await?;
         until_generated_at(&sites.0, &[1, 2].map(node_id)).await?;
@@ -196,6 +197,8 @@ async fn a_daily_point_keeps_its_separate_files_until_it_can_be_packed() -> anyh
     }
     ensure_contains!(sites.back_up(1).await?.notes.concat(), "LACKS THE DAILY");
     ensure!(shares.exists(), "the daily point is gone");
+    let port = sites.0.config(node_id(1)).listen.http.port();
+    ensure_eq!(metric(port, "warifu_node_daily_points_behind").await?, 1);
     fs::remove_dir(&file)?;
     sites.back_up(1).await?;
     ensure!(file.is_file() && !shares.exists(), "the daily point is not packed");
