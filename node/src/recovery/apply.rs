@@ -135,10 +135,13 @@ impl Site {
             Some(given) => given.to_owned(),
             None => find(Part::Registry).with_context(advice)?.1,
         };
-        let state = self.load_registry(&registry, &stores).with_context(advice)?;
+        // The cause may as well be a full disk.
+        let unusable = |error: anyhow::Error| anyhow::anyhow!("{error:#}; if that file is at fault, {}", advice());
+        let state = self.load_registry(&registry, &stores).map_err(unusable)?;
         let (state_root, carried) = state
             .recover(Arc::clone(plan), chain.clone())
-            .with_context(|| format!("cannot recover from {}; {}", registry.display(), advice()))?;
+            .with_context(|| format!("cannot recover from {}", registry.display()))
+            .map_err(unusable)?;
 
         let database = Database::open(&stores.join("local.redb"), DatabaseOptions::default())?;
         found_as(&database, node, cluster, store)?;

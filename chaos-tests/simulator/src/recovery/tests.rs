@@ -63,10 +63,11 @@ fn each_flaw_in_a_recovered_state_breaks_its_invariant() -> Result<()> {
     world.stop_something(1, OrderCommand::Revoke { credential: world.workload.holders[1].credential });
     world.run_for(100);
     let mut recovery = recover_first(&world, 3)?;
-    let mut sound = founded(&world, &recovery, |_, owed| {
-        assert_eq!((owed.stops.len(), owed.keys.len(), owed.lost.len()), (1, 1, 1), "{owed:?}");
-    })?;
+    let mut counts = [0; 3];
+    let mut sound =
+        founded(&world, &recovery, |_, owed| counts = [owed.stops.len(), owed.keys.len(), owed.lost.len()])?;
     assert_eq!(sound.violations, []);
+    assert_eq!(counts, [1; 3]);
     sound.tell(Fact::Healed { open_holds: Vec::new(), stores: Vec::new() });
     assert_eq!(broken(&sound), ["key_of_the_point_signs"], "it has not signed yet");
     let lose_shares =
