@@ -151,7 +151,8 @@ pub(crate) fn key_file(bytes: &[u8]) -> bool {
 pub(crate) fn key_files(ground: &Ground) -> anyhow::Result<Vec<Vec<u8>>> {
     let directory = TempDir::new()?;
     let (officer, card) = (directory.path().join("officer"), directory.path().join("card"));
-    OfficerKeyFile::create(
+    OfficerKeyFile::create_with(
+        warifu_client::keys::Kdf::Cheap,
         &officer,
         "operator-1".parse()?,
         OfficerRole::Operator,

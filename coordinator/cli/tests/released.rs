@@ -71,6 +71,7 @@ fn must_run(action: &str, commit: &str, released: &Released<'_>) {
     let coordinator = program(released.coordinator);
     script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
     let mut open = Command::new(format!("{}/tests/released/{action}-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
+    open.env_remove(warifu_client::keys::Kdf::CHEAP_VARIABLE);
     let is_mixed = !released.sites.is_empty() || released.coordinator;
     let switch = |is_on| if is_on { "1" } else { "" };
     open.env("MIXED", switch(is_mixed)).env("AUDIT", switch(!is_mixed && !released.client));

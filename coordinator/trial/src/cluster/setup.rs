@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_client::keys::{OfficerKey, OfficerKeyFile};
+use warifu_client::keys::{Kdf, OfficerKey, OfficerKeyFile};
 use warifu_desk::genesis::{OfficerClient, new_coordinator};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
@@ -135,7 +135,8 @@ fn generate_keys(setup: &Setup, people: &[Person<'_>], directory: &Path) -> Resu
                     hand_in(&home.join(OfficerClient(name).certificate_name()), &directory.join(entry))?;
                 }
                 let passphrase = shared_passphrase(&directory.join(PASSPHRASE_FILE))?;
-                let key = OfficerKeyFile::create(&officer_file(directory, name), name.clone(), role, &passphrase)?;
+                let file = officer_file(directory, name);
+                let key = OfficerKeyFile::create_with(Kdf::for_trials(), &file, name.clone(), role, &passphrase)?;
                 write_toml(&entry, key.officer())?;
                 officers.push(key);
             }

@@ -80,8 +80,13 @@ impl Fixture {
     pub(super) async fn entered_with(change: impl FnOnce(&mut Desk)) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let (officer_key, passphrase) = (directory.path().join("officer.key"), Passphrase::new(PASSPHRASE.to_owned()));
-        let key =
-            OfficerKeyFile::create(&officer_key, name("desk-1"), OfficerRole::Operator, &passphrase.expect("valid"));
+        let key = OfficerKeyFile::create_with(
+            warifu_client::keys::Kdf::Cheap,
+            &officer_key,
+            name("desk-1"),
+            OfficerRole::Operator,
+            &passphrase.expect("valid"),
+        );
         let genesis = Officers::default().found(|_| {});
         let (script, tls) = (Arc::default(), MockTls::default());
         let connection = start_coordinator(&tls, Arc::clone(&script));

@@ -190,7 +190,8 @@ mod tests {
 
         let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
         let key = directory.path().join("o1.key");
-        let officer = OfficerKeyFile::create(
+        let officer = OfficerKeyFile::create_with(
+            warifu_client::keys::Kdf::Cheap,
             &key,
             "o1".parse().expect("a name"),
             warifu_protocol::OfficerRole::Operator,

@@ -164,8 +164,14 @@ mod tests {
     fn operator(id: &str) -> OfficerKey {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
-        OfficerKeyFile::create(&directory.path().join("key"), name(id), OfficerRole::Operator, &passphrase)
-            .expect("a key")
+        OfficerKeyFile::create_with(
+            warifu_client::keys::Kdf::Cheap,
+            &directory.path().join("key"),
+            name(id),
+            OfficerRole::Operator,
+            &passphrase,
+        )
+        .expect("a key")
     }
 
     fn approvals(plan: &Plan) -> Vec<usize> {

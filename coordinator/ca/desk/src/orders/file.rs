@@ -172,7 +172,8 @@ mod tests {
     fn an_order_comes_back_from_its_file_and_takes_each_officer_once_and_in_time() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
-        let key = OfficerKeyFile::create(
+        let key = OfficerKeyFile::create_with(
+            warifu_client::keys::Kdf::Cheap,
             &directory.path().join("o1.key"),
             "o1".parse().expect("a name"),
             OfficerRole::Operator,

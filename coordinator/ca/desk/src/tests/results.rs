@@ -25,7 +25,14 @@ pub(super) fn operator_key() -> OfficerKey {
     let directory = tempfile::tempdir().expect("a directory");
     let (path, passphrase) =
         (directory.path().join("key"), Passphrase::new("correct horse".to_owned()).expect("valid"));
-    OfficerKeyFile::create(&path, name("desk-1"), OfficerRole::Operator, &passphrase).expect("a key");
+    OfficerKeyFile::create_with(
+        warifu_client::keys::Kdf::Cheap,
+        &path,
+        name("desk-1"),
+        OfficerRole::Operator,
+        &passphrase,
+    )
+    .expect("a key");
     OfficerKeyFile::read(&path).and_then(|file| file.open(&passphrase)).expect("a key")
 }
 

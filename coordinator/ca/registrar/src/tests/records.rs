@@ -128,8 +128,14 @@ async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
     let mut office = Office::new();
     let mut dossier = office.dossier(&office.application(400)).await;
     let passphrase = Passphrase::new("correct horse".to_owned()).unwrap();
-    let key =
-        OfficerKeyFile::create(&office.path("o.key"), name("desk-1"), OfficerRole::Operator, &passphrase).unwrap();
+    let key = OfficerKeyFile::create_with(
+        warifu_client::keys::Kdf::Cheap,
+        &office.path("o.key"),
+        name("desk-1"),
+        OfficerRole::Operator,
+        &passphrase,
+    )
+    .unwrap();
     let (cluster, id) = (office.cluster.cluster, dossier.id());
     let signed = |verdict| SignedDecision::new(cluster, id, verdict, &key, NOW).unwrap();
     let accept = signed(Verdict::Accept { checked: Some("licence seen".parse().unwrap()) });

@@ -1,11 +1,13 @@
 //! The keys of officers, terminals and sessions, which are stored in files on this machine.
 
 mod japanese;
+mod kdf;
 mod local;
 mod officer;
 mod passphrase;
 mod terminal;
 
+pub use kdf::Kdf;
 pub(crate) use local::danger_plain;
 pub use local::{KeyKind, LocalKey, LocalKeyError};
 pub use officer::{OfficerKey, OfficerKeyError, OfficerKeyFile, decision_message};

@@ -1,10 +1,8 @@
 //! An officer's key: in a passphrase-protected file, or on a PKCS#11 token that such a file points to.
 
-use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
-use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
-use aws_lc_rs::pbkdf2::{PBKDF2_HMAC_SHA256, derive};
+use aws_lc_rs::aead::{Aad, NONCE_LEN, Nonce};
 use serde::{Deserialize, Serialize};
 use warifu_protocol::canonical::TAG_ATTESTATION;
 use warifu_protocol::{
@@ -13,6 +11,7 @@ use warifu_protocol::{
 };
 use zeroize::Zeroizing;
 
+use super::kdf::Kdf;
 use super::local::{KeyKind, LocalKey, LocalKeyError};
 use super::passphrase::{Passphrase, PassphraseError};
 use crate::card::{CardError, TokenKey, TokenKeyLocation};
@@ -36,6 +35,7 @@ enum Secret {
 /// A private key that is encrypted under a passphrase.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Sealed {
+    kdf: Kdf,
     salt: Blob,
     nonce: Blob,
     key: Blob,
@@ -95,12 +95,6 @@ pub enum OfficerKeyError {
     },
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-enum Kdf {
-    #[serde(rename = "pbkdf2-hmac-sha256-600000")]
-    Pbkdf2,
-}
-
 impl OfficerKeyFile {
     /// Generates an Ed25519 key, writes its file (mode 0600), and returns the decrypted key. An existing file is never
     /// overwritten.
@@ -110,11 +104,22 @@ impl OfficerKeyFile {
         role: OfficerRole,
         passphrase: &Passphrase,
     ) -> Result<OfficerKey, OfficerKeyError> {
+        Self::create_with(Kdf::Full, path, id, role, passphrase)
+    }
+
+    /// As [`Self::create`], with this cost for each guess of the passphrase.
+    pub fn create_with(
+        kdf: Kdf,
+        path: &Path,
+        id: Name,
+        role: OfficerRole,
+        passphrase: &Passphrase,
+    ) -> Result<OfficerKey, OfficerKeyError> {
         passphrase.check_length()?;
         let key = LocalKey::generate(KeyKind::Ed25519)?;
         let officer = OfficerEntry { id, role, key: key.public() };
-        let Sealed { salt, nonce, key: sealed_key } = Sealed::new(&key, &officer, passphrase)?;
-        let stored = Stored::Sealed { officer: officer.clone(), kdf: Kdf::Pbkdf2, salt, nonce, sealed_key };
+        let Sealed { kdf, salt, nonce, key: sealed_key } = Sealed::new(kdf, &key, &officer, passphrase)?;
+        let stored = Stored::Sealed { officer: officer.clone(), kdf, salt, nonce, sealed_key };
         files::write_new(path, &files::json_bytes(&stored), MODE_SECRET)?;
         Ok(OfficerKey { officer, key: Signer::Local(key) })
     }
@@ -151,8 +156,8 @@ impl OfficerKeyFile {
             Stored::Sealed { salt, nonce, .. } if salt.len() != SALT_BYTES || nonce.len() != NONCE_LEN => {
                 Err(files::malformed(path, WHAT, "its salt or nonce has the wrong length").into())
             }
-            Stored::Sealed { officer, kdf: Kdf::Pbkdf2, salt, nonce, sealed_key } => {
-                Ok(Self { officer, secret: Secret::Sealed(Sealed { salt, nonce, key: sealed_key }) })
+            Stored::Sealed { officer, kdf, salt, nonce, sealed_key } => {
+                Ok(Self { officer, secret: Secret::Sealed(Sealed { kdf, salt, nonce, key: sealed_key }) })
             }
             Stored::OnToken { officer, token } => Ok(Self { officer, secret: Secret::OnToken(token) }),
         }
@@ -186,7 +191,7 @@ impl OfficerKeyFile {
 }
 
 impl Sealed {
-    fn new(key: &LocalKey, officer: &OfficerEntry, passphrase: &Passphrase) -> Result<Self, LocalKeyError> {
+    fn new(kdf: Kdf, key: &LocalKey, officer: &OfficerEntry, passphrase: &Passphrase) -> Result<Self, LocalKeyError> {
         let failed = |doing| LocalKeyError::Crypto { doing };
         let mut salt = vec![0; SALT_BYTES];
         aws_lc_rs::rand::fill(&mut salt).map_err(|_| failed("generating random bytes"))?;
@@ -194,24 +199,19 @@ impl Sealed {
         // Full capacity from the start: appending the tag must not leave a copy of the key behind.
         let mut buffer = Zeroizing::new(Vec::with_capacity(secret.len() + TAG_BYTES));
         buffer.extend_from_slice(&secret);
-        let sealing = sealing_key(&salt, passphrase).ok_or_else(|| failed("deriving a key from the passphrase"))?;
+        let sealing =
+            kdf.derive(&salt, passphrase.as_bytes()).ok_or_else(|| failed("deriving a key from the passphrase"))?;
         let nonce =
             sealing.seal_in_place_append_tag(aad(officer), &mut *buffer).map_err(|_| failed("encrypting the key"))?;
-        Ok(Self { salt: Blob(salt), nonce: Blob(nonce.as_ref().to_vec()), key: Blob(buffer.to_vec()) })
+        Ok(Self { kdf, salt: Blob(salt), nonce: Blob(nonce.as_ref().to_vec()), key: Blob(buffer.to_vec()) })
     }
 
     fn open(&self, officer: &OfficerEntry, passphrase: &Passphrase) -> Option<LocalKey> {
         let nonce = Nonce::try_assume_unique_for_key(self.nonce.as_slice()).ok()?;
         let mut buffer = Zeroizing::new(self.key.0.clone());
-        let sealing = sealing_key(self.salt.as_slice(), passphrase)?;
+        let sealing = self.kdf.derive(self.salt.as_slice(), passphrase.as_bytes())?;
         LocalKey::from_secret(KeyKind::Ed25519, sealing.open_in_place(nonce, aad(officer), &mut buffer).ok()?).ok()
     }
-}
-
-fn sealing_key(salt: &[u8], passphrase: &Passphrase) -> Option<RandomizedNonceKey> {
-    let mut key = Zeroizing::new([0; 32]);
-    derive(PBKDF2_HMAC_SHA256, PBKDF2_ITERATIONS, salt, passphrase.as_bytes(), &mut *key);
-    RandomizedNonceKey::new(&AES_256_GCM_SIV, &*key).ok()
 }
 
 /// Binds name, role and public key to the private key, so that editing the file does not make another officer.
@@ -281,9 +281,6 @@ const WHAT: &str = "officer's key file";
 /// Largest key file read; real ones have under 1 KiB.
 const KEY_FILE_BYTES_MAX: usize = 16 * 1024;
 
-/// Iterations of PBKDF2-HMAC-SHA256, as OWASP advises for it.
-const PBKDF2_ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("not zero");
-
 /// Salt, in bytes (NIST SP 800-132 section 5.1 asks for 16 at least).
 const SALT_BYTES: usize = 16;
 
@@ -308,6 +305,7 @@ mod tests {
         let right = must_passphrase("correct horse");
         let id: Name = "o1".parse().expect("a name");
         OfficerKeyFile::create(&path, id, OfficerRole::Operator, &right).expect("makes a key");
+        assert!(std::fs::read_to_string(&path).expect("a file").contains("pbkdf2-hmac-sha256-600000"));
         let file = OfficerKeyFile::read(&path).expect("reads");
         let key = file.open(&right).expect("opens");
         assert_eq!(key.officer(), &file.officer);

@@ -1,9 +1,6 @@
 //! The format of a trial card's file, and the encryption of the key in it.
 
-use std::num::NonZeroU32;
-
-use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
-use aws_lc_rs::pbkdf2::{PBKDF2_HMAC_SHA256, derive};
+use aws_lc_rs::aead::{Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use serde::{Deserialize, Serialize};
 use warifu_protocol::AuthenticatorKind;
 use zeroize::Zeroizing;
@@ -14,6 +11,7 @@ use crate::card::error::CardError;
 use crate::card::interface::CERTIFICATE_SIZE_MAX;
 use crate::card::pin::{Pin, PinShape};
 use crate::files::from_json;
+use crate::keys::Kdf;
 
 /// The file's content. The counter is unprotected: anybody who can write the file controls the card, which is why it is
 /// for trials only.
@@ -22,6 +20,9 @@ use crate::files::from_json;
 pub(super) struct Envelope {
     notice: String,
     format: Format,
+    /// Absent for the default, because released programs refuse the field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    kdf: Option<Kdf>,
     pub(super) kind: AuthenticatorKind,
     algorithm: AlgorithmName,
     pub(super) tries_left: u32,
@@ -51,6 +52,7 @@ impl Envelope {
         let mut envelope = Self {
             notice: NOTICE.to_owned(),
             format: Format::V1,
+            kdf: Some(Kdf::for_trials()).filter(|kdf| *kdf != Kdf::default()),
             kind,
             algorithm: algorithm.into(),
             tries_left: PIN_TRIES,
@@ -133,9 +135,7 @@ impl Envelope {
     }
 
     fn key(&self, pin: &Pin) -> Option<RandomizedNonceKey> {
-        let mut key = Zeroizing::new([0; 32]);
-        derive(PBKDF2_HMAC_SHA256, PBKDF2_ITERATIONS, &self.salt, pin.as_str().as_bytes(), &mut *key);
-        RandomizedNonceKey::new(&AES_256_GCM_SIV, &*key).ok()
+        self.kdf.unwrap_or_default().derive(&self.salt, pin.as_str().as_bytes())
     }
 
     /// Binds the card's kind to its key, so that editing the file cannot turn a `mnc` into a `hpki_card`.
@@ -196,9 +196,6 @@ pub(super) const ENVELOPE_SIZE_MAX: usize = 32 * 1024;
 
 /// The warning at the top of the file.
 const NOTICE: &str = "TRIAL CARD: for trials only. It stands in for a real card and is no more secure than this file.";
-
-/// Iterations of PBKDF2-HMAC-SHA256, as OWASP advises. They make each guess expensive, but four digits stay guessable.
-const PBKDF2_ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("not zero");
 
 /// Salt, in bytes (NIST SP 800-132 section 5.1 asks for 16 at least).
 const SALT_SIZE: usize = 16;
