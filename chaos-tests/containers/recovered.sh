@@ -41,15 +41,17 @@ move_to_spare() {
 }
 
 recover() {
+    local config="node-$1.toml"
+    [ "$2" != apply ] || config="recover-$config"
     kubectl exec "warifu-node-$1" -- warifu-node recover "${@:2}" \
-        --config "/etc/warifu/recover-node-$1.toml" --from "/backup/node-$1" --keys-from "/backup-keys/node-$1"
+        --config "/etc/warifu/$config" --from "/backup/node-$1" --keys-from "/backup-keys/node-$1"
 }
 
 offer() { recover "$1" offer >"offer-$1.json"; }
 
 consent() {
     kubectl cp plan.json "warifu-node-$1:/tmp/plan.json"
-    recover "$1" consent --plan /tmp/plan.json --yes >"consent-$1.json"
+    recover "$1" consent --plan /tmp/plan.json --yes >"consent-$1.json" 2>"consent-$1.log" || fail "$(<"consent-$1.log")"
 }
 
 apply_plan() {
@@ -95,6 +97,8 @@ recovered() {
         desk recover approve plan.json --key "real/$officer/$officer.key" --passphrase-file real/passphrase --yes >/dev/null
     done
     at_sites consent 1 2 3
+    expect 'old store is not here' cat consent-2.log
+    ! grep 'old store is not here' consent-1.log || fail "the surviving site did not recognize its store"
     desk recover finish consent-?.json --out final.json
     at_sites apply_plan 1 2 3
     kubectl --namespace coordinator-1 delete deployment coordinator-1 --cascade=foreground

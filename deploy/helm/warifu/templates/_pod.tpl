@@ -45,6 +45,9 @@ metadata:
     {{- .labels | nindent 4 }}
   annotations:
     checksum/config: {{ toJson $files | sha256sum | quote }}
+    {{- if $backupVolumes }}
+    kubectl.kubernetes.io/default-container: {{ .role }}
+    {{- end }}
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
