@@ -101,6 +101,24 @@ signs_in_new_session() {
     signs_in "$1.json" "$1.xml"
 }
 
+starts_registrar() {
+    local pattern
+    rm q/registrar/signature.crl
+    run "a new CRL for the registrar" "$warifu" trial-ca crl --kind jpki-signature --dir q/trial-jpki-signature \
+        --number 900 --out q/registrar/signature.crl
+    # The registrar's CA is the `warifu` in PATH.
+    mkdir path && ln -s "$warifu" path/warifu
+    PATH="$PWD/path:$PATH" serve registrar "$warifu" registrar serve --config q/registrar/registrar.toml
+    for pattern in 'ba1b89f06827.*試験 花子.*done' '13bebc03e68b.*試験 次郎.*installation' 'b5ef4a04eaf2.*試験 三津.*review'; do
+        soon "the application $pattern" prints "$pattern" "$warifu" registrar list --all
+    done
+}
+
+continue_application() {
+    by operator-1 registrar continue && by operator-2 registrar continue &&
+        prints 'physician-900004 .*active' "$warifu" credential list
+}
+
 stops_cluster() {
     kill "${daemons[@]}"
     wait

@@ -113,24 +113,6 @@ serves_facilities() {
     run "dispensing for the revoked doctor" prints '"code":"prescription-unverified"' dispense revoked
 }
 
-starts_registrar() {
-    local pattern
-    rm q/registrar/signature.crl
-    run "a new CRL for the registrar" "$warifu" trial-ca crl --kind jpki-signature --dir q/trial-jpki-signature \
-        --number 900 --out q/registrar/signature.crl
-    # The registrar's CA is the `warifu` in PATH.
-    mkdir path && ln -s "$warifu" path/warifu
-    PATH="$PWD/path:$PATH" serve registrar "$warifu" registrar serve --config q/registrar/registrar.toml
-    for pattern in 'ba1b89f06827.*試験 花子.*done' '13bebc03e68b.*試験 次郎.*installation' 'b5ef4a04eaf2.*試験 三津.*review'; do
-        soon "the application $pattern" prints "$pattern" "$warifu" registrar list --all
-    done
-}
-
-continue_application() {
-    by operator-1 registrar continue && by operator-2 registrar continue &&
-        prints 'physician-900004 .*active' "$warifu" credential list
-}
-
 # One application is done, one has its key and certificate and goes on to its card, and one waits for review.
 continues_applications() {
     local application

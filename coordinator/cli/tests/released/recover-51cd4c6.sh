@@ -30,6 +30,9 @@ is_refused_after_a_backup() {
 
 unpack_into mixed
 starts_cluster
+starts_registrar
+soon "the accepted application's credential" continue_application
+soon "the finished application" prints '13bebc03e68b.*done' "$warifu" registrar list --all
 gives_orders
 stops_cluster
 rm -r q/site-?/{data,keys} ./*.crl
@@ -41,6 +44,9 @@ starts_cluster
 for pattern in 'trial-pharmacist .*suspended' 'r-imported .*destroyed' 'r-suspended .*revoked' 'r-stopped .*revoked'; do
     soon "not in the list of credentials: $pattern" prints "$pattern" "$warifu" credential list
 done
+serve registrar "$warifu" registrar serve --config q/registrar/registrar.toml
+soon "the application that was undone" prints '13bebc03e68b.*refused' "$warifu" registrar list --all
+run "the application from before the point" grep 'ba1b89f06827.*done' printed
 # The coordinator could otherwise choose three sites of one release.
 kill "${daemons[@]:3:2}" && wait "${daemons[@]:3:2}"
 signs_in_new_session recovered
