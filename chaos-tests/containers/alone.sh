@@ -114,6 +114,7 @@ END
 alone() {
     local site
     step "install each member alone, and sign"
+    rm -rf real
     sed -E '/^coordinator-2/d; s/"site-/"10.78.0.1/g; s/"coordinator-/"10.78.0.2/g' "${checkout:?}/deploy/compose/setup.toml" >setup.toml
     warifu setup --trial setup.toml --out real >/dev/null
     use_token
