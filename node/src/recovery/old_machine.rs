@@ -17,8 +17,7 @@ use crate::local::{AuditWrite, LocalStore};
 use crate::{clock, durable};
 
 const WARNING: &str = "warning: this site's old store is not here, and what became of its machine is unknown. If it \
-    still runs, or starts with a copy of its journal, it can help to sign with revoked keys: find it and erase it. \
-    State its fate with --old-machine.";
+    still runs, or starts with a copy of its journal, it can help to sign with revoked keys: find it and erase it.";
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum OldMachine {
@@ -64,7 +63,8 @@ impl Site {
             None => OldMachine::ask(std::io::stdin().lock(), &mut out)?,
         };
         if fate == OldMachine::Unknown {
-            writeln!(out, "{WARNING}")?;
+            let hint = if stated.is_none() { " If you know its fate, state it with --old-machine." } else { "" };
+            writeln!(out, "{WARNING}{hint}")?;
         }
         durable::write(&note, fate.name().as_bytes())
     }

@@ -24,6 +24,8 @@ pub struct Assessment {
     pub coordinators: Option<usize>,
     /// The reason why the coordinator's roster is not believed.
     pub refusal: Option<String>,
+    /// True if that reason is a recovery, which has retired the coordinator's nodes.
+    pub is_retired: bool,
     /// The reason why the roster was not compared with the pin and the memory.
     pub unchecked: Option<String>,
     /// See [`warifu_client::cluster::Trust::warnings`].
@@ -57,6 +59,7 @@ impl Sites {
         let mut found = Assessment::default();
         let Some(trust) = self.trust() else {
             let retired = self.refuse_retired(self.client().clone(), reported, &[]).await.err();
+            found.is_retired = retired.is_some();
             found.refusal = retired.map(|failure| failure.describe(self.client().url()));
             return found;
         };
@@ -78,7 +81,10 @@ impl Sites {
         };
         match tokio::time::timeout(ASSESSMENT_DEADLINE, verify).await {
             Ok(Ok(roster)) => found.is_strict = Some(roster.cluster().is_strict()),
-            Ok(Err(error)) if error.is_refusal() => found.refusal = Some(chain(&error)),
+            Ok(Err(error)) if error.is_refusal() => {
+                found.is_retired = matches!(error, FactsError::Retired { .. });
+                found.refusal = Some(chain(&error));
+            }
             Ok(Err(error)) => found.unchecked = Some(chain(&error)),
             Err(_) => found.unchecked = Some("the sites did not answer in time".to_owned()),
         }

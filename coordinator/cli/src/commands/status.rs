@@ -88,7 +88,7 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
     };
     console.data(&output, || text(&status, consent_rule, &roster) + &queue);
     roster.coordinators.and_then(coordinator_reserve::warning).iter().for_each(|warning| console.warn(warning));
-    Ok(status.reasons.is_empty())
+    Ok(status.reasons.is_empty() && !roster.is_retired)
 }
 
 fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) -> String {
@@ -114,6 +114,10 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) 
         lines.push("no RSA key can be enrolled, imported or refreshed until every node responds".to_owned());
     }
     lines.extend(roster.refusal.iter().map(|reason| format!("THE ROSTER IS REFUSED: {reason}")));
+    if roster.is_retired {
+        lines.push("the table shows the nodes before they were shown the plan".to_owned());
+        return lines.join("\n");
+    }
     lines.extend(roster.unchecked.iter().map(|reason| format!("the current roster was not checked: {reason}")));
     lines.push(roster.line(rule).en);
     let strict_rule = ConsentRule { holds: true, demanded_by: Vec::new() };
@@ -437,6 +441,14 @@ mod tests {
             let said = super::text(&answer(&[], 0), Some(&rule), &Assessment { is_strict, ..Assessment::default() });
             let found = ["strict cluster", "legacy cluster", "NOT VERIFIED"].map(|words| said.contains(words));
             assert_eq!(found, [Some(true), Some(false), None].map(|kind| kind == is_strict), "{said}");
+        }
+    }
+
+    #[test]
+    fn does_not_say_that_a_retired_cluster_can_sign() {
+        for is_retired in [true, false] {
+            let said = super::text(&answer(&[], 0), None, &Assessment { is_retired, ..Assessment::default() });
+            assert_eq!(said.contains("signing is possible"), !is_retired, "{said}");
         }
     }
 

@@ -140,8 +140,9 @@ async fn status_without_a_genesis_shows_the_plans() {
     let (machine, recovery) = Machine::with_plan();
     let old = machine.founded();
     let found = machine.recall(&[&old]).assess(machine.world.cluster()).await;
-    assert!(found.refusal.is_some_and(|text| text.contains("RETIRED")));
+    assert!(found.is_retired && found.refusal.is_some_and(|text| text.contains("RETIRED")));
     assert_eq!(shown(&old), [recovery.finished]);
+    assert!(machine.sites(&old).assess(machine.world.cluster()).await.is_retired);
 }
 
 #[tokio::test]
