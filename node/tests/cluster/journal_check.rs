@@ -139,8 +139,6 @@ async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrat
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -> anyhow::Result<()> {
     let (mut cluster, [running, stopped, other]) = with_journals().await?;
-    enrol(&cluster).await?;
-    until_generated_at(&cluster, &[running]).await?;
     cluster.stop_node(stopped).await?;
     fs::write(marker(&cluster, stopped)?, "")?;
     start_fails(&mut cluster, stopped, "has retired").await?;
@@ -155,12 +153,6 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
     let order = cluster.order(2, OrderCommand::EnrolFacility { facility: name("clinic") }, 1);
     fails(cluster.propose(running, warifu_protocol::Command::Order(order)).await, "stopped for good")?;
     ensure_eq!(find_journal(&cluster, stopped, running).await?, CeremonyReply::NotYet);
-    // It still holds a stop, but its journal's directory is its successor's.
-    let stop = StopCommand::Order(cluster.order(3, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
-    let reply = cluster.call(running, &OrderCall::Stop(Box::new(stop))).await?;
-    ensure_matches!(reply, OrderReply::Stop(StopAnswer::Unconfirmed));
-    let written = fs::read_to_string(journal(&cluster, running)?)?;
-    ensure!(!written.contains("revoke"), "{written}");
     fails(overrule(&cluster, running, &["--yes"]), "stopped for good")?;
     for request in [AdminRequest::SendBackup, AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
         ensure_matches!(admin::ask(&cluster.config(running).admin_socket(), &request).await?, AdminReply::Error(_));
@@ -181,10 +173,11 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> anyhow::Result<()> {
-    let mut cluster = TestCluster::start(3, 2).await?;
-    let [first, second] = [1, 2].map(node_id);
+    let (mut cluster, [first, second, third]) = with_journals().await?;
+    enrol(&cluster).await?;
+    until_generated_at(&cluster, &[first]).await?;
     let policy = Policy { session_signatures_max: 77, ..Policy::default() };
-    must(&cluster, 1, cluster.change(1, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?).await?;
+    must(&cluster, 1, cluster.change(2, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?).await?;
     let orders = export(&cluster, 1, &cluster.directory.path().join("roster.json")).await?;
     let mut world = World::founded();
     world.genesis = Genesis::clone(&cluster.genesis);
@@ -195,6 +188,17 @@ async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> any
     let chain = RosterChain::verify(&world.genesis, orders, &[])?;
     let mut plan = Box::new(Recovery::of(&world, &chain, &[identity(first)?, identity(second)?], 40).finished);
     plan.orders.remove(0);
+    cluster.stop_node(second).await?;
+    cluster.stop_node(third).await?;
+    let stop = |id, command| OrderCall::Stop(Box::new(StopCommand::Order(cluster.order(id, command, 2))));
+    let earlier = stop(3, OrderCommand::Revoke { credential: CREDENTIAL });
+    let later = stop(4, OrderCommand::Destroy { credential: CREDENTIAL });
+    ensure_matches!(cluster.call(first, &earlier).await?, OrderReply::Stop(StopAnswer::Obeyed(_)));
+    until(
+        "the stop is journalled",
+        async || Ok(fs::read_to_string(journal(&cluster, first)?)?.contains(r#""revoke""#)),
+    )
+    .await?;
 
     let reply = cluster.call(first, &OrderCall::ShowPlan { skipped: 0, plan: plan.clone() }).await?;
     ensure_matches!(reply, OrderReply::PlanShown(Err(_)));
@@ -202,6 +206,12 @@ async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> any
     let reply = cluster.call(first, &OrderCall::ShowPlan { skipped: 1, plan }).await?;
     ensure_matches!(reply, OrderReply::PlanShown(Ok(())));
     ensure!(!cluster.status(first).await?.confirmed);
+
+    // A repeated receipt would write the waiting lines, but the journal's directory is the successor's now.
+    ensure_matches!(cluster.call(first, &later).await?, OrderReply::Stop(StopAnswer::Unconfirmed));
+    ensure_matches!(cluster.call(first, &earlier).await?, OrderReply::Stop(StopAnswer::Obeyed(_)));
+    let written = fs::read_to_string(journal(&cluster, first)?)?;
+    ensure!(!written.contains(r#""destroy""#), "{written}");
     cluster.stop_node(first).await?;
     start_fails(&mut cluster, first, "stopped for good").await
 }
