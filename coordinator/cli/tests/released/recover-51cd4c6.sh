@@ -13,8 +13,8 @@ have_journalled() { [ "$(grep -rl --include='*.journal' "$1" q | wc -l)" -ge 5 ]
 gives_orders() {
     run "a facility" by operator-1 facility enrol 1310000003
     run "its end" by operator-1 facility end 1310000003
-    run "a suspension" by operator-1 credential suspend trial-pharmacist
-    run "a destruction" by security-1 credential destroy r-imported --approve-with q/security-2/security-2.key
+    run "a suspension" by operator-1 credential suspend trial-pharmacist --no-wait
+    run "a destruction" by security-1 credential destroy r-imported --no-wait --approve-with q/security-2/security-2.key
     run "a revocation" "$warifu" credential revoke r-suspended --order-out added.json
     run "its approval" with_key_of operator-1 officer approve --order added.json
     run "a last facility" by operator-1 facility enrol 1310000004
