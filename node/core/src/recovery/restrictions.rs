@@ -31,7 +31,11 @@ impl Restrictions {
         let newest = rosters.last().expect("the point's revision is in the chain");
         let vouchers = usize::from(newest.liars) + 1;
         let is_vouched = |copies: &[&Restriction]| {
-            copies.iter().filter(|one| one.index.is_some() || follows_version_4).count() >= vouchers
+            // Fewer than t sites must not erase evidence, even with a retired store's key for the missing consent.
+            let needs_threshold =
+                matches!(copies[0].order.body.command, OrderCommand::Retention(_)) && !follows_version_4;
+            let needed = if needs_threshold { usize::from(newest.threshold.0) } else { vouchers };
+            copies.iter().filter(|one| one.index.is_some() || follows_version_4).count() >= needed
         };
         let mut all = Self::default();
         let mut offered = all.collect(body, point, rosters);

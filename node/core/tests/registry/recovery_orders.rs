@@ -455,6 +455,20 @@ fn a_second_recovery_keeps_what_the_first_decided_and_tells_it_briefly() {
 }
 
 #[test]
+fn a_retention_rule_with_the_consents_of_retired_stores_needs_t_journals() {
+    let mut disaster = Disaster::after(World::strict(KeyRules::default()));
+    disaster.order(NO_CARDS);
+    let (second, _) = second_plan(&disaster, disaster.body(|_| {}));
+    assert_eq!(second.restrictions.certain.len(), 1);
+    let mut body = second.body;
+    let mut without = body.offers[0].body.clone();
+    without.journal.restrictions.clear();
+    body.offers[0] = disaster.successor(1).sign(without);
+    let restrictions = Plan::of(&disaster.world.genesis, body).unwrap().restrictions;
+    assert_eq!((restrictions.certain.len(), restrictions.doubtful.len()), (0, 1));
+}
+
+#[test]
 fn an_offer_that_knows_nothing_of_an_earlier_recovery_is_named_so() {
     let [_, disaster] = legacy_and_strict();
     let mut body = second_plan(&disaster, disaster.body(|_| {})).0.body;
