@@ -151,13 +151,16 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
     fs::remove_file(marker(&cluster, running)?)?;
     until("the stop is audited", async || Ok(alarms(&cluster, running, "stopped for good").await? == 1)).await?;
     let order = cluster.order(2, OrderCommand::EnrolFacility { facility: name("clinic") }, 1);
-    fails(cluster.propose(running, warifu_protocol::Command::Order(order)).await, "stopped for good")?;
+    let command = warifu_protocol::Command::Order(order);
+    fails(cluster.propose(running, command.clone()).await, "stopped for good")?;
     ensure_eq!(find_journal(&cluster, stopped, running).await?, CeremonyReply::NotYet);
     fails(overrule(&cluster, running, &["--yes"]), "stopped for good")?;
     for request in [AdminRequest::SendBackup, AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
         ensure_matches!(admin::ask(&cluster.config(running).admin_socket(), &request).await?, AdminReply::Error(_));
     }
     cluster.until(other, "without a majority", |status| status.leader.is_none()).await?;
+    // An election has no leader either, but ends while a proposal waits.
+    ensure_matches!(cluster.propose(other, command).await, Err(_));
     let reasons = cluster.status(running).await?.reasons;
     ensure_eq!(reasons.len(), 1);
     ensure_contains!(reasons.concat(), "retired-");
