@@ -12,6 +12,7 @@ pub mod error;
 pub mod files;
 pub mod hardening;
 pub mod interrupt;
+mod kdf;
 pub mod keys;
 pub mod signed_data;
 pub mod terminal;

@@ -1,13 +1,12 @@
 //! The keys of officers, terminals and sessions, which are stored in files on this machine.
 
 mod japanese;
-mod kdf;
 mod local;
 mod officer;
 mod passphrase;
 mod terminal;
 
-pub use kdf::Kdf;
+pub use crate::kdf::Kdf;
 pub(crate) use local::danger_plain;
 pub use local::{KeyKind, LocalKey, LocalKeyError};
 pub use officer::{OfficerKey, OfficerKeyError, OfficerKeyFile, decision_message};

@@ -11,12 +11,12 @@ use warifu_protocol::{
 };
 use zeroize::Zeroizing;
 
-use super::kdf::Kdf;
 use super::local::{KeyKind, LocalKey, LocalKeyError};
 use super::passphrase::{Passphrase, PassphraseError};
 use crate::card::{CardError, TokenKey, TokenKeyLocation};
 use crate::error::chain;
 use crate::files::{self, FileError, MODE_SECRET};
+use crate::kdf::Kdf;
 
 /// An officer's key file. The officer's entry can be read without the passphrase.
 #[derive(Clone, PartialEq, Eq, Debug)]

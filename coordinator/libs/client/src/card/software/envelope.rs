@@ -11,7 +11,7 @@ use crate::card::error::CardError;
 use crate::card::interface::CERTIFICATE_SIZE_MAX;
 use crate::card::pin::{Pin, PinShape};
 use crate::files::from_json;
-use crate::keys::Kdf;
+use crate::kdf::Kdf;
 
 /// The file's content. The counter is unprotected: anybody who can write the file controls the card, which is why it is
 /// for trials only.
