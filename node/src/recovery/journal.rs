@@ -173,10 +173,7 @@ impl Journal {
                 text.append(&mut encode(&JournalLine { number, at, entry }));
             }
             drop(state);
-            // Measuring the file would hide that somebody has emptied it meanwhile.
-            length += text.len() as u64;
-            file.write_all(&std::mem::take(&mut text))?;
-            file.sync_all()?;
+            length = append(&mut file, length, &std::mem::take(&mut text))?;
             if known == 0 {
                 sync_parent(&self.path)?;
             }
@@ -224,6 +221,14 @@ pub(super) fn create(directory: &Path, node: NodeId, local: &LocalStore) -> anyh
     };
     let length = create().with_context(|| format!("cannot write {}", path.display()))?;
     Ok(local.set_mark(Mark::JournalBytes, length)?)
+}
+
+/// Appends durably to a file that had `length` bytes, and returns the length that it must have now.
+fn append(file: &mut File, length: u64, text: &[u8]) -> std::io::Result<u64> {
+    file.write_all(text)?;
+    file.sync_all()?;
+    // Measuring the file would hide that somebody has emptied it meanwhile.
+    Ok(length + text.len() as u64)
 }
 
 /// Ends a line that may be cut, and returns the file's length. That is never 0, which would need no journal to start.
@@ -316,5 +321,15 @@ mod tests {
             changed[place] ^= 1 << bit;
             assert_eq!((decode(&changed), decode(&bytes[..place])), (None, None));
         }
+    }
+
+    #[test]
+    fn a_journal_that_is_emptied_during_a_write_stays_too_short() -> std::io::Result<()> {
+        let mut journal = tempfile::Builder::new().append(true).tempfile()?;
+        let file = journal.as_file_mut();
+        let length = append(file, 0, b"first\n")?;
+        file.set_len(0)?;
+        assert_eq!((append(file, length, b"second\n")?, file.metadata()?.len()), (13, 7));
+        Ok(())
     }
 }

@@ -165,9 +165,6 @@ impl ConfirmService {
     }
 
     async fn open(&self, boot: BootId, root: Sha256, confirmed: Confirmed) {
-        if self.context.gate.stopped_for_good().is_some() {
-            return;
-        }
         if let Err(error) = self.journal.end_if_unconfigured().await {
             tracing::error!("cannot end the journal: {error:#}");
         }

@@ -27,7 +27,9 @@ impl FactSigner {
         // A snapshot that is installed meanwhile closes the gate, and confirming it takes a new boot id.
         let check_confirmed = || {
             let is_confirmed = context.gate.is_open() && context.gate.boot() == boot;
-            is_confirmed.then_some(()).ok_or_else(|| "it has not been confirmed since it started".to_owned())
+            is_confirmed
+                .then_some(())
+                .ok_or_else(|| "it is unconfirmed, locked or stopped; its status says why".to_owned())
         };
         check_confirmed()?;
         let read = context.state.with_index(|view, index| {

@@ -15,6 +15,7 @@ use warifu_protocol::{AuditEvent, BootId, Genesis, NodeId, OrderCommand, Policy,
 use warifu_testkit::{Officers, Recovery, World, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
 use crate::cluster::corrupt_members::client;
+use crate::cluster::membership::copy_directory;
 use crate::cluster::replacements::{fails, start_fails};
 use crate::cluster::roster::{export, must};
 use crate::cluster::signing::{CREDENTIAL, csr, enrol, until_generated_at};
@@ -217,4 +218,28 @@ async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> any
     ensure!(!written.contains(r#""destroy""#), "{written}");
     cluster.stop_node(first).await?;
     start_fails(&mut cluster, first, "stopped for good").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_was_never_confirmed_does_not_begin_an_empty_journal() -> anyhow::Result<()> {
+    let (mut cluster, [node, ..]) = with_journals().await?;
+    let data = cluster.config(node).node.data.clone();
+    let old_disk = cluster.directory.path().join("old-disk");
+    cluster.stop_node(node).await?;
+    copy_directory(&data, &old_disk)?;
+    cluster.start_node(node, false);
+    cluster.until_confirmed(&[node]).await?;
+    cluster.stop_node(node).await?;
+    fs::remove_dir_all(&data)?;
+    fs::rename(old_disk, data)?;
+    let emptied = journal(&cluster, node)?;
+    fs::write(&emptied, "")?;
+    cluster.start_node(node, false);
+    until_closed(&cluster, node, "ALARM").await?;
+
+    // The look that finds the marker follows one that has found the empty journal.
+    fs::write(marker(&cluster, node)?, "")?;
+    until("the stop is audited", async || Ok(alarms(&cluster, node, "stopped for good").await? == 1)).await?;
+    ensure_eq!(emptied.metadata()?.len(), 0);
+    Ok(())
 }

@@ -88,7 +88,11 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
     };
     console.data(&output, || text(&status, consent_rule, &roster) + &queue);
     roster.coordinators.and_then(coordinator_reserve::warning).iter().for_each(|warning| console.warn(warning));
-    Ok(status.reasons.is_empty() && !roster.is_retired)
+    Ok(can_sign(&status, &roster))
+}
+
+const fn can_sign(status: &StatusAnswer, roster: &Assessment) -> bool {
+    status.reasons.is_empty() && !roster.is_retired
 }
 
 fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) -> String {
@@ -447,7 +451,9 @@ mod tests {
     #[test]
     fn does_not_say_that_a_retired_cluster_can_sign() {
         for is_retired in [true, false] {
-            let said = super::text(&answer(&[], 0), None, &Assessment { is_retired, ..Assessment::default() });
+            let roster = Assessment { is_retired, ..Assessment::default() };
+            assert_eq!(super::can_sign(&answer(&[], 0), &roster), !is_retired);
+            let said = super::text(&answer(&[], 0), None, &roster);
             assert_eq!(said.contains("signing is possible"), !is_retired, "{said}");
         }
     }

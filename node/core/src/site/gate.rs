@@ -82,10 +82,10 @@ impl Gate {
         inner.confirmed.is_some() && !closed
     }
 
-    /// Opens, if the boot id is still the current one.
+    /// Opens, if the boot id is still the current one and the node has not stopped for good.
     pub fn confirm(&self, boot: BootId, confirmed: Confirmed) -> bool {
         let mut inner = self.inner.write();
-        let current = inner.boot == boot;
+        let current = inner.boot == boot && inner.stopped_for_good.is_none();
         if current {
             inner.confirmed = Some(confirmed);
             inner.was_confirmed = true;
@@ -281,5 +281,13 @@ mod tests {
                 && reason.contains("install the version"),
             "{reason}"
         );
+    }
+
+    #[test]
+    fn a_node_that_has_stopped_for_good_is_not_confirmed() {
+        let boot = BootId::new([1; 16]);
+        let gate = Gate::new(boot);
+        gate.stop_for_good("retired".to_owned());
+        assert!(!gate.confirm(boot, Confirmed { index: 7, by: vec![] }) && !gate.was_confirmed());
     }
 }

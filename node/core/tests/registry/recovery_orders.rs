@@ -492,3 +492,54 @@ fn a_point_before_a_recovery_needs_the_whole_journal_of_the_recovered_store() {
     }
     assert!(!Journals::default().reaches(start + 7));
 }
+
+/// Returns a plan in which site 1 offers as version 4 does.
+fn of_version_4(disaster: &Disaster) -> PlanBody {
+    disaster.body(|offer| offer.journal.others.clear())
+}
+
+#[test]
+fn a_plan_of_version_4_calls_no_order_lost() {
+    let (mut world, [holder, other]) = ready();
+    let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
+    let binding = world.order(binding);
+    world.must(Command::Order(binding.clone()));
+    let index = world.store.history(holder.credential).unwrap().pop().unwrap().index;
+    // Version 4 reads an order that an earlier recovery has lost as applied.
+    let lost = world.order(OrderCommand::Suspend { credential: other.credential });
+    world.put(registry::table::ORDER, &[lost.body.digest().as_ref()], Vec::new());
+    let erasure = world.order(OrderCommand::Retention(RetentionOrder::EraseCards { through: Period::of(world.now) }));
+    let mut disaster = Disaster::after(world);
+    disaster.note(&binding, Some(index));
+    disaster.note(&erasure, LATER);
+    disaster.note(&lost, LATER);
+    let (store, _) = derive(&disaster, &disaster.signed(of_version_4(&disaster)));
+    assert_eq!([fact(&store, &binding), fact(&store, &erasure)], ["applied"; 2]);
+    assert_eq!(state_of(&store, other.credential), CredentialState::Active);
+}
+
+#[test]
+fn a_plan_of_version_4_keeps_a_doubtful_order_out_of_history_and_journal() {
+    let (disaster, order, credential) = with_removed_officer(with_legacy_key());
+    let claim = Restriction { order: order.clone(), index: LATER, summary: String::new() };
+    let body = disaster.body(|offer| {
+        offer.journal.others.clear();
+        offer.journal.restrictions.push(claim.clone());
+    });
+    let (store, _) = derive(&disaster, &disaster.signed(body.clone()));
+    assert_eq!(state_of(&store, credential), CredentialState::Suspended);
+    assert_ne!(store.history(credential).unwrap().pop().unwrap().order, Some(order.body.id));
+    assert_eq!(journals_after(&disaster, body).into_extract().restrictions.len(), 0);
+}
+
+#[test]
+fn a_plan_of_version_4_takes_a_retention_rule_from_fewer_than_t_journals() {
+    let mut disaster = Disaster::after(with_legacy_key().0);
+    disaster.order(NO_CARDS);
+    let mut body = second_plan(&disaster, of_version_4(&disaster)).0.body;
+    let mut without = body.offers[0].body.clone();
+    without.journal.restrictions.clear();
+    without.journal.others.clear();
+    body.offers[0] = disaster.successor(1).sign(without);
+    assert_eq!(Plan::of(&disaster.world.genesis, body).unwrap().restrictions.certain.len(), 1);
+}

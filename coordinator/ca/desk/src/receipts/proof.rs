@@ -122,10 +122,11 @@ impl Proof {
             format!("verified against the roster after {revision} orders since the genesis"),
             format!("receipts of nodes {}: {} of {needed} needed (f = {liars})", list(nodes), nodes.len()),
         ];
-        lines
-            .extend(over_at.map(|at| {
-                format!("all nonces issued before the stop expired by {at}, according to the nodes' clocks")
-            }));
+        lines.extend(over_at.map(|at| {
+            format!(
+                "no signature that began before the stop can be completed after {at}, according to the nodes' clocks"
+            )
+        }));
         if !gone.is_empty() && !not_gone.is_empty() {
             lines.push(format!(
                 "nodes {} attest that no share is left; nodes {} have not attested it",

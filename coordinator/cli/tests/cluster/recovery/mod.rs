@@ -99,6 +99,8 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.recover_at(1, 1, "apply --plan final.json")?;
     fs::remove_dir(obstacle)?;
     run.recover_at(1, 0, "apply --plan final.json")?;
+    let unstarted = run.recover_at(1, 0, "offer --drill")?;
+    ensure!(!unstarted.err.contains("GAP"), "{}", unstarted.err);
     run.come_back(&[1, 2, 3]).await?;
     ensure!(run.desk().path("cluster/node-1/data/before-recovery-1/local.redb").exists());
 
