@@ -507,7 +507,7 @@ fn a_plan_of_version_4_calls_no_order_lost() {
     let index = world.store.history(holder.credential).unwrap().pop().unwrap().index;
     // Version 4 reads an order that an earlier recovery has lost as applied.
     let lost = world.order(OrderCommand::Suspend { credential: other.credential });
-    world.put(registry::table::ORDER, &[lost.body.digest().as_ref()], Vec::new());
+    world.put(registry::table::ORDER, lost.body.digest().as_ref(), Vec::new());
     let erasure = world.order(OrderCommand::Retention(RetentionOrder::EraseCards { through: Period::of(world.now) }));
     let mut disaster = Disaster::after(world);
     disaster.note(&binding, Some(index));
