@@ -48,11 +48,8 @@ impl OrderBody {
     pub fn dealing_roster(&self) -> Option<ObjectVersion> {
         let &[high, middle, low, ..] = self.id.as_bytes().strip_prefix(&NAMES_ROSTER)? else { return None };
         let version = ObjectVersion(u32::from_be_bytes([0, high, middle, low]).into());
-        matches!(
-            self.command,
-            OrderCommand::DealKeys { .. } | OrderCommand::DealNewKeys { .. } | OrderCommand::GenerateRsaKeys { .. }
-        )
-        .then_some(version)
+        let deals = matches!(self.command, OrderCommand::DealKeys { .. } | OrderCommand::DealNewKeys { .. });
+        (deals || self.command.generated_bits().is_some()).then_some(version)
     }
 }
 

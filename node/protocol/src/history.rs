@@ -110,4 +110,19 @@ pub enum CredentialChange {
     CardResumed { card: CertificateHash },
     /// The certificate appeared on its CA's CRL. Recorded since version 2.
     CertificateListed { certificate: CertificateHash },
+    /// A next key with this handle was ordered. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    NextKeyOrdered { key: crate::CredentialId, bits: u16 },
+    /// The sites generated the next key. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    NextKeyGenerated { key: crate::CredentialId },
+    /// The next key was cancelled, abandoned, or ended with its credential. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    NextKeyEnded { key: crate::CredentialId },
+    /// The next key became the key in use. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    KeySwitched { from: crate::CredentialId, to: crate::CredentialId },
+    /// A former key was destroyed. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    FormerKeyDestroyed { key: crate::CredentialId },
 }

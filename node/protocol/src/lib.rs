@@ -44,6 +44,7 @@ pub mod probe;
 pub mod recovery_light;
 pub mod refresh;
 pub mod refusal;
+pub mod renewal;
 pub mod repair;
 pub mod request;
 pub mod retention;

@@ -239,6 +239,32 @@ pub enum OrderCommand {
     /// Replaces a strict cluster's rules on keys. Since version 5.
     #[cfg(feature = "version-5")]
     SetKeyRules { rules: crate::KeyRules },
+    /// Queues a next RSA key for each credential, which the nodes generate together. The order's identifier names the
+    /// version of the roster. Since version 5.
+    #[cfg(feature = "version-5")]
+    GenerateNextKeys {
+        /// 1 to 16 keys.
+        keys: Vec<crate::renewal::NextKeyOrder>,
+        /// Length of each modulus: 2048 or 3072.
+        bits: u16,
+    },
+    /// Destroys a credential's next key, or takes it out of the queue. Since version 5.
+    #[cfg(feature = "version-5")]
+    CancelNextKey {
+        credential: CredentialId,
+        /// The handle of the next key.
+        key: CredentialId,
+    },
+    /// Installs the certificate of a credential's next key, which becomes the key in use. Since version 5.
+    #[cfg(feature = "version-5")]
+    SwitchKey {
+        credential: CredentialId,
+        /// The handle of the next key.
+        key: CredentialId,
+        certificate: Blob,
+        /// DER of CA certificates between it and an anchor.
+        intermediates: Vec<Blob>,
+    },
 }
 
 /// A bound card's approval of an additional card.

@@ -203,6 +203,17 @@ impl OrderCommand {
             Self::DealKeys { .. } => spec("dealing-ordered", 2, CommandClass::Import, Unversioned, Lost),
             Self::NewRsaKeys { .. } => spec("new-keys-ordered", 3, CommandClass::Import, Unversioned, Lost),
             Self::GenerateRsaKeys { .. } => spec("enrol-at-sites", 4, CommandClass::Import, Unversioned, Lost),
+            #[cfg(feature = "version-5")]
+            Self::GenerateNextKeys { .. } => spec("next-keys-ordered", 5, CommandClass::NextKey, Unversioned, Lost),
+            #[cfg(feature = "version-5")]
+            Self::CancelNextKey { credential, .. } => {
+                spec("next-key-cancelled", 5, CommandClass::Destroy, of(*credential), Applied)
+            }
+            #[cfg(feature = "version-5")]
+            Self::SwitchKey { credential, certificate, intermediates, .. } => {
+                spec("key-switched", 5, CommandClass::InstallCertificate, of(*credential), Applied)
+                    .with_certificates(OrderCertificates::Holder { certificate, intermediates })
+            }
             // The approvals of its class are on the order that it names.
             Self::DealNewKeys { .. } => spec("new-keys-dealt", 3, CommandClass::Import, Unversioned, Lost),
             // Two operators vouch for who the holder is, as for a first card. The approval table is part of every

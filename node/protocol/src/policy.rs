@@ -51,10 +51,14 @@ pub enum CommandClass {
     /// Bind an additional card without the approval of a bound card. The approvals of [`Self::BindFurther`] are
     /// required too.
     BindWithNotice,
+    /// Order a next key. It needs the approvals of [`Self::Import`] and of [`Self::Destroy`], and has no row of its own.
+    #[cfg(feature = "version-5")]
+    #[serde(skip)]
+    NextKey,
 }
 
 impl CommandClass {
-    /// Every class.
+    /// Every class that has a row in the policy.
     pub const ALL: [Self; 19] = [
         Self::Enrol,
         Self::InstallCertificate,
@@ -97,6 +101,8 @@ impl CommandClass {
             | Self::Policy
             | Self::Anchors
             | Self::BindWithNotice => (OfficerRole::SecurityOfficer, 2),
+            #[cfg(feature = "version-5")]
+            Self::NextKey => return Self::Import.default_approvals(),
         };
         ApprovalRule { role, count }
     }
@@ -124,6 +130,8 @@ impl CommandClass {
             | Self::Roster
             | Self::Policy
             | Self::Anchors => None,
+            #[cfg(feature = "version-5")]
+            Self::NextKey => None,
         }
     }
 
@@ -306,6 +314,13 @@ impl Policy {
     /// in both numbers.
     #[must_use]
     pub fn rules_for(&self, class: CommandClass) -> Vec<ApprovalRule> {
+        #[cfg(feature = "version-5")]
+        if class == CommandClass::NextKey {
+            // The same officers could approve a new key and a destruction separately, so they count for both.
+            let [new, old] = [CommandClass::Import, CommandClass::Destroy].map(|row| self.approvals_for(row));
+            let larger = ApprovalRule { count: new.count.max(old.count), ..new };
+            return if new.role == old.role { vec![larger] } else { vec![new, old] };
+        }
         let mut rules = vec![self.approvals_for(class)];
         if let Some(beside) = class.beside().map(|class| self.approvals_for(class)) {
             match rules.iter_mut().find(|rule| rule.role == beside.role) {

@@ -525,6 +525,26 @@ pub enum Refusal {
     #[cfg(feature = "version-5")]
     #[error("the order was lost in the recovery; write a new one")]
     OrderLost,
+    /// A credential has at most one next key.
+    #[cfg(feature = "version-5")]
+    #[error("credential {credential} already has a next key; install its certificate, or cancel it first")]
+    NextKeyExists { credential: CredentialId },
+    /// The key was never ordered, is cancelled, or is in use already.
+    #[cfg(feature = "version-5")]
+    #[error("key {key} is not the next key of credential {credential}; look at the credential's keys again")]
+    NextKeyUnknown { credential: CredentialId, key: CredentialId },
+    /// The next key is still in the queue.
+    #[cfg(feature = "version-5")]
+    #[error("the sites have not generated the next key yet; wait for it")]
+    NextKeyNotGenerated,
+    /// A recovery would lose the next key. An order in the inbox waits.
+    #[cfg(feature = "version-5")]
+    #[error("the next key is in no complete backup point yet; the switch is possible once the sites have backed up")]
+    NextKeyNotBackedUp,
+    /// The next key could not sign.
+    #[cfg(feature = "version-5")]
+    #[error("only {remaining} of the {needed} necessary nodes hold the next key; cancel it, and order another")]
+    NextKeyLost { remaining: u8, needed: u8 },
 }
 
 impl Refusal {
@@ -635,6 +655,10 @@ impl Refusal {
             | Self::NotStopping => Fault::Order,
             #[cfg(feature = "version-5")]
             Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } | Self::OrderLost => Fault::Order,
+            #[cfg(feature = "version-5")]
+            Self::NextKeyExists { .. } | Self::NextKeyUnknown { .. } | Self::NextKeyLost { .. } => Fault::Order,
+            #[cfg(feature = "version-5")]
+            Self::NextKeyNotGenerated | Self::NextKeyNotBackedUp => Fault::Cluster,
             Self::CertificateMoved
             | Self::SignerSet { .. }
             | Self::CommitmentsChanged

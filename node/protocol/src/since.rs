@@ -260,8 +260,10 @@ impl Read {
 impl SignWork {
     /// The version of frames since which it can be asked for.
     #[must_use]
-    pub const fn since(&self) -> u8 {
+    pub fn since(&self) -> u8 {
         match self {
+            Self::NextCsr { .. } => 5,
+            Self::Proof(of) if matches!(**of, Self::NextCsr { .. }) => 5,
             Self::CsrAt { .. } | Self::KeyTest { .. } | Self::Proof(_) => 2,
             Self::Document { .. } | Self::Csr { .. } => 1,
         }
@@ -272,7 +274,7 @@ impl SignItem {
     /// The version of frames since which it can be asked for.
     fn since(&self) -> u8 {
         let has_witnesses = self.signers.iter().any(|signer| signer.commitments.len() > COMMITMENTS_BYTES);
-        if has_witnesses { 2 } else { self.work.since() }
+        self.work.since().max(if has_witnesses { 2 } else { 1 })
     }
 }
 
@@ -327,6 +329,12 @@ impl CredentialChange {
     #[must_use]
     pub const fn since(&self) -> u8 {
         match self {
+            #[cfg(feature = "version-5")]
+            Self::NextKeyOrdered { .. }
+            | Self::NextKeyGenerated { .. }
+            | Self::NextKeyEnded { .. }
+            | Self::KeySwitched { .. }
+            | Self::FormerKeyDestroyed { .. } => 5,
             Self::Renamed { .. }
             | Self::Annotated { .. }
             | Self::KeyDealt { .. }

@@ -16,6 +16,16 @@ pub mod table {
     pub const TIME: u8 = 0x11;
     /// Credentials.
     pub const CREDENTIAL: u8 = 0x12;
+    /// The keys of each credential that has had a next key.
+    pub const CREDENTIAL_KEYS: u8 = 0x80;
+    /// Credential by key handle, except for first keys.
+    pub const KEY_OWNER: u8 = 0x81;
+    /// Records of the keys that are not in use, by handle.
+    pub const OTHER_KEY: u8 = 0x82;
+    /// Former keys that wait for a backup point, by the log index of their switch.
+    pub const KEY_RETIRING: u8 = 0x83;
+    /// Next and former keys by the log index that destroyed them.
+    pub const KEY_ENDED: u8 = 0x84;
     /// Credential by holder.
     pub const HOLDER: u8 = 0x13;
     /// Sessions.

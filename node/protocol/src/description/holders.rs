@@ -8,7 +8,7 @@ use super::sources::{KnownHolder, Sources};
 use crate::canonical::sha256;
 use crate::directory::{Annotation, Naming};
 use crate::language::{Text, text};
-use crate::{CertificateHash, CredentialId, Enrolment, KeyMaking, KeyToDeal, Note, SessionId, Sha256};
+use crate::{CertificateHash, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, Note, SessionId, Sha256};
 
 pub(super) const UNCHECKED: &str = "（未確認です。承認の前に、認証局の台帳で確認してください）";
 /// A headline names this many holders. The facts below it name all.
@@ -18,7 +18,11 @@ const SHORT_DIGITS: usize = 12;
 
 /// Counts and names holders for a Japanese headline.
 pub(super) fn people<'a>(enrolments: impl IntoIterator<Item = &'a Enrolment>) -> String {
-    let holders = Vec::from_iter(enrolments.into_iter().map(|one| one.holder.as_str()));
+    counted(enrolments.into_iter().map(|one| &one.holder))
+}
+
+pub(super) fn counted<'a>(holders: impl Iterator<Item = &'a Name>) -> String {
+    let holders = Vec::from_iter(holders.map(Name::as_str));
     let count = holders.len();
     let first = holders[..count.min(HOLDERS_NAMED)].join(", ");
     let more = if count > HOLDERS_NAMED { " ほか" } else { "" };

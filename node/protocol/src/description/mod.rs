@@ -10,6 +10,8 @@ mod holders;
 mod legacy;
 mod orders;
 mod recovery_light;
+#[cfg(feature = "version-5")]
+mod renewal;
 mod sources;
 #[cfg(feature = "version-5")]
 mod strict;

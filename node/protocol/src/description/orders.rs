@@ -27,6 +27,9 @@ static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("enrol", text!("加入者の登録（Ed25519 鍵）", "Enrol with Ed25519 keys")),
         ("import-ordered", text!("鍵のインポート", "Import key")),
         ("certificate-installed", text!("証明書の登録", "Install certificate")),
+        ("next-keys-ordered", text!("次の鍵の生成", "Generate next keys")),
+        ("next-key-cancelled", text!("次の鍵の取り消し", "Cancel next key")),
+        ("key-switched", text!("次の鍵への切り替え", "Switch to next key")),
         ("authenticator-bound", text!("カードのひも付け", "Bind card")),
         ("authenticator-pending", text!("カードのひも付け（予告付き）", "Bind card with notice")),
         ("authenticator-unbound", text!("カードのひも付け解除", "Unbind card")),
@@ -104,6 +107,14 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             .facts(enrolments.iter().map(enrolment))
         }
         OrderCommand::Import { import } => import_key(import),
+        #[cfg(feature = "version-5")]
+        OrderCommand::GenerateNextKeys { keys, bits } => super::renewal::next_keys(keys, *bits),
+        #[cfg(feature = "version-5")]
+        OrderCommand::CancelNextKey { credential, key } => super::renewal::cancellation(*credential, *key),
+        #[cfg(feature = "version-5")]
+        OrderCommand::SwitchKey { credential, key, certificate, .. } => {
+            super::renewal::switch(*credential, *key, certificate)
+        }
         OrderCommand::InstallCertificate { credential, certificate, .. } => Description::new(text!(
             "この加入者の証明書を登録します。登録済みの証明書は置き換えます。",
             "INSTALL A CERTIFICATE for credential {credential}",

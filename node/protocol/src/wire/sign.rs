@@ -57,6 +57,13 @@ pub enum SignWork {
     /// Not a part of a signature, but the proof that the part for this work was right. Only suites that sign without
     /// nonces have one.
     Proof(Box<Self>),
+    /// The CSR of a credential's next key, which signs nothing else. The item has that key's epoch.
+    NextCsr {
+        credential: CredentialId,
+        key: crate::renewal::KeyHandle,
+        /// As in [`Self::CsrAt`]: the version of the credential's record.
+        version: ObjectVersion,
+    },
 }
 
 impl SignWork {
@@ -64,9 +71,10 @@ impl SignWork {
     #[must_use]
     pub fn credential(&self) -> Option<CredentialId> {
         match self {
-            Self::Csr { credential } | Self::CsrAt { credential, .. } | Self::KeyTest { credential } => {
-                Some(*credential)
-            }
+            Self::Csr { credential }
+            | Self::CsrAt { credential, .. }
+            | Self::KeyTest { credential }
+            | Self::NextCsr { credential, .. } => Some(*credential),
             Self::Proof(of) => of.credential(),
             Self::Document { .. } => None,
         }
