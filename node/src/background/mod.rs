@@ -10,6 +10,7 @@ pub(crate) mod index;
 pub mod pace;
 pub mod retention;
 pub mod shred;
+pub mod spare_cores;
 pub mod work;
 
 use std::sync::Arc;

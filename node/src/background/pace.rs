@@ -116,15 +116,19 @@ impl Pace {
         }
     }
 
+    /// Returns true if nothing has been signed lately.
+    pub(crate) fn is_idle(&self, now: UnixMillis) -> bool {
+        self.seen.lock().signed_at.is_none_or(|at| now.distance(at) > IDLE_AFTER_MILLIS)
+    }
+
     /// Returns the time until work may be started; zero if it may start now.
     #[must_use]
     pub fn held(&self, now: UnixMillis) -> Duration {
-        let seen = self.seen.lock();
-        if seen.signed_at.is_none_or(|at| now.distance(at) > IDLE_AFTER_MILLIS) {
+        if self.is_idle(now) {
             return Duration::ZERO;
         }
         let rest = Duration::from_millis(REST_MILLIS.saturating_sub(now.0 % PERIOD_MILLIS));
-        rest.max(seen.owed(now))
+        rest.max(self.seen.lock().owed(now))
     }
 
     /// Notes that a step begins.

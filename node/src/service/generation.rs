@@ -19,6 +19,7 @@ use super::order::OrderService;
 use crate::archive::OriginProofs;
 use crate::background::bulk::BulkThread;
 use crate::background::pace::Pace;
+use crate::background::spare_cores::SpareCores;
 use crate::local::Mark;
 use crate::replicated::Progress;
 use crate::{blocking, clock};
@@ -43,6 +44,7 @@ pub struct GenerationService {
     generations: RsaGenerations,
     /// Its priority is not the lowest, because the other nodes wait only a minute for a round.
     thread: BulkThread,
+    cores: SpareCores,
     pace: Arc<Pace>,
     /// Rings when the next step should not wait for its tick.
     again: Notify,
@@ -61,6 +63,7 @@ impl GenerationService {
         Ok(Self {
             generations: RsaGenerations::new(context.identity.clone(), SystemKeys),
             thread: BulkThread::start_at(blocking::BEHIND_SIGNING)?,
+            cores: SpareCores::all(),
             context,
             orders,
             origins,
@@ -152,6 +155,7 @@ impl GenerationService {
             away: away.unwrap_or_default(),
             are_refreshes_due: metrics.refreshes_due.get() > 0,
             may_compute: self.pace.held(now).is_zero(),
+            workers: Arc::new(if self.pace.is_idle(now) { self.cores } else { self.cores.beside_signing() }),
         };
         let started = Instant::now();
         let (effects, status) = self.generations.step(&inputs, &view, local.as_ref(), &mut OsRng)?;

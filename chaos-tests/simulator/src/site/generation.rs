@@ -1,10 +1,13 @@
 //! The generation of RSA keys: the daemon's loop, on this disk and this network.
 
+use std::sync::Arc;
+
 use warifu_core::ceremony::{GenerationEffect, GenerationInputs};
 use warifu_core::site::DELIVERY_MILLIS;
 use warifu_protocol::generation::RoundMessage;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{Epoch, NodeId};
+use warifu_threshold::rsa::generate::OneThread;
 
 use super::storage::LocalWait;
 use crate::cost::{self, Of};
@@ -39,6 +42,7 @@ impl World {
             leads: self.log.leader == Some(place.node),
             are_refreshes_due: is_rsa_due || process.ceremonies.missing_and_due().1 > 0,
             may_compute: !process.dice.permille(HELD),
+            workers: Arc::new(OneThread),
         };
         let step = || process.generations.step(&inputs, &shown, &site.disk.local, &mut process.dice.0);
         let (effects, _) = cost::of(Of::Threshold, step).expect("a map in memory does not fail");

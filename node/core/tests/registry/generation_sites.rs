@@ -1,5 +1,7 @@
 //! Three nodes that run the real generation of an RSA key on one log.
 
+use std::sync::Arc;
+
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::{GenerationEffect, GenerationInputs, RsaGenerations, SystemKeys};
@@ -13,7 +15,7 @@ use warifu_protocol::generation::{GenerationFailure, GenerationStep, RoundMessag
 use warifu_protocol::wire::CeremonyReply;
 use warifu_protocol::{Blob, Command, Epoch, ObjectVersion, SealingKey, Sha256, Threshold};
 use warifu_testkit::{World, apply_to, identity, node};
-use warifu_threshold::rsa::generate::BODY_BYTES_MAX;
+use warifu_threshold::rsa::generate::{BODY_BYTES_MAX, OneThread};
 use warifu_threshold::rsa::{Gathering, SiteSet};
 
 use crate::generation::{enqueue, id, queue};
@@ -65,6 +67,7 @@ impl Cluster {
                 leads: number == 1,
                 are_refreshes_due: false,
                 may_compute: true,
+                workers: Arc::new(OneThread),
             },
             disk: Disk::default(),
             is_disk_full: false,

@@ -10,7 +10,9 @@ use pkcs1::UintRef;
 use pkcs1::der::Encode as _;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256, Sha512};
-use warifu_threshold::rsa::generate::{BODY_BYTES_MAX, Generation, Mail, Next, OneTimeKey, Parameters, Unsupported};
+use warifu_threshold::rsa::generate::{
+    BODY_BYTES_MAX, Generation, Mail, Next, OneTimeKey, Parameters, Unsupported, Workers,
+};
 use warifu_threshold::rsa::{KeyOrder, KeySize, Members, Packet, Shares};
 use zeroize::Zeroizing;
 
@@ -30,6 +32,20 @@ impl OneTimeKey for Unsealed {
     }
     fn open(&self, _: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         Some(sealed.to_vec().into())
+    }
+}
+
+/// Each site has another number of threads, and the vectors still fix every message.
+#[derive(Debug)]
+struct Threads(u8);
+
+impl Workers for Threads {
+    fn run(&self, work: &(dyn Fn() + Sync)) {
+        std::thread::scope(|scope| {
+            for _ in 0..self.0 {
+                scope.spawn(work);
+            }
+        });
     }
 }
 
@@ -69,7 +85,7 @@ impl Run {
             for (site, generation) in std::mem::take(&mut sites) {
                 run.batches = generation.batches();
                 let received = round.iter_mut().filter_map(|(sender, mail)| Some((*sender, mail.remove(&site)?)));
-                match generation.advance(received.collect()).unwrap() {
+                match generation.advance(received.collect(), &Threads(site)).unwrap() {
                     Next::Round(generation, mail) => {
                         sites.insert(site, generation);
                         sent.insert(site, mail);

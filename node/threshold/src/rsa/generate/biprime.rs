@@ -4,6 +4,7 @@ use crypto_bigint::{BoxedUint, Odd};
 
 use super::rounds::{Bodies, Outgoing};
 use super::search::Chosen;
+use super::workers::{Workers, map};
 use super::{Abort, Check};
 use crate::rsa::PublicKey;
 use crate::rsa::group::{Element, Group};
@@ -28,24 +29,29 @@ impl Bases {
     }
 
     /// Returns this site's powers of the next bases.
-    pub(super) fn powers(&self, chosen: &Chosen) -> Outgoing {
-        let mut body = Vec::new();
-        for exponent in chosen.candidates.exponents(chosen.index) {
-            for base in &self.0[..BASES_PER_REVEAL] {
-                body.extend(power(chosen.key.group(), base, &exponent).encode());
-            }
-        }
-        Outgoing::Reveal(body)
+    pub(super) fn powers(&self, chosen: &Chosen, workers: &dyn Workers) -> Outgoing {
+        let exponents = chosen.candidates.exponents(chosen.index);
+        let powers = map(workers, exponents.len() * BASES_PER_REVEAL, |place| {
+            power(chosen.key.group(), &self.0[place % BASES_PER_REVEAL], &exponents[place / BASES_PER_REVEAL]).encode()
+        });
+        Outgoing::Reveal(powers.concat())
     }
 
     /// Checks the powers of all sets, and returns the bases that remain, if any.
-    pub(super) fn check(mut self, key: &PublicKey, revealed: &Bodies) -> Result<Option<Self>, Abort> {
+    pub(super) fn check(
+        mut self,
+        key: &PublicKey,
+        revealed: &Bodies,
+        workers: &dyn Workers,
+    ) -> Result<Option<Self>, Abort> {
         let (group, length) = (key.group(), key.size().bytes());
-        for (place, base) in self.0.drain(..BASES_PER_REVEAL).enumerate() {
+        let passed = map(workers, BASES_PER_REVEAL, |place| {
             let powers: Option<Vec<_>> =
                 revealed.iter().map(|powers| group.decode(&powers[place * length..][..length])).collect();
-            Check::Biprime.require(powers.is_some_and(|powers| passes(group, &base, &powers)), [])?;
-        }
+            powers.is_some_and(|powers| passes(group, &self.0[place], &powers))
+        });
+        Check::Biprime.require(!passed.contains(&false), [])?;
+        self.0.drain(..BASES_PER_REVEAL);
         Ok((!self.0.is_empty()).then_some(self))
     }
 }

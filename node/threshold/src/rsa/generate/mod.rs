@@ -24,6 +24,7 @@ mod site;
 mod small_primes;
 #[cfg(test)]
 mod tests;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,14 +35,11 @@ use zeroize::{Zeroizing, zeroize_stack};
 pub use self::abort::{Abort, Check};
 pub use self::parameters::{Parameters, Unsupported};
 use self::site::{Progress, Site};
+pub use self::workers::{OneThread, STACK_WIPED_BYTES, Workers};
 use super::{KeyOrder, KeySize, Packet};
 
 /// The length of the longest message: step 10 at 3072 bits and 3 of 11, where a site is in 45 sets.
 pub const BODY_BYTES_MAX: usize = 45 * biprime::BASES_PER_REVEAL * KeySize::Rsa3072.bytes();
-
-/// The stack that is overwritten after each round, because hash functions leave their input there. It is several times
-/// what the arithmetic of a round uses.
-pub const STACK_WIPED_BYTES: usize = 64 * 1024;
 
 /// The messages of one round: by recipient when sent, and by sender when received. There is one for each other member,
 /// and it may be empty.
@@ -103,9 +101,9 @@ impl<K: OneTimeKey> Generation<K> {
     ///
     /// # Errors
     /// A message is missing or fails a check. The attempt is then over, and its secrets are wiped.
-    pub fn advance(self, received: Mail) -> Result<Next<K>, Abort> {
+    pub fn advance(self, received: Mail, workers: &dyn Workers) -> Result<Next<K>, Abort> {
         let Self { site, key } = self;
-        let progress = site.advance(received, key.as_deref().map(|key| key as &dyn OneTimeKey));
+        let progress = site.advance(received, key.as_deref().map(|key| key as &dyn OneTimeKey), workers);
         zeroize_stack::<STACK_WIPED_BYTES>();
         Ok(match progress? {
             Progress::Next(site, mail) => Next::Round(Self { key: key.filter(|_| site.needs_key()), site }, mail),

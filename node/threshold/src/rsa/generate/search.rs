@@ -9,6 +9,7 @@ use super::candidates::Candidates;
 use super::parameters::cycle;
 use super::rounds::{Bodies, Outgoing};
 use super::small_primes::has_small_factor;
+use super::workers::{Workers, map};
 use super::{Abort, Check};
 use crate::rsa::group::{Element, Group};
 use crate::rsa::number::{append, integer, public_sum};
@@ -72,16 +73,19 @@ impl Batch {
     }
 
     /// Returns the messages of step 4.
-    pub(super) fn terms(&self) -> Outgoing {
+    pub(super) fn terms(&self, workers: &dyn Workers) -> Outgoing {
         let (seat, size) = (self.candidates.seat, self.candidates.seat.size);
         let length = COLLECTED * size.bytes();
         let bodies = seat.sites().map(|collector| {
-            let mut body = Vec::with_capacity(length);
-            for index in self.indices(collector) {
+            let first = self.indices(collector).start;
+            let terms = map(workers, COLLECTED, |place| {
+                let index = first + place as u32;
                 let [p, q] = self.candidates.factors(index);
-                append(&mut body, &self.candidates.term(&p, &q, "gen-mask", index, size.bits()), size.bytes());
-            }
-            body
+                let mut term = Vec::with_capacity(size.bytes());
+                append(&mut term, &self.candidates.term(&p, &q, "gen-mask", index, size.bits()), size.bytes());
+                term
+            });
+            terms.concat()
         });
         Outgoing::Direct { bodies: bodies.collect(), lengths: vec![length; seat.members.sites().len()] }
     }
@@ -96,8 +100,10 @@ impl Batch {
     }
 
     /// Returns the message of step 5.
-    pub(super) fn list(&self, terms: &Bodies) -> Result<Outgoing, Abort> {
-        let kept = self.moduli(terms)?.into_iter().enumerate().filter(|(_, modulus)| !has_small_factor(modulus));
+    pub(super) fn list(&self, terms: &Bodies, workers: &dyn Workers) -> Result<Outgoing, Abort> {
+        let moduli = self.moduli(terms)?;
+        let is_divisible = map(workers, moduli.len(), |place| has_small_factor(&moduli[place]));
+        let kept = moduli.into_iter().enumerate().filter(|(place, _)| !is_divisible[*place]);
         Ok(Outgoing::Broadcast(encode_list(self.candidates.seat.size, kept)))
     }
 
@@ -123,18 +129,19 @@ impl Batch {
     }
 
     /// Returns the messages of step 6.
-    pub(super) fn powers(&self, lists: &Lists) -> Outgoing {
+    pub(super) fn powers(&self, lists: &Lists, workers: &dyn Workers) -> Outgoing {
         let seat = self.candidates.seat;
         let bodies = seat.sites().zip(lists).map(|(collector, list)| {
             let quorum = self.quorum(collector);
             if !quorum.contains(seat.site) {
                 return Vec::new();
             }
-            let powers = list.iter().flat_map(|Entry { index, group }| {
+            let powers = map(workers, list.len(), |place| {
+                let Entry { index, group } = &list[place];
                 let exponent = self.candidates.used_sum(&self.candidates.exponents(*index), quorum);
                 power(group, &base(group), &exponent).encode()
             });
-            powers.collect()
+            powers.concat()
         });
         let length = lists[seat.position(seat.site)].len() * seat.size.bytes();
         let lengths = seat.sites().map(|sender| if self.quorum(seat.site).contains(sender) { length } else { 0 });
@@ -142,7 +149,7 @@ impl Batch {
     }
 
     /// Returns the message of step 7.
-    pub(super) fn claim(&self, lists: &Lists, bodies: &Bodies) -> Result<Outgoing, Abort> {
+    pub(super) fn claim(&self, lists: &Lists, bodies: &Bodies, workers: &dyn Workers) -> Result<Outgoing, Abort> {
         let seat = self.candidates.seat;
         let own = &lists[seat.position(seat.site)];
         let mut powers = vec![Vec::new(); own.len()];
@@ -151,8 +158,9 @@ impl Batch {
                 powers.push(entry.group.decode(bytes).ok_or_else(|| Check::Range.failed([sender]))?);
             }
         }
-        let found =
-            own.iter().zip(&powers).position(|(Entry { group, .. }, powers)| passes(group, &base(group), powers));
+        let passed =
+            map(workers, own.len(), |place| passes(&own[place].group, &base(&own[place].group), &powers[place]));
+        let found = passed.iter().position(|has_passed| *has_passed);
         Ok(Outgoing::Broadcast(vec![found.map_or(NO_CLAIM, |place| place as u8)]))
     }
 

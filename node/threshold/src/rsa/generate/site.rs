@@ -9,6 +9,7 @@ use super::parameters::Seat;
 use super::rounds::{Bodies, Exchange, Incoming, Outgoing};
 use super::search::{Batch, Chosen, Lists};
 use super::seeds::{Contributions, ONE_TIME_KEY_BYTES, hashes};
+use super::workers::Workers;
 use super::{Abort, Check, Mail, OneTimeKey, Parameters};
 use crate::rsa::{KeyOrder, Packet};
 
@@ -50,6 +51,7 @@ impl Site {
         mut self,
         received: Mail,
         key: Option<&dyn OneTimeKey>,
+        workers: &dyn Workers,
     ) -> Result<Progress<Self, Mail>, Abort> {
         let bodies = match self.exchange.receive(received) {
             Ok(Incoming::Echo(mail)) => return Ok(Progress::Next(self, mail)),
@@ -61,7 +63,7 @@ impl Site {
             Err(abort) => return Err(abort),
         };
         let Exchange { seat, transcript, .. } = self.exchange;
-        Ok(match self.step.next(seat, &transcript, &bodies, key)? {
+        Ok(match self.step.next(seat, &transcript, &bodies, key, workers)? {
             Progress::Next(step, outgoing) => {
                 let batches = self.batches + u32::from(matches!(step, Step::Terms(_)));
                 let (exchange, mail) = Exchange::send(seat, transcript, outgoing);
@@ -96,10 +98,11 @@ impl Step {
         transcript: &[u8; 32],
         bodies: &Bodies,
         key: Option<&dyn OneTimeKey>,
+        workers: &dyn Workers,
     ) -> Result<Progress<Self, Outgoing>, Abort> {
         let key = || key.expect("the one-time key is kept until step 2 is over");
-        let search = |batch: Batch| (batch.terms(), Self::Terms(batch));
-        let test = |bases: Bases, chosen| (bases.powers(&chosen), Self::Test(chosen, bases));
+        let search = |batch: Batch| (batch.terms(workers), Self::Terms(batch));
+        let test = |bases: Bases, chosen| (bases.powers(&chosen, workers), Self::Test(chosen, bases));
         let (outgoing, step) = match self {
             Self::Keys(own) => (own.seal(key(), transcript, bodies)?, Self::Seeds(own)),
             Self::Seeds(own) => {
@@ -107,12 +110,12 @@ impl Step {
                 (hashes(&packet), Self::Hashes(packet))
             }
             Self::Hashes(packet) => search(Batch::first(Candidates::new(seat, packet, transcript))),
-            Self::Terms(batch) => (batch.list(bodies)?, Self::List(batch)),
+            Self::Terms(batch) => (batch.list(bodies, workers)?, Self::List(batch)),
             Self::List(batch) => {
                 let lists = batch.read_lists(bodies)?;
-                (batch.powers(&lists), Self::Powers(batch, lists))
+                (batch.powers(&lists, workers), Self::Powers(batch, lists))
             }
-            Self::Powers(batch, lists) => (batch.claim(&lists, bodies)?, Self::Claim(batch, lists)),
+            Self::Powers(batch, lists) => (batch.claim(&lists, bodies, workers)?, Self::Claim(batch, lists)),
             Self::Claim(batch, lists) => match batch.claimed(lists, bodies)? {
                 Some(entry) => {
                     let chosen = batch.choose(entry);
@@ -129,7 +132,7 @@ impl Step {
                 chosen.check_product(&expected, bodies)?;
                 test(Bases::of(&chosen.key), chosen)
             }
-            Self::Test(chosen, bases) => match bases.check(&chosen.key, bodies)? {
+            Self::Test(chosen, bases) => match bases.check(&chosen.key, bodies, workers)? {
                 Some(bases) => test(bases, chosen),
                 None => (chosen.residues(), Self::Residue(chosen)),
             },

@@ -9,6 +9,7 @@ use warifu_protocol::generation::{GenerationFailure, GenerationStatus, Generatio
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{CeremonyReply, CredentialState};
 use warifu_protocol::{Command, CredentialId, Epoch, NodeId, ObjectVersion, UnixMillis};
+use warifu_threshold::rsa::generate::Workers;
 
 use super::mailbox::Mailbox;
 use super::member::{Failure, Stage, Terms};
@@ -42,6 +43,7 @@ pub struct GenerationInputs {
     pub are_refreshes_due: bool,
     /// False while signing leaves no room for a round.
     pub may_compute: bool,
+    pub workers: Arc<dyn Workers>,
 }
 
 /// Something for the shell to do. If it fails, a later step asks again.

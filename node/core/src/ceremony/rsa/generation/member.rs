@@ -87,7 +87,7 @@ impl<M: OneTimeKeys + Clone> Stage<M> {
                     return Ok(Self::Running { generation, since });
                 }
                 let received = terms.mailbox.lock().take_round();
-                match generation.advance(received)? {
+                match generation.advance(received, inputs.workers.as_ref())? {
                     Next::Round(generation, mail) => Ok(running((generation, mail))),
                     Next::Done(key, packet) => Self::storing(terms, &key, &packet, now)
                         .ok_or(Failure(GenerationFailure::CheckFailed, Vec::new())),

@@ -10,7 +10,7 @@ use super::network::{BYTES, SIZE, TestKey, Turn, add, bump, is_prime, number, pa
 use crate::rsa::generate::candidates::STRIDE;
 use crate::rsa::generate::rounds::Outgoing;
 use crate::rsa::generate::site::Step;
-use crate::rsa::generate::{Abort, Check, Generation};
+use crate::rsa::generate::{Abort, Check, Generation, OneThread};
 use crate::rsa::group::EXPONENT;
 use crate::rsa::number::remainder;
 
@@ -113,7 +113,7 @@ fn primes_for_which_e_divides_phi_abort_the_attempt() {
             let [p0, q0] = &mut batch.candidates.offsets;
             p0.wrapping_add_assign(from(start, STRIDE * EXPONENT).find(is_prime).expect("a prime") - p);
             q0.wrapping_add_assign(from(q.clone(), STRIDE).find(is_prime).expect("a prime") - q);
-            let terms = batch.terms();
+            let terms = batch.terms(&OneThread);
             turn.send(terms);
         }
     });

@@ -12,7 +12,7 @@ use crate::rsa::generate::rounds::Outgoing;
 use crate::rsa::generate::search::Batch;
 use crate::rsa::generate::seeds::ONE_TIME_KEY_BYTES;
 use crate::rsa::generate::site::{Site, Step};
-use crate::rsa::generate::{Abort, Generation, Mail, Next, OneTimeKey, Parameters};
+use crate::rsa::generate::{Abort, Generation, Mail, Next, OneThread, OneTimeKey, Parameters};
 use crate::rsa::number::{expand, hash, integer};
 use crate::rsa::{Gathering, KeyOrder, KeySize, Members, Packet, Shares, SiteSet};
 
@@ -181,7 +181,9 @@ pub(super) fn play(parameters: Parameters, seed: u64, script: &mut dyn FnMut(&mu
         for (site, _, generation, ..) in std::mem::take(&mut running) {
             let (before, received) = (generation.site.exchange.transcript, inboxes.remove(&site).unwrap_or_default());
             // Entries for the site itself and for a stranger must change nothing.
-            match generation.advance(received.clone().into_iter().chain([(site, vec![1]), (0, vec![2])]).collect()) {
+            match generation
+                .advance(received.clone().into_iter().chain([(site, vec![1]), (0, vec![2])]).collect(), &OneThread)
+            {
                 Ok(Next::Round(next, mail)) => {
                     let name = if next.site.exchange.transcript == before { name(&next.site.step) } else { "echo" };
                     running.push((site, name, next, received, mail));
