@@ -204,6 +204,7 @@ fn newness(view: Option<&View>) -> u64 {
         }
         Some(View::CredentialOf(view)) => 1 + view.credential.version.0,
         Some(View::Inbox(page)) => page.revision.saturating_add(1),
+        Some(View::Intermediates(certificates)) => 1 + certificates.len() as u64,
         Some(View::RosterOrders(orders)) => 1 + orders.len() as u64,
         Some(View::Dealing(view)) => {
             let of_key = |key: &DealingKeyView| {

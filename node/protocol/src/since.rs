@@ -57,6 +57,10 @@ pub const BACKUP_POINTS_SINCE: u16 = 4;
 /// Version of log entries from whose use on sites log [the checks of their backups](crate::backup::SiteCheck).
 pub const BACKUP_CHECKS_SINCE: u16 = 5;
 
+/// Version of log entries from whose use on the state keeps the certificates of intermediate CAs. It goes by the version in
+/// use.
+pub const INTERMEDIATES_SINCE: u16 = 5;
+
 /// Version of log entries from whose use on the log marks each day's first complete backup point.
 pub const DAILY_POINTS_SINCE: u16 = 5;
 
@@ -233,6 +237,7 @@ impl Read {
             #[cfg(feature = "version-5")]
             Self::Facts(query) if query.questions.contains(&crate::facts::Question::RecoveryLight) => 5,
             Self::RecoveryLight => 5,
+            Self::Intermediates(_) => 5,
             Self::Facts(_)
             | Self::RosterConsents { .. }
             | Self::ConsentRule

@@ -340,6 +340,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             let stores = state.store_numbers()?;
             Some(View::Credentials(found.iter().map(|(id, record)| record.view(*id, &stores)).collect()))
         }
+        Read::Intermediates(der) => registry::intermediates_of(state, der)?.map(View::Intermediates),
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
         Read::SignerRevocations(queries) => registry::signer_revocations(state, queries)?.map(View::SignerRevocations),
         Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),

@@ -361,6 +361,7 @@ impl World {
             | Read::Facts(_)
             | Read::RosterConsents { .. }
             | Read::ConsentRule
+            | Read::Intermediates(_)
             | Read::Backups
             | Read::RecoveryLight
             | Read::SignerRevocations(_)

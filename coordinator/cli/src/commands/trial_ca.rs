@@ -9,8 +9,8 @@ use warifu_document::{DOCUMENT_FILE_BYTES_MAX, to_utf8};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::UnixMillis;
 use warifu_trial::pki::{
-    TimestampAuthority, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, TrialPkiError, create_https,
-    list_times, signing_validity,
+    Authority, RevocationReason, Revoked, TimestampAuthority, TrialHpki, TrialHpkiAuthentication, TrialJpki,
+    TrialJpkiSignature, TrialPkiError, create_https, list_times, signing_validity,
 };
 
 use crate::args::start_time;
@@ -28,6 +28,9 @@ pub(crate) enum TrialCaCommand {
         /// Directory for the CA; must not contain one yet
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
+        /// Keep the root of the HPKI CA in this directory, as when that CA changes its key
+        #[arg(long, value_name = "DIR")]
+        successor_of: Option<PathBuf>,
     },
     /// Issue a signing certificate from a credential's CSR
     #[command(
@@ -44,6 +47,9 @@ pub(crate) enum TrialCaCommand {
         /// Holder's licence, such as 'Medical Doctor', 'Dentist' or 'Pharmacist' (repeatable)
         #[arg(long = "role", required = true)]
         roles: Vec<String>,
+        /// Issue under HPKI's production policy, 1.2.392.100495.1.5.1.1.3.1, instead of its test policy
+        #[arg(long)]
+        production: bool,
         /// Write the certificate to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -90,6 +96,12 @@ pub(crate) enum TrialCaCommand {
         /// Serial number of a revoked certificate, in hexadecimal (repeatable)
         #[arg(long, value_name = "SERIAL", value_parser = serial)]
         revoke: Vec<CertificateSerial>,
+        /// Reason for these revocations
+        #[arg(long, value_enum, default_value = "cessation-of-operation")]
+        reason: Reason,
+        /// Issue the CRL of the root above an HPKI CA
+        #[arg(long)]
+        root: bool,
         /// Limit the CRL to certificates with this distribution point
         #[arg(long, value_name = "URL")]
         point: Option<String>,
@@ -114,6 +126,28 @@ pub(crate) enum TrialKind {
     Timestamp,
 }
 
+/// The reasons that the CRLs of HPKI and JPKI give.
+#[derive(clap::ValueEnum, Clone, Copy, Debug)]
+pub(crate) enum Reason {
+    CessationOfOperation,
+    Superseded,
+    AffiliationChanged,
+    CertificateHold,
+    KeyCompromise,
+}
+
+impl From<Reason> for RevocationReason {
+    fn from(reason: Reason) -> Self {
+        match reason {
+            Reason::CessationOfOperation => Self::CessationOfOperation,
+            Reason::Superseded => Self::Superseded,
+            Reason::AffiliationChanged => Self::AffiliationChanged,
+            Reason::CertificateHold => Self::CertificateHold,
+            Reason::KeyCompromise => Self::KeyCompromise,
+        }
+    }
+}
+
 /// The JSON output of every subcommand.
 #[derive(Serialize)]
 struct Created {
@@ -124,18 +158,25 @@ struct Created {
 /// Runs a subcommand.
 pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), CommandError> {
     let output = match command {
-        TrialCaCommand::New { kind, dir } => {
+        TrialCaCommand::New { kind, dir, successor_of } => {
             let policies = match kind {
                 TrialKind::Hpki => {
-                    let ca = TrialHpki::new(now())?;
+                    let ca = match &successor_of {
+                        Some(old) => TrialHpki::load(old)?.successor(now())?,
+                        None => TrialHpki::new(now())?,
+                    };
                     ca.save(&dir)?;
                     ca.anchor().policies
                 }
                 TrialKind::HpkiAuthentication => {
-                    let ca = TrialHpkiAuthentication::new(now())?;
+                    let ca = match &successor_of {
+                        Some(old) => TrialHpkiAuthentication::load(old)?.successor(now())?,
+                        None => TrialHpkiAuthentication::new(now())?,
+                    };
                     ca.save(&dir)?;
                     ca.anchor().policies
                 }
+                _ if successor_of.is_some() => return Err(TrialPkiError::NoRootKey.into()),
                 TrialKind::Jpki => {
                     let ca = TrialJpki::new(now())?;
                     ca.save(&dir)?;
@@ -153,11 +194,12 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             };
             Created { written: dir.join("ca.crt"), policy: policies.into_iter().next() }
         }
-        TrialCaCommand::Certify { dir, csr, roles, out } => {
+        TrialCaCommand::Certify { dir, csr, roles, production, out } => {
             let csr = files::read_der(&csr, "certificate request", "CERTIFICATE REQUEST", CSR_BYTES_MAX)?;
             let roles: Vec<&str> = roles.iter().map(String::as_str).collect();
-            let certificate =
-                TrialHpki::load(&dir)?.issue_signing_certificate(&csr, &roles, signing_validity(now()))?;
+            let issue =
+                if production { TrialHpki::issue_production_certificate } else { TrialHpki::issue_signing_certificate };
+            let certificate = issue(&TrialHpki::load(&dir)?, &csr, &roles, signing_validity(now()))?;
             write_pem(&out, "CERTIFICATE", certificate)?;
             Created { written: out, policy: None }
         }
@@ -174,18 +216,20 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             files::write_new(&out, stamped.as_bytes(), MODE_PUBLIC)?;
             Created { written: out, policy: None }
         }
-        TrialCaCommand::Crl { kind, dir, number, revoke, point, out } => {
-            let ((from, until), point) = (list_times(now()), point.as_deref());
+        TrialCaCommand::Crl { kind, dir, number, revoke, reason, root, point, out } => {
+            let (from, until) = list_times(now());
+            let revoked =
+                Vec::from_iter(revoke.into_iter().map(|serial| Revoked { serial, since: from, reason: reason.into() }));
+            let issue = |ca: &Authority| {
+                let above = root.then(|| ca.root()).transpose()?;
+                above.as_ref().unwrap_or(ca).dated_crl(point.as_deref(), number, &revoked, from, until)
+            };
             let list = match kind {
-                TrialKind::Hpki => TrialHpki::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
-                TrialKind::HpkiAuthentication => {
-                    TrialHpkiAuthentication::load(&dir)?.crl_at(point, number, &revoke, from, until)?
-                }
-                TrialKind::JpkiSignature => {
-                    TrialJpkiSignature::load(&dir)?.crl_at(point, number, &revoke, from, until)?
-                }
-                TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
-                TrialKind::Timestamp => TimestampAuthority::load(&dir)?.crl_at(point, number, &revoke, from, until)?,
+                TrialKind::Hpki => issue(TrialHpki::load(&dir)?.authority())?,
+                TrialKind::HpkiAuthentication => issue(TrialHpkiAuthentication::load(&dir)?.authority())?,
+                TrialKind::JpkiSignature => issue(TrialJpkiSignature::load(&dir)?.authority())?,
+                TrialKind::Jpki => issue(TrialJpki::load(&dir)?.authority())?,
+                TrialKind::Timestamp => issue(TimestampAuthority::load(&dir)?.authority())?,
             };
             write_pem(&out, "X509 CRL", list)?;
             Created { written: out, policy: None }

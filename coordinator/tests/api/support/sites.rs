@@ -523,6 +523,7 @@ impl Sites {
                 Some(View::RosterConsents(vec![(roster.orders.len() as u64, roster.consents.clone())]))
             }
             Read::Backups
+            | Read::Intermediates(_)
             | Read::RecoveryLight
             | Read::SignerRevocations(_)
             | Read::Generation

@@ -16,26 +16,60 @@ use super::error::TrialPkiError;
 use super::profile;
 
 /// An issuing CA, RSA-2048 with SHA-256 as the real ones.
-pub(super) struct Authority {
+pub struct Authority {
     pub(super) key: KeyPair,
     /// DER of its own certificate.
     pub(super) certificate: Vec<u8>,
-    /// DER of the root's above it, for the two-tier kinds.
-    pub(super) root: Option<Vec<u8>>,
+    /// The root above it, for the two-tier kinds.
+    pub(super) root: Option<Root>,
     params: CertificateParams,
 }
 
+/// The root above an HPKI CA.
+pub(super) struct Root {
+    pub(super) certificate: Vec<u8>,
+    /// Directories of releases up to 0.4.0 have none.
+    pub(super) key: Option<KeyPair>,
+}
+
+/// An entry of a CRL.
+#[derive(Clone, Copy, Debug)]
+pub struct Revoked {
+    pub serial: CertificateSerial,
+    pub since: UnixMillis,
+    pub reason: RevocationReason,
+}
+
+impl Revoked {
+    /// Returns an entry with cessationOfOperation, the usual reason in HPKI's CRLs.
+    #[must_use]
+    pub const fn ceased(serial: CertificateSerial, since: UnixMillis) -> Self {
+        Self { serial, since, reason: RevocationReason::CessationOfOperation }
+    }
+}
+
 impl Authority {
-    /// Creates a CA: self-signed for JPKI, under a new root for HPKI. The root's key is discarded at once.
+    /// Creates a CA: self-signed for JPKI, under a new root for HPKI.
     pub(super) fn new(kind: AnchorKind, now: UnixMillis) -> Result<Self, TrialPkiError> {
         let params = profile::authority(kind, now)?;
         if !profile::has_root(kind) {
             return Self::self_signed(params);
         }
-        let (key, root_key, root_params) = (rsa_key()?, rsa_key()?, profile::hpki_root(now)?);
-        let root = root_params.self_signed(&root_key).map_err(not_certified)?.der().to_vec();
-        let certificate = params.signed_by(&key, &Issuer::new(root_params, root_key)).map_err(not_certified)?;
-        Ok(Self { key, certificate: certificate.der().to_vec(), root: Some(root), params })
+        Self::self_signed(profile::hpki_root(now)?)?.certify_below(params)
+    }
+
+    /// Creates a CA that has this one as its root.
+    pub(super) fn certify_below(self, params: CertificateParams) -> Result<Self, TrialPkiError> {
+        let key = rsa_key()?;
+        let certificate = self.issue(&params, &key)?;
+        Ok(Self { key, certificate, root: Some(Root { certificate: self.certificate, key: Some(self.key) }), params })
+    }
+
+    /// Returns the root above this CA.
+    pub fn root(&self) -> Result<Self, TrialPkiError> {
+        let Some(Root { certificate, key: Some(key) }) = &self.root else { return Err(TrialPkiError::NoRootKey) };
+        let key = KeyPair::try_from(key.serialized_der()).map_err(not_certified)?;
+        Ok(Self::from_parts(profile::hpki_root(UnixMillis(0))?, key, certificate.clone(), None))
     }
 
     pub(super) fn self_signed(params: CertificateParams) -> Result<Self, TrialPkiError> {
@@ -50,7 +84,7 @@ impl Authority {
         params: CertificateParams,
         key: KeyPair,
         certificate: Vec<u8>,
-        root: Option<Vec<u8>>,
+        root: Option<Root>,
     ) -> Self {
         Self { key, certificate, root, params }
     }
@@ -78,23 +112,24 @@ impl Authority {
         this_update: UnixMillis,
         next_update: UnixMillis,
     ) -> Result<Vec<u8>, TrialPkiError> {
-        let revoked = Vec::from_iter(revoked.iter().map(|serial| (*serial, this_update)));
+        let revoked = Vec::from_iter(revoked.iter().map(|serial| Revoked::ceased(*serial, this_update)));
         self.dated_crl(point, number, &revoked, this_update, next_update)
     }
 
-    pub(super) fn dated_crl(
+    /// Issues a CRL, for one distribution point if it is given. Times are truncated to the second.
+    pub fn dated_crl(
         &self,
         point: Option<&str>,
         number: u64,
-        revoked: &[(CertificateSerial, UnixMillis)],
+        revoked: &[Revoked],
         this_update: UnixMillis,
         next_update: UnixMillis,
     ) -> Result<Vec<u8>, TrialPkiError> {
         let instant = |at: UnixMillis| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(at.as_secs());
-        let entry = |(serial, since): &(CertificateSerial, UnixMillis)| RevokedCertParams {
+        let entry = |Revoked { serial, since, reason }: &Revoked| RevokedCertParams {
             serial_number: SerialNumber::from_slice(serial.as_bytes()),
             revocation_time: instant(*since),
-            reason_code: Some(RevocationReason::CessationOfOperation),
+            reason_code: Some(*reason),
             invalidity_date: None,
         };
         let list = CertificateRevocationListParams {
@@ -171,7 +206,18 @@ macro_rules! authority_methods {
             /// DER of the root's certificate above it, for a CA of two tiers.
             #[must_use]
             pub fn root_der(&self) -> Option<&[u8]> {
-                self.0.root.as_deref()
+                self.0.root.as_ref().map(|root| root.certificate.as_slice())
+            }
+
+            /// Creates the CA's next generation, which has the same name and root, and a new key.
+            pub fn successor(&self, now: UnixMillis) -> Result<Self, TrialPkiError> {
+                self.0.root()?.certify_below(profile::authority(Self::KIND, now)?).map(Self)
+            }
+
+            /// Returns the CA as an issuer of CRLs with dates and reasons.
+            #[must_use]
+            pub const fn authority(&self) -> &Authority {
+                &self.0
             }
 
             /// Issues a CRL that lists these serials as revoked at `this_update`. Times are truncated to the second.

@@ -68,6 +68,9 @@ pub enum TrialPkiError {
     /// Key and certificate of two different CAs.
     #[error("the key and the certificate in {directory} do not match")]
     KeyMismatch { directory: PathBuf },
+    /// Something was asked of a root whose key is not there.
+    #[error("this trial CA has no `root.key`: only HPKI CAs have a root, and releases up to 0.4.0 discarded its key")]
+    NoRootKey,
     /// The file to stamp is not a document of the national service.
     #[error("the document cannot be stamped")]
     Document {

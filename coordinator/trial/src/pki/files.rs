@@ -11,13 +11,13 @@ use warifu_pki::{Certificate, CertificateKey, Crl};
 use warifu_protocol::UnixMillis;
 use zeroize::Zeroizing;
 
-use super::authority::Authority;
+use super::authority::{Authority, Root};
 use super::error::TrialPkiError;
 
 /// The stem of the file names of the CA's key and certificate.
 const CA_FILES: &str = "ca";
-/// PEM of the root's certificate, for the two-tier kinds.
-const ROOT_FILE: &str = "root.crt";
+/// The same for its root, for the two-tier kinds.
+const ROOT_FILES: &str = "root";
 /// Largest file that is read. An RSA-2048 key has 1.7 KiB, a certificate of at most 8 KiB has 11 KiB as PEM.
 const FILE_BYTES_MAX: u64 = 16 * 1024;
 
@@ -26,7 +26,8 @@ pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialP
     files::make_directory(directory).map_err(|error| failed("create the directory", directory, error))?;
     save_pair(&authority.key, &authority.certificate, directory, CA_FILES)?;
     match &authority.root {
-        Some(root) => write_new(&directory.join(ROOT_FILE), certificate_pem(root).as_bytes(), MODE_PUBLIC),
+        Some(Root { certificate, key: Some(key) }) => save_pair(key, certificate, directory, ROOT_FILES),
+        Some(Root { certificate, key: None }) => save_certificate(certificate, directory, ROOT_FILES),
         None => Ok(()),
     }
 }
@@ -34,9 +35,8 @@ pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialP
 /// Reads a CA that [`save`] wrote, and checks that it is of this kind and that key and certificate belong together.
 pub(super) fn load(has_root: bool, params: CertificateParams, directory: &Path) -> Result<Authority, TrialPkiError> {
     let (key, certificate) = load_pair(directory, CA_FILES)?;
-    let root = has_root.then(|| read_certificate(&directory.join(ROOT_FILE))).transpose()?;
-    let authority =
-        Authority::from_parts(params, key, certificate.der().to_vec(), root.map(|root| root.der().to_vec()));
+    let root = has_root.then(|| load_root(directory)).transpose()?;
+    let authority = Authority::from_parts(params, key, certificate.der().to_vec(), root);
     // A CRL that it signs must verify under the certificate that was read. That compares name and key identifier, and
     // therefore the kind.
     let list = authority.crl(None, 0, &[], UnixMillis(0), UnixMillis(1000))?;
@@ -49,9 +49,22 @@ pub(super) fn load(has_root: bool, params: CertificateParams, directory: &Path) 
     Ok(authority)
 }
 
+fn load_root(directory: &Path) -> Result<Root, TrialPkiError> {
+    let (key, certificate) = if directory.join(format!("{ROOT_FILES}.key")).exists() {
+        load_pair(directory, ROOT_FILES).map(|(key, certificate)| (Some(key), certificate))?
+    } else {
+        (None, read_certificate(&directory.join(format!("{ROOT_FILES}.crt")))?)
+    };
+    Ok(Root { certificate: certificate.der().to_vec(), key })
+}
+
 /// Writes a key as `STEM.key` (PKCS#8, mode 0600) and its certificate as `STEM.crt`, both in PEM.
 pub(super) fn save_pair(key: &KeyPair, certificate: &[u8], directory: &Path, stem: &str) -> Result<(), TrialPkiError> {
     write_new(&directory.join(format!("{stem}.key")), Zeroizing::new(key.serialize_pem()).as_bytes(), MODE_SECRET)?;
+    save_certificate(certificate, directory, stem)
+}
+
+fn save_certificate(certificate: &[u8], directory: &Path, stem: &str) -> Result<(), TrialPkiError> {
     write_new(&directory.join(format!("{stem}.crt")), certificate_pem(certificate).as_bytes(), MODE_PUBLIC)
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use warifu_pki::{CertificateSerial, verify_csr};
 use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 
-use super::authority::{Authority, SubjectKey, authority_methods, random_serial};
+use super::authority::{Authority, Revoked, SubjectKey, authority_methods, random_serial};
 use super::error::TrialPkiError;
 use super::files;
 use super::profile::{self, Validity};
@@ -44,10 +44,37 @@ impl TrialHpki {
         name: Option<&str>,
         validity: Validity,
     ) -> Result<Vec<u8>, TrialPkiError> {
+        self.issue_under(profile::policy(Self::KIND), csr, roles, name, validity)
+    }
+
+    /// As [`Self::issue_signing_certificate`], under the production policy instead of the test policy.
+    pub fn issue_production_certificate(
+        &self,
+        csr: &[u8],
+        roles: &[&str],
+        validity: Validity,
+    ) -> Result<Vec<u8>, TrialPkiError> {
+        self.issue_under(profile::HPKI_PRODUCTION_POLICY, csr, roles, None, validity)
+    }
+
+    fn issue_under(
+        &self,
+        policy: &str,
+        csr: &[u8],
+        roles: &[&str],
+        name: Option<&str>,
+        validity: Validity,
+    ) -> Result<Vec<u8>, TrialPkiError> {
         let (subject, key) = verify_csr(csr).map_err(|source| TrialPkiError::Request { source })?;
         let key = SubjectKey::of_holder(&key)?;
-        let mut params =
-            profile::end_entity(Self::KIND, profile::holder(&subject)?, &random_serial()?, validity, &key)?;
+        let mut params = profile::end_entity_under(
+            policy,
+            Self::KIND,
+            profile::holder(&subject)?,
+            &random_serial()?,
+            validity,
+            &key,
+        )?;
         params.custom_extensions.push(profile::roles(roles)?);
         params.custom_extensions.extend(name.map(profile::japanese_name).transpose()?);
         self.0.issue(&params, &key)
@@ -61,7 +88,8 @@ impl TrialHpki {
         this_update: UnixMillis,
         next_update: UnixMillis,
     ) -> Result<Vec<u8>, TrialPkiError> {
-        self.0.dated_crl(None, number, revoked, this_update, next_update)
+        let revoked = Vec::from_iter(revoked.iter().map(|(serial, since)| Revoked::ceased(*serial, *since)));
+        self.0.dated_crl(None, number, &revoked, this_update, next_update)
     }
 }
 

@@ -17,6 +17,7 @@ mod timestamp;
 #[cfg(all(test, unix))]
 mod tests;
 
+pub use authority::{Authority, Revoked};
 pub use error::TrialPkiError;
 pub use hpki::{TrialHpki, TrialHpkiAuthentication};
 #[cfg(feature = "cluster")]
@@ -24,5 +25,6 @@ pub(crate) use https::HttpsCa;
 pub use https::create_https;
 pub use jpki::TrialJpki;
 pub use jpki_signature::{Resident, TrialJpkiSignature};
-pub use profile::{JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};
+pub use profile::{HPKI_PRODUCTION_POLICY, JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};
+pub use rcgen::RevocationReason;
 pub use timestamp::{TimestampAuthority, TimestampSigner};

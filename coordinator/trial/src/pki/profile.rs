@@ -59,9 +59,13 @@ pub(super) fn authority(kind: AnchorKind, now: UnixMillis) -> Result<Certificate
         AnchorKind::ApplicantJpki => jpki_name("TRIAL JPKI for digital signature"),
     };
     let mut params = ca(name, BasicConstraints::Constrained(0), now)?;
-    params.custom_extensions.push(policies(policy(kind))?);
+    let production = (kind == AnchorKind::HpkiSigning).then_some(HPKI_PRODUCTION_POLICY);
+    params.custom_extensions.push(policies(production.into_iter().chain([policy(kind)]))?);
     Ok(params)
 }
+
+/// The policy of real HPKI signing certificates. The same CA issues test certificates too.
+pub const HPKI_PRODUCTION_POLICY: &str = "1.2.392.100495.1.5.1.1.3.1";
 
 /// The policy of JPKI's signature certificates.
 pub const JPKI_SIGNATURE_POLICY: &str = "1.2.392.200149.8.5.1.1.20";
@@ -90,6 +94,18 @@ pub(super) fn end_entity(
     validity: Validity,
     key: &impl PublicKeyData,
 ) -> Result<CertificateParams, TrialPkiError> {
+    end_entity_under(policy(kind), kind, subject, serial, validity, key)
+}
+
+/// As [`end_entity`], under this policy.
+pub(super) fn end_entity_under(
+    policy: &str,
+    kind: AnchorKind,
+    subject: DistinguishedName,
+    serial: &CertificateSerial,
+    validity: Validity,
+    key: &impl PublicKeyData,
+) -> Result<CertificateParams, TrialPkiError> {
     let usages = match kind {
         AnchorKind::HpkiSigning | AnchorKind::ApplicantHpki => vec![KeyUsagePurpose::ContentCommitment],
         AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => vec![KeyUsagePurpose::DigitalSignature],
@@ -100,7 +116,7 @@ pub(super) fn end_entity(
     params.key_usages = usages;
     let key_id = OctetString::new(params.key_identifier(key)).and_then(|key_id| key_id.to_der()).map_err(encoding)?;
     params.custom_extensions.push(extension(ID_CE_SUBJECT_KEY_IDENTIFIER, false, key_id));
-    params.custom_extensions.push(policies(policy(kind))?);
+    params.custom_extensions.push(policies([policy])?);
     Ok(params)
 }
 
@@ -208,10 +224,13 @@ fn base(name: DistinguishedName, validity: Validity) -> Result<CertificateParams
     Ok(params)
 }
 
-fn policies(policy: &str) -> Result<CustomExtension, TrialPkiError> {
-    let policy_identifier =
-        ObjectIdentifier::new(policy).map_err(|_| encoding(der::Tag::ObjectIdentifier.value_error()))?;
-    let policies = CertificatePolicies(vec![PolicyInformation { policy_identifier, policy_qualifiers: None }]);
+fn policies<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<CustomExtension, TrialPkiError> {
+    let mut policies = CertificatePolicies(Vec::new());
+    for name in names {
+        let policy_identifier =
+            ObjectIdentifier::new(name).map_err(|_| encoding(der::Tag::ObjectIdentifier.value_error()))?;
+        policies.0.push(PolicyInformation { policy_identifier, policy_qualifiers: None });
+    }
     Ok(extension(ID_CE_CERTIFICATE_POLICIES, true, policies.to_der().map_err(encoding)?))
 }
 

@@ -19,7 +19,10 @@ use warifu_pki::{
 };
 use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 
-use super::{TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity};
+use super::{
+    HPKI_PRODUCTION_POLICY, RevocationReason, Revoked, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialPkiError,
+    Validity,
+};
 
 /// 2026-01-01T00:00:00Z.
 const NOW: UnixMillis = UnixMillis(1_767_225_600_000);
@@ -83,6 +86,40 @@ fn the_root_can_be_pinned_in_place_of_the_ca() {
     let certificate = Certificate::parse(&der).unwrap();
     let path = verify_path(&certificate, &intermediates, &anchors, AnchorKind::HpkiSigning, NOW).unwrap();
     assert_eq!(path.intermediate(), Some(&intermediates[0]));
+}
+
+#[test]
+fn a_stored_root_certifies_a_successor_for_both_policies_and_revokes_the_old_ca() {
+    let directory = tempfile::tempdir().unwrap();
+    TrialHpki::new(NOW).unwrap().save(directory.path()).unwrap();
+    let old = TrialHpki::load(directory.path()).unwrap();
+    let new = old.successor(NOW).unwrap();
+    let mut entry = old.anchor();
+    entry.certificate = old.root_der().unwrap().into();
+    entry.policies = vec![HPKI_PRODUCTION_POLICY.to_owned()];
+    let anchors = [TrustAnchor::from_entry(&entry).unwrap()];
+    let both = [&old, &new].map(|ca| Certificate::parse(ca.certificate_der()).unwrap());
+    let issuer_of = |der: Result<Vec<u8>, TrialPkiError>| {
+        let certificate = Certificate::parse(&der.unwrap()).unwrap();
+        verify_path(&certificate, &both, &anchors, AnchorKind::HpkiSigning, NOW).ok().map(|path| path.issuer().hash())
+    };
+    let request = request(&SigningKey::from_bytes(&[7; 32]));
+    assert_eq!(issuer_of(new.issue_production_certificate(&request, &["Dentist"], YEAR)), Some(both[1].hash()));
+    assert_eq!(issuer_of(new.issue_signing_certificate(&request, &["Dentist"], YEAR)), None);
+
+    let revoked = Revoked { serial: *both[0].serial(), since: NOW, reason: RevocationReason::Superseded };
+    let list = new.authority().root().unwrap().dated_crl(None, 1, &[revoked], NOW, NOW.plus(DAY)).unwrap();
+    let list = Crl::parse(&list).unwrap();
+    let reason = Some(warifu_pki::RevocationReason::Superseded);
+    assert_eq!(
+        both.map(|ca| list.check_not_revoked(&ca, &anchors[0].certificate, NOW, DAY, 0)),
+        [Err(CrlError::Revoked { since: NOW, reason }), Ok(())]
+    );
+
+    fs::remove_file(directory.path().join("root.key")).unwrap();
+    let released = TrialHpki::load(directory.path()).unwrap();
+    assert_eq!(released.root_der(), old.root_der());
+    assert!(matches!(released.successor(NOW), Err(TrialPkiError::NoRootKey)));
 }
 
 #[test]

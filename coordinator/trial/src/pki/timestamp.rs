@@ -13,7 +13,6 @@ use rcgen::{KeyPair, SigningKey as _};
 use warifu_client::signed_data::{Content, SHA_256};
 use warifu_client::verify::timestamp::TST_INFO;
 use warifu_document::{Canonicalization, SignaturePlace, XmlDocument};
-use warifu_pki::CertificateSerial;
 use warifu_prescription::uri;
 use warifu_protocol::UnixMillis;
 use x509_cert::spki::AlgorithmIdentifierOwned;
@@ -63,16 +62,10 @@ impl TimestampAuthority {
         &self.ca.certificate
     }
 
-    /// Issues a CRL that lists these serials as revoked at `this_update`, for one distribution point if it is given.
-    pub fn crl_at(
-        &self,
-        point: Option<&str>,
-        number: u64,
-        revoked: &[CertificateSerial],
-        this_update: UnixMillis,
-        next_update: UnixMillis,
-    ) -> Result<Vec<u8>, TrialPkiError> {
-        self.ca.crl(point, number, revoked, this_update, next_update)
+    /// Returns the CA as an issuer of CRLs with dates and reasons.
+    #[must_use]
+    pub const fn authority(&self) -> &Authority {
+        &self.ca
     }
 
     /// Stamps a document as [`TimestampSigner::stamp`] does.

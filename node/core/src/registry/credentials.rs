@@ -131,6 +131,9 @@ pub(super) fn install_certificate<S: StateStore>(
         return Err(Refusal::CertificateRevoked.into());
     }
     state.put(key(table::SERIAL, &[serial_digest.as_ref()]), encode(&SerialOwner::Certificate(id)));
+    if let Some(authority) = checked.path.intermediate() {
+        super::intermediates::remember(state, authority, checked.path.anchor().certificate.spki_hash())?;
+    }
     let installed = CertificateRecord {
         der: der.clone(),
         hash: certificate.hash(),

@@ -102,6 +102,8 @@ pub mod table {
     pub const DESTROYED: u8 = 0x28;
     /// Intermediate CAs that a pinned CA has revoked, by key.
     pub const AUTHORITY_REVOKED: u8 = 0x31;
+    /// Certificates of intermediate CAs, by the hashes of their name, their key and their anchor's key.
+    pub const INTERMEDIATE: u8 = 0x90;
     /// Scheduled events, by time.
     pub const DUE: u8 = 0x30;
     /// Repairs under way.

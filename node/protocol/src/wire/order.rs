@@ -109,6 +109,8 @@ pub enum Read {
     SessionWithCredential(SessionId),
     /// Whether the cluster could be recovered.
     RecoveryLight,
+    /// The CA certificates between this certificate, of a holder or a card, and a pinned CA.
+    Intermediates(crate::Blob),
 }
 
 /// By what a credential is looked for.
@@ -307,4 +309,6 @@ pub enum View {
     SessionWithCredential(Box<SessionView>, Box<CredentialView>),
     /// Whether the cluster could be recovered.
     RecoveryLight(crate::recovery_light::RecoveryLight),
+    /// At most [`crate::limits::INTERMEDIATES_MAX`] certificates, each of which may complete the path.
+    Intermediates(Vec<crate::Blob>),
 }

@@ -39,7 +39,8 @@ pub(in crate::registry) fn take<S: StateStore>(
     if had_newer_crl(state, place, crl)? {
         return Err(Refusal::CrlOlder.into());
     }
-    if let Some(Voucher { serial_digest, .. }) = voucher {
+    if let Some(Voucher { serial_digest, anchor, .. }) = voucher {
+        crate::registry::intermediates::remember(state, issuer, *anchor)?;
         // From now on a list of the anchor that names it is noticed. One that was taken before ends with this: it is
         // not on it.
         state.put(key(table::SERIAL, &[serial_digest.as_ref()]), encode(&SerialOwner::Authority(issuer.spki_hash())));
