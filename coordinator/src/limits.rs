@@ -164,6 +164,10 @@ pub const SESSION_CACHE_ENTRIES: u64 = 100_000;
 pub const CREDENTIAL_CACHE_ENTRIES: u64 = 10_000;
 /// Lifetime of a cached session or credential.
 pub const CACHE_LIFE: Duration = Duration::from_secs(600);
+/// Issuers whose certificates are cached. Those of others are read from the nodes again.
+pub const ISSUER_CACHE_ENTRIES: u64 = 256;
+/// A CA's reissued certificate reaches the terminals this much later than the nodes.
+pub const ISSUER_CACHE_LIFE: Duration = Duration::from_secs(60);
 
 /// Time for the body of a request to arrive.
 pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);

@@ -104,6 +104,11 @@ pub struct SignAnswerBody {
     /// One for each document.
     #[serde(deserialize_with = "results")]
     pub results: Vec<SignResult>,
+    /// DER of the CA certificates between the documents' certificates and a pinned CA, if there are any. Since interface
+    /// version 5.
+    #[cfg(feature = "version-5")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub intermediates: Option<Vec<Blob>>,
 }
 
 /// The result for one document.

@@ -192,7 +192,14 @@ impl Signing {
             }
             // Nobody is left to ask by this view, which may be why: waiting would bring nobody either.
             Err(_) if !self.is_hopeful() && self.is_contradicted(fleet) => self.finish(Err(SignFailure::ViewStale)),
-            Err(_) => self.launch_at = Some(now.plus(SIGNERS_RETRY_MILLIS)),
+            Err(_) => {
+                // A lone node that contradicts the view may just be the first to apply a switch of the key. The others
+                // can say so only in another set, which needs that node.
+                for (_, until) in self.avoid.iter_mut().filter(|(node, _)| self.stale.contains(**node)) {
+                    *until = (*until).min(now.plus(UNREADY_MILLIS));
+                }
+                self.launch_at = Some(now.plus(SIGNERS_RETRY_MILLIS));
+            }
         }
     }
 

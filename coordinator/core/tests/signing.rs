@@ -413,6 +413,23 @@ fn a_moved_certificate_makes_the_view_stale() {
     assert_eq!(world.sign(), Err(SignFailure::ViewStale));
 }
 
+#[test]
+fn with_sites_on_both_sides_of_a_switch_the_old_key_signs_or_the_view_is_read_again_and_nobody_is_blamed() {
+    for (down, switched) in (0..=2).flat_map(|down| (1..=3).map(move |switched| (down, switched))) {
+        let mut world = World::new(5, 3, 1, 14);
+        let before = world.now;
+        world.all_behave(1..=5, &Behaviour::Switches(before.plus(300)));
+        world.all_behave(1..=switched, &Behaviour::Switches(before));
+        world.all_behave(6 - down..=5, &Behaviour::Down);
+        let outcome = world.sign();
+        assert!(
+            matches!(outcome, Ok(_) | Err(SignFailure::ViewStale)),
+            "{down} down, {switched} switched: {outcome:?}"
+        );
+        assert!(world.now.since(before) < 2_000 && world.notes.is_empty(), "{:?}", world.notes);
+    }
+}
+
 /// The coordinator believes that these nodes hold the key.
 fn set_holders(world: &mut World, numbers: [u8; 4]) {
     world.key = Arc::new(GroupKey::clone(&world.key).held_by(&numbers.map(node)).expect("enough share_nodes"));

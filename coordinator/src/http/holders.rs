@@ -31,7 +31,7 @@ pub(super) async fn credential_by_card(
     body: UnreadBody,
 ) -> Result<Json<HolderCredential>, ProblemResponse> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
-    Ok(Json(seen(bound(&app, &shown).await?.credential, version)))
+    Ok(Json(seen(&app, bound(&app, &shown).await?.credential, version).await))
 }
 
 /// A card that is bound, or about to be.
@@ -43,7 +43,7 @@ pub(super) struct BoundCard {
 
 pub(super) async fn bound(app: &App, shown: &CardShown) -> Result<BoundCard, Problem> {
     let card = parse(shown.card_certificate.as_slice())?;
-    for issuer in issuers(app, &card, shown)? {
+    for issuer in issuers(app, &card, shown).await? {
         if let Some(view) = find(app, CredentialSelector::Card(serial_digest(issuer, card.serial()))).await?
             && is_card_of(&card, &view.credential)
         {
@@ -70,7 +70,7 @@ pub(super) async fn credential_of_holder(
         view.workplaces.iter().any(|place| place.counts_at(now) && caller.client.has_facility(&place.facility))
     };
     match view.filter(works_here) {
-        Some(view) => Ok(Json(seen(view.credential, version))),
+        Some(view) => Ok(Json(seen(&app, view.credential, version).await)),
         None => {
             let detail = format!(
                 "no holder {holder} has logged in at a facility of this client within the last year; look the \
@@ -93,12 +93,17 @@ fn parse(der: &[u8]) -> Result<Certificate, Problem> {
 }
 
 /// Returns the keys that may have issued the card. Generations of a CA share a name.
-fn issuers(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<SpkiHash>, Problem> {
+async fn issuers(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<SpkiHash>, Problem> {
     if shown.intermediates.len() > INTERMEDIATES_MAX {
         let (what, limit) = ("intermediate certificates".to_owned(), INTERMEDIATES_MAX as u64);
         return Err(Problem::from(&Refusal::TooLarge { what, limit }));
     }
-    let mut authorities = shown.intermediates.iter().map(|der| parse(der.as_slice())).collect::<Result<Vec<_>, _>>()?;
+    let intermediates = if shown.intermediates.is_empty() {
+        app.views.intermediates(&shown.card_certificate).await?
+    } else {
+        shown.intermediates.clone()
+    };
+    let mut authorities = intermediates.iter().map(|der| parse(der.as_slice())).collect::<Result<Vec<_>, _>>()?;
     let cluster = app.nodes.cluster();
     authorities
         .extend(cluster.node_anchors().filter_map(|entry| Certificate::parse(entry.certificate.as_slice()).ok()));
@@ -120,7 +125,11 @@ fn is_card_of(card: &Certificate, credential: &CredentialView) -> bool {
         .any(|known| known == card.hash())
 }
 
-fn seen(view: CredentialView, version: InterfaceVersion) -> HolderCredential {
+async fn seen(app: &App, view: CredentialView, version: InterfaceVersion) -> HolderCredential {
+    let certificates = match view.certificate.as_ref().filter(|_| version >= InterfaceVersion::V5) {
+        Some(own) => app.views.intermediates(own).await.ok().map(|above| [vec![own.clone()], above].concat()),
+        None => None,
+    };
     let certificate = view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok());
     let described = certificate.as_ref().filter(|_| version >= InterfaceVersion::V3);
     HolderCredential {
@@ -130,5 +139,6 @@ fn seen(view: CredentialView, version: InterfaceVersion) -> HolderCredential {
         certificate_ends: certificate.as_ref().map(Certificate::not_after),
         common_name: described.and_then(|certificate| certificate.subject().common_name()).map(str::to_owned),
         suite: described.and_then(|certificate| certificate.key().suite()).map(|suite| suite.to_string()),
+        certificates,
     }
 }

@@ -44,7 +44,7 @@ pub(super) async fn open_session(
     Ok((StatusCode::CREATED, Json(opened?)))
 }
 
-async fn log_in(app: &App, client: &Client, opening: SessionOpening) -> Result<SessionOpened, Problem> {
+async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Result<SessionOpened, Problem> {
     let statement = opening.statement.clone();
     if statement.cluster != app.nodes.facts.cluster {
         return Err(Problem::from(&Refusal::WrongCluster { found: statement.cluster }));
@@ -60,6 +60,10 @@ async fn log_in(app: &App, client: &Client, opening: SessionOpening) -> Result<S
         && let Some(problem) = majority_clocks()
     {
         return Err(problem);
+    }
+    // No signature covers them, and the nodes verify the path.
+    if opening.intermediates.is_empty() {
+        opening.intermediates = app.views.intermediates(&opening.card_certificate).await?;
     }
     let session = statement.session();
     let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {

@@ -1,15 +1,15 @@
 //! The handler that signs documents.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use tokio::sync::{OnceCell, Semaphore};
 use warifu_api::limits::DOCUMENTS_MAX;
-use warifu_api::{DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
-use warifu_protocol::Fault;
+use warifu_api::{DocumentsToSign, InterfaceVersion, Problem, ProblemCode, SignAnswerBody, SignResult};
+use warifu_protocol::{Blob, Fault};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
@@ -23,6 +23,7 @@ use crate::signing::sign_document;
 pub(super) async fn sign(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
+    Extension(version): Extension<InterfaceVersion>,
     body: UnreadBody,
 ) -> Result<Json<SignAnswerBody>, ProblemResponse> {
     let Received { value: DocumentsToSign { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
@@ -67,8 +68,9 @@ pub(super) async fn sign(
         tasks.push(tokio::spawn(signing));
     }
     let mut results = Vec::with_capacity(count);
+    let mut certificates = BTreeSet::new();
     for (task, (session, seq)) in tasks.into_iter().zip(addresses) {
-        results.push(task.await.unwrap_or_else(|_| {
+        let (result, certificate) = task.await.unwrap_or_else(|_| {
             let problem = Problem::of(
                 500,
                 ProblemCode::Internal,
@@ -76,8 +78,20 @@ pub(super) async fn sign(
                 "an internal error occurred; see the coordinator's log",
             );
             app.nodes.metrics.count_unsigned_documents(&problem, 1);
-            SignResult::Failed { session, seq, problem }
-        }));
+            (SignResult::Failed { session, seq, problem }, None)
+        });
+        results.push(result);
+        certificates.extend(certificate.filter(|_| version >= InterfaceVersion::V5).map(|der| der.0));
     }
-    Ok(Json(SignAnswerBody { results }))
+    Ok(Json(SignAnswerBody { results, intermediates: intermediates(&app, certificates).await }))
+}
+
+async fn intermediates(app: &App, certificates: BTreeSet<Vec<u8>>) -> Option<Vec<Blob>> {
+    let mut all = BTreeSet::new();
+    for certificate in certificates {
+        // The documents are signed, and a client that lacks an intermediate sends its request again.
+        let Ok(found) = app.views.intermediates(&Blob(certificate)).await else { break };
+        all.extend(found.into_iter().map(|der| der.0));
+    }
+    (!all.is_empty()).then(|| all.into_iter().map(Blob).collect())
 }

@@ -24,13 +24,14 @@ use warifu_document::signature::check_prescription_inside;
 const VIEWS_MAX: u32 = 2;
 
 /// Signs one document if its session is at one of these facilities. A request's documents of one session share `read`.
+/// A signed document comes with its certificate.
 pub(crate) async fn sign_document(
     nodes: &Arc<Nodes>,
     views: &Arc<Views>,
     document: DocumentToSign,
     read: &OnceCell<()>,
     facility: impl Fn(&Name) -> bool,
-) -> SignResult {
+) -> (SignResult, Option<Blob>) {
     let DocumentToSign { xml, request, accept_unverified_prescription } = document;
     let (session, seq) = (request.request.session, request.request.seq);
     let started = Instant::now();
@@ -46,30 +47,31 @@ pub(crate) async fn sign_document(
         let cluster = is_doctor_checked.then(|| nodes.cluster());
         // From here on nothing can keep the signature out of the document.
         let embedding = inspect(xml, request.request.clone(), cluster).await?;
-        let ((rendered, algorithm), signed) = gather_with_view(nodes, views, statement.credential, |view| {
-            let Some(certificate) = &view.certificate else {
-                let (state, needs) = ("without certificate".to_owned(), "a certificate".to_owned());
-                return Err(Problem::from(&Refusal::CredentialState { state, needs }));
-            };
-            let DocumentJob { job, rendered } =
-                Job::document(request.clone(), certificate.as_slice(), view.epoch, Arc::clone(&view.key))
-                    .map_err(|error| job_problem(&error))?;
-            let algorithm = job.algorithm();
-            Ok((job, (rendered, algorithm)))
-        })
-        .await?;
+        let ((rendered, algorithm, certificate), signed) =
+            gather_with_view(nodes, views, statement.credential, |view| {
+                let Some(certificate) = &view.certificate else {
+                    let (state, needs) = ("without certificate".to_owned(), "a certificate".to_owned());
+                    return Err(Problem::from(&Refusal::CredentialState { state, needs }));
+                };
+                let DocumentJob { job, rendered } =
+                    Job::document(request.clone(), certificate.as_slice(), view.epoch, Arc::clone(&view.key))
+                        .map_err(|error| job_problem(&error))?;
+                let algorithm = job.algorithm();
+                Ok((job, (rendered, algorithm, certificate.clone())))
+            })
+            .await?;
         nodes.note_signing_time(request.request.signing_time);
         let xml = embedding.signed(&rendered.signature_element(&signed.signature));
         nodes.metrics.observe_signed_document(algorithm, started.elapsed());
-        Ok((xml, signed))
+        Ok((xml, signed, certificate))
     };
     match outcome.await {
-        Ok((xml, Signed { signature, signers, attempts, .. })) => {
-            SignResult::Signed { session, seq, xml, signature: Blob(signature), signers, attempts }
+        Ok((xml, Signed { signature, signers, attempts, .. }, certificate)) => {
+            (SignResult::Signed { session, seq, xml, signature: Blob(signature), signers, attempts }, Some(certificate))
         }
         Err(problem) => {
             nodes.metrics.count_unsigned_documents(&problem, 1);
-            SignResult::Failed { session, seq, problem }
+            (SignResult::Failed { session, seq, problem }, None)
         }
     }
 }

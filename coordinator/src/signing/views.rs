@@ -16,7 +16,7 @@ use warifu_protocol::{
 
 use super::problems::read_problem;
 use crate::limits::{CACHE_LIFE, CREDENTIAL_CACHE_ENTRIES, HOLDERS_LOOK_PAUSE, SESSION_CACHE_ENTRIES};
-use crate::nodes::Nodes;
+use crate::nodes::{Intermediates, Nodes};
 
 /// The data needed to gather a signature for a credential.
 #[derive(Debug)]
@@ -48,13 +48,19 @@ pub(crate) struct Views {
     nodes: Arc<Nodes>,
     sessions: Cache<SessionId, Arc<Statement>>,
     credentials: Cache<CredentialId, Arc<SigningView>>,
+    intermediates: Intermediates,
 }
 
 impl Views {
     pub(crate) fn new(nodes: Arc<Nodes>) -> Self {
         let sessions = Cache::builder().max_capacity(SESSION_CACHE_ENTRIES).time_to_live(CACHE_LIFE).build();
         let credentials = Cache::builder().max_capacity(CREDENTIAL_CACHE_ENTRIES).time_to_live(CACHE_LIFE).build();
-        Self { nodes, sessions, credentials }
+        Self { intermediates: Intermediates::new(Arc::clone(&nodes)), nodes, sessions, credentials }
+    }
+
+    /// See [`Intermediates::of`].
+    pub(crate) async fn intermediates(&self, certificate: &Blob) -> Result<Vec<Blob>, Problem> {
+        self.intermediates.of(certificate).await.map_err(|error| read_problem(&error))
     }
 
     /// Fills both caches for a session with one read. If that fails, they are filled from all nodes when they are used.

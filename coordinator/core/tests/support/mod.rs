@@ -43,6 +43,8 @@ pub(crate) enum Behaviour {
     ClockBehind(MonotonicMillis),
     /// Hears of the session only then.
     SessionBehind(MonotonicMillis),
+    /// Signs until it applies a switch of the key then.
+    Switches(MonotonicMillis),
 }
 
 pub(crate) struct Node {
@@ -258,6 +260,7 @@ impl Node {
             Behaviour::SessionBehind(until) if now < *until => {
                 return SignAnswer::NotYet { reason: NotYet::StateBehind, retry_after_millis: 100 };
             }
+            Behaviour::Switches(at) if now >= *at => return SignAnswer::Refused(Refusal::CertificateMoved),
             Behaviour::Forgets(times) if *times > 0 => {
                 *times -= 1;
                 self.nonces.clear();

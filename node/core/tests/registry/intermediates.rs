@@ -1,6 +1,6 @@
 //! CRLs, cards and certificates of CAs that are not pinned themselves.
 
-use warifu_core::registry::Registry;
+use warifu_core::registry::{Registry, intermediates_of};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening};
 use warifu_testkit::{Ca, Card, DAY, Holder, NOW, World, set_validity};

@@ -29,7 +29,7 @@ pub(crate) struct CredentialArgs {
 /// Shows the credential, its state and its certificate's expiry.
 pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Result<(), CommandError> {
     let client = args.connection.client()?;
-    let found = match (&args.card, &args.holder) {
+    let mut found = match (&args.card, &args.holder) {
         (Some(card), _) => {
             let shown = show(CardChoice::named(card).open(Some(prompt_pin))?.as_mut(), Vec::new())?;
             client.credential_by_card(&shown).await?
@@ -37,6 +37,8 @@ pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Resul
         (None, Some(holder)) => client.credential_of_holder(holder).await?,
         (None, None) => unreachable!("the parser asks for one of them"),
     };
+    // Scripts rely on the released fields.
+    found.certificates = None;
     console.data(&found, || {
         let HolderCredential { credential, holder, state, certificate_ends, .. } = &found;
         let ends = certificate_ends.map_or_else(|| "none".to_owned(), |ends| format!("valid until {ends}"));

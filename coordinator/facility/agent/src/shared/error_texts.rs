@@ -50,6 +50,11 @@ pub(crate) const HOLDER_STOPPED: Message = (
     "This signer's key cannot be used at present. Contact the certification authority, and work on paper.",
 );
 
+pub(crate) const CA_UNKNOWN: Message = (
+    "この方の証明書を発行した認証局を、この端末では確認できません。管理者に連絡し、紙での運用に切り替えてください。",
+    "This terminal does not know the CA of this signer's certificate. Contact your administrator, and work on paper.",
+);
+
 pub(crate) const CARD_STOPPED: Message = (
     "このカードは、現在利用できません。別の登録済みカードを使うか、認証局に連絡してください。",
     "This card cannot be used at present. Use another registered card, or contact the certification authority.",

@@ -191,8 +191,10 @@ impl HolderState {
     }
 
     /// Stores new details of the signer.
-    pub(crate) fn remember(&self, signer: Signer) {
-        if let Err(error) = self.signer.store(signer, self.signer.particulars()) {
+    pub(crate) fn remember(&self, signer: Signer, certificate: &warifu_pki::Certificate) {
+        let mut particulars = self.signer.particulars();
+        particulars.certificate_ends = Some(certificate.not_after());
+        if let Err(error) = self.signer.store(signer.with_certificate(certificate), particulars) {
             let error = warifu_client::error::chain(&error);
             tracing::warn!(holder = %self.config.name, error, "cannot store the holder's credential");
         }

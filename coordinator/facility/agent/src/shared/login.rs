@@ -23,7 +23,7 @@ use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::CARD_STOPPED;
 use crate::shared::holder_state::{HolderState, has_logged_out};
 use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
-use crate::shared::obstacles::{answer, check_credential};
+use crate::shared::obstacles::answer;
 use crate::shared::session_state::{Session, card_path, erase_session};
 use crate::shared::sessions::Agent;
 use crate::shared::signer::{Particulars, Signer};
@@ -154,7 +154,7 @@ impl Agent {
         card: CardShown,
         ahead_millis: i64,
     ) -> Result<Offer, ErrorBody> {
-        let (identified, terminal, checked, ()) = tokio::join!(
+        let (identified, terminal, checked, _) = tokio::join!(
             self.identify(state, &card),
             self.check_terminal(),
             answer(self.coordinators.check_card(&card)),
@@ -164,7 +164,7 @@ impl Agent {
         if let Some(problem) = checked.problem {
             return Err(ErrorBody::with_detail(Code::CardRefused, problem).with_message(CARD_STOPPED));
         }
-        found.as_ref().map_or(Ok(()), check_credential)?;
+        self.check_holder(found.as_ref()).await?;
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
         let particulars = Particulars {
             certificate_ends: found.and_then(|found| found.certificate_ends),

@@ -8,11 +8,12 @@ use tokio::time::timeout;
 use warifu_api::{ApiClient, ApiError, HolderCredential, ProblemCode, StatusAnswer, TerminalShown, TerminalsBody};
 use warifu_client::clock::now;
 use warifu_client::keys::TerminalKey;
+use warifu_pki::{Certificate, PathError, verify_path};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Name, UnixMillis};
+use warifu_protocol::{AnchorKind, Name, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::{HOLDER_STOPPED, OUTAGE, TERMINAL_REFUSED};
+use crate::shared::error_texts::{CA_UNKNOWN, HOLDER_STOPPED, OUTAGE, TERMINAL_REFUSED};
 use crate::shared::holder_state::HolderState;
 use crate::shared::sessions::Agent;
 
@@ -52,9 +53,36 @@ impl Agent {
             let _no_login = state.login.lock().await;
             state.discard(&self.stores.disk, |session| session.id == closed);
         }
-        let outcome = terminal.and_then(|()| credential.as_ref().map_or(Ok(()), check_credential));
+        let outcome = terminal.and(self.check_holder(credential.as_ref()).await);
         *known = Some((Instant::now(), outcome.clone().err()));
         outcome
+    }
+
+    /// Refuses a credential that is stopped, or whose signatures this machine would have to discard.
+    pub(crate) async fn check_holder(&self, found: Option<&HolderCredential>) -> Result<(), ErrorBody> {
+        let Some(found) = found else { return Ok(()) };
+        check_credential(found)?;
+        let parsed = found.certificates.iter().flatten().map_while(|der| Certificate::parse(der.as_slice()).ok());
+        let certificates = Vec::from_iter(parsed);
+        let Some((own, above)) = certificates.split_first() else { return Ok(()) };
+        let mismatch =
+            || verify_path(own, above, &self.trust.authorities().signing, AnchorKind::HpkiSigning, now()).err();
+        if mismatch().is_none() || !self.roster.check_now(&self.coordinators).await {
+            return Ok(());
+        }
+        mismatch().and_then(|error| self.unknown_ca(&error)).map_or(Ok(()), Err)
+    }
+
+    /// Returns the advice for a certificate that the newest roster within reach does not cover, unless time will mend that.
+    pub(crate) fn unknown_ca(&self, error: &PathError) -> Option<ErrorBody> {
+        if matches!(error, PathError::NotYetValid { .. }) {
+            return None;
+        }
+        let mut causes = self.roster.problems();
+        if causes.is_empty() {
+            causes.push("the CA's desk must pin that CA, or load its CRL with its certificate".to_owned());
+        }
+        Some(ErrorBody::with_detail(Code::Refused, format!("{error}; {}", causes.join("; "))).with_message(CA_UNKNOWN))
     }
 
     /// Returns true if the roster shows a recovery after this time. A recovery replaces every store, by orders that
@@ -103,7 +131,7 @@ pub(crate) async fn check_terminal(
     problem.map_or(Ok(()), |problem| Err(ErrorBody::with_detail(Code::Refused, problem).with_message(TERMINAL_REFUSED)))
 }
 
-pub(crate) fn check_credential(found: &HolderCredential) -> Result<(), ErrorBody> {
+fn check_credential(found: &HolderCredential) -> Result<(), ErrorBody> {
     use CredentialState::{Destroyed, Revoked, Suspended};
     let detail = match found.state.known() {
         Some(state @ (Suspended | Revoked | Destroyed)) => format!("the credential is {state}"),
@@ -134,6 +162,7 @@ mod tests {
             certificate_ends: Some(ends),
             common_name: None,
             suite: None,
+            certificates: None,
         };
         assert_eq!(
             [now().minus(1), now().plus(warifu_testkit::DAY)].map(|ends| check_credential(&found(ends)).is_ok()),

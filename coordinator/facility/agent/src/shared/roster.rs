@@ -32,7 +32,29 @@ const HOLDER_WAIT: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(crate) struct Roster {
     followed: FollowedRoster,
-    problems: Mutex<BTreeMap<Source, String>>,
+    problems: Mutex<BTreeMap<Source, Problem>>,
+}
+
+#[derive(PartialEq, Debug)]
+struct Problem {
+    text: String,
+    /// The revision that is known to lack a signing CA, and that this machine cannot get beyond.
+    stuck_at: Option<u64>,
+}
+
+impl From<&FollowError> for Problem {
+    fn from(error: &FollowError) -> Self {
+        let is_stuck = matches!(error.failure, FollowFailure::Unconsented { has_new_ca: true, .. });
+        Self { text: error.to_string(), stuck_at: is_stuck.then_some(error.revision) }
+    }
+}
+
+/// The result of asking one coordinator.
+struct Checked {
+    /// This machine has and remembers the coordinator's roster.
+    is_current: bool,
+    /// Asking again would bring no newer roster.
+    is_final: bool,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -78,9 +100,18 @@ impl Roster {
         self.chain().cluster().policy.clock_skew_millis_max
     }
 
-    /// Returns the reasons why the roster may be outdated. None of them stops signing.
+    /// Returns the reasons why the roster may be outdated.
     pub(crate) fn problems(&self) -> Vec<String> {
-        self.problems.lock().values().cloned().collect()
+        self.problems.lock().values().map(|problem| problem.text.clone()).collect()
+    }
+
+    /// Returns the reason why the holders of a newly pinned CA cannot sign here until somebody brings a roster file.
+    #[cfg(feature = "gateway")]
+    pub(crate) fn missing_ca(&self) -> Option<String> {
+        let revision = Some(self.chain().cluster().revision());
+        let is_stuck = self.problems.lock().values().any(|problem| problem.stuck_at == revision);
+        is_stuck
+            .then(|| "the cluster has a new signing CA, which this gateway can take only from a roster file".to_owned())
     }
 
     /// Keeps the roster current, forever. Each coordinator is asked on its own, so that none can withhold a change alone.
@@ -88,21 +119,20 @@ impl Roster {
         let follow_one = |coordinator: ApiClient| async move {
             let mut failures = 0_u32;
             loop {
-                failures = if self.check(&coordinator).await { 0 } else { failures.saturating_add(1) };
+                failures = if self.check(&coordinator).await.is_current { 0 } else { failures.saturating_add(1) };
                 sleep(pause_after(failures)).await;
             }
         };
         futures::future::join_all(coordinators.each().into_iter().map(follow_one)).await;
     }
 
-    /// Asks the coordinator in use, while a holder waits.
-    pub(crate) async fn check_now(&self, coordinators: &ApiClient) {
+    /// Asks the coordinator in use, while a holder waits. Returns true if asking again would bring no newer roster.
+    pub(crate) async fn check_now(&self, coordinators: &ApiClient) -> bool {
         // The background check has no such deadline, and reports what is wrong.
-        let _ = timeout(HOLDER_WAIT, self.check(&coordinators.each()[0])).await;
+        timeout(HOLDER_WAIT, self.check(&coordinators.each()[0])).await.is_ok_and(|checked| checked.is_final)
     }
 
-    /// Returns true if this machine has and remembers the coordinator's roster.
-    async fn check(&self, coordinator: &ApiClient) -> bool {
+    async fn check(&self, coordinator: &ApiClient) -> Checked {
         let followed = self.followed.catch_up(coordinator).await;
         // An outage has its own report, and says nothing new about the roster.
         let is_outage = matches!(
@@ -113,24 +143,24 @@ impl Roster {
             })
         );
         if !is_outage {
-            self.note(
-                Source::Coordinator(coordinator.url().to_owned()),
-                followed.as_ref().err().map(ToString::to_string),
-            );
+            self.note(Source::Coordinator(coordinator.url().to_owned()), followed.as_ref().err().map(Problem::from));
         }
         let stored = block_in_place(|| self.followed.remember());
         let unstored =
             stored.as_ref().err().map(|error| format!("a restart would forget the newest roster: {}", chain(error)));
-        self.note(Source::Disk, unstored);
-        followed.is_ok() && stored.is_ok()
+        self.note(Source::Disk, unstored.map(|text| Problem { text, stuck_at: None }));
+        Checked {
+            is_current: followed.is_ok() && stored.is_ok(),
+            is_final: !followed.is_err_and(|error| error.failure.is_transient()),
+        }
     }
 
-    fn note(&self, source: Source, problem: Option<String>) {
+    fn note(&self, source: Source, problem: Option<Problem>) {
         let mut problems = self.problems.lock();
         let before = problems.remove(&source);
         let Some(problem) = problem else { return };
         if before.as_ref() != Some(&problem) {
-            tracing::warn!(problem, "the roster may be outdated");
+            tracing::warn!(problem = problem.text, "the roster may be outdated");
         }
         problems.insert(source, problem);
     }

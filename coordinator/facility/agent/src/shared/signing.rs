@@ -331,7 +331,7 @@ impl Agent {
         let remaining = session.remaining();
         let is_over = outcomes.iter().any(|outcome| matches!(outcome, Err(failure) if failure.is(Code::LoginNeeded)));
         if let Some((signer, signed)) = state.signer.current().zip(outcomes.iter().flatten().next()) {
-            state.remember(signer.with_certificate(&signed.certificate));
+            state.remember(signer, &signed.certificate);
         }
         drop(signing);
         if is_over && remaining > 0 {
@@ -493,18 +493,30 @@ impl Agent {
             documents.iter().map(|_| Err(ErrorBody::new(Code::OutcomeUnknown))).collect();
         let mut open: Vec<usize> = (0..documents.len()).collect();
         let mut was_sent = false;
+        let mut first_mismatch = None;
         loop {
             let batch: Vec<&Prepared> = open.iter().map(|index| &documents[*index].1).collect();
             let client = self.coordinators.resending_after(RECONNECT_AFTER + time_for(&batch));
-            match sign_all(&client, &batch, &self.trust.authorities().signing, &[]).await {
+            let authorities = self.trust.authorities();
+            match sign_all(&client, &batch, &authorities.signing, &[]).await {
                 Ok(answers) => {
                     was_sent = true;
+                    let mut is_lasting = false;
                     // The holder may have been renewed under a CA that was pinned since the last check.
                     if answers.iter().any(|answer| matches!(answer, Err(TerminalError::Path(_)))) {
-                        self.roster.check_now(&self.coordinators).await;
+                        let waited = first_mismatch.get_or_insert_with(Instant::now).elapsed();
+                        is_lasting = self.roster.check_now(&self.coordinators).await
+                            && waited >= ROSTER_LAG
+                            && self.trust.authorities().signing == authorities.signing;
                     }
                     for (index, answer) in open.iter().zip(answers) {
-                        outcomes[*index] = answer.map_err(|error| ErrorBody::from(&error));
+                        outcomes[*index] = answer.map_err(|error| {
+                            let advice = match &error {
+                                TerminalError::Path(mismatch) if is_lasting => self.unknown_ca(mismatch),
+                                _ => None,
+                            };
+                            advice.unwrap_or_else(|| ErrorBody::from(&error))
+                        });
                     }
                 }
                 Err(TerminalError::Api(error)) => {
@@ -558,6 +570,8 @@ fn chunks(documents: &[(usize, Prepared)]) -> Vec<&[(usize, Prepared)]> {
 
 /// Time limit for retries. The application waits meanwhile, and the signing time must stay acceptable.
 const DELIVERY_TIME: Duration = Duration::from_secs(15);
+/// A coordinator learns of a new CA within this time, so a mismatch that is older will last.
+const ROSTER_LAG: Duration = Duration::from_secs(5);
 /// Several times what a signature takes.
 const TIME_PER_DOCUMENT: Duration = Duration::from_millis(50);
 /// Upload and download at 1 Mbit/s.

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use warifu_document::{Embedding, Gap, SignaturePlace, XmlDocument};
+use warifu_pki::path::{INTERMEDIATES_MAX, names_issuer};
 use warifu_pki::{Certificate, TrustAnchor, verify_path};
 use warifu_prescription::{PartIds, SignatureFields, render_with, uri};
 use warifu_protocol::AnchorEntry;
@@ -57,7 +58,10 @@ pub(super) fn check_in_place(
     if gap.fill(document, &rendered.signature_element(signature)) != signed {
         return Err(refused("it is not the document that was sent, with the signature added"));
     }
-    verify_path(&certificate, intermediates, anchors, AnchorKind::HpkiSigning, request.signing_time)?;
+    // A response for several holders has more of them than one path may be given.
+    let issuers = intermediates.iter().filter(|issuer| names_issuer(&certificate, issuer));
+    let issuers = Vec::from_iter(issuers.take(INTERMEDIATES_MAX).cloned());
+    verify_path(&certificate, &issuers, anchors, AnchorKind::HpkiSigning, request.signing_time)?;
     Ok(certificate)
 }
 
@@ -195,7 +199,7 @@ mod tests {
         };
         let [own, foreign] = [&doctor, &stranger]
             .map(|signer| Certificate::parse(signer.ca.anchor().certificate.as_slice()).expect("a CA"));
-        assert!(check(&[foreign.clone(), own]).is_ok());
+        assert!(check(&[root.certificate.clone(), root.certificate.clone(), foreign.clone(), own]).is_ok());
         assert!(matches!(check(&[]), Err(TerminalError::Path(_))), "nothing leads to the root");
         assert!(matches!(check(&[foreign]), Err(TerminalError::Path(_))), "a CA of the same name under another root");
     }

@@ -115,8 +115,7 @@ pub enum TerminalError {
     /// The certificate in the response does not chain to a pinned CA.
     #[error(
         "the certificate in the coordinator's response does not chain to any pinned CA that this terminal knows; \
-         nothing was written. If CAs were added, log in again to fetch the current roster; if there is an \
-         intermediate CA, supply its certificate"
+         nothing was written. The terminal needs the current roster, or the nodes a new CRL of the intermediate CA"
     )]
     Path(#[from] PathError),
 }

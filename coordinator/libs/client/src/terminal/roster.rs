@@ -14,7 +14,7 @@ use warifu_api::{ApiClient, ApiError, ProblemCode, RosterAnswer, RosterConsentsA
 use warifu_protocol::cluster::follow_all;
 use warifu_protocol::facts::{FactQuery, TallyError};
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
-use warifu_protocol::{Challenge, ClusterRecord, Genesis, NodeId, RosterChain, RosterChainError, Sha256};
+use warifu_protocol::{AnchorKind, Challenge, ClusterRecord, Genesis, NodeId, RosterChain, RosterChainError, Sha256};
 
 use crate::cluster::{ChainMemory, ClusterFileError, Trust};
 
@@ -61,9 +61,21 @@ pub enum FollowFailure {
         "serves a roster in which too few sites consented to the new store of node {node}; ask the operator of the \
          signing service for a roster file"
     )]
-    Unconsented { node: NodeId },
+    Unconsented {
+        node: NodeId,
+        /// That roster pins a signing CA which the terminal lacks.
+        has_new_ca: bool,
+    },
     #[error("does not show that the nodes have applied its newer roster ({0}); tell its operator if this lasts")]
     Unapplied(TallyError),
+}
+
+impl FollowFailure {
+    /// Returns true if asking again soon may bring a newer roster.
+    #[must_use]
+    pub const fn is_transient(&self) -> bool {
+        matches!(self, Self::Silent(_) | Self::Undelivered(_) | Self::Unapplied(_))
+    }
 }
 
 impl From<ApiError> for FollowFailure {
@@ -168,7 +180,9 @@ impl FollowedRoster {
             return Err(FollowFailure::Diverging);
         }
         if let Some(replacement) = served.unconsented().iter().find(|one| one.revision > known.cluster().revision()) {
-            return Err(FollowFailure::Unconsented { node: replacement.node });
+            let mut signing = served.cluster().anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
+            let has_new_ca = signing.any(|anchor| !known.cluster().anchors.contains(anchor));
+            return Err(FollowFailure::Unconsented { node: replacement.node, has_new_ca });
         }
         let query = FactQuery { nonce: Challenge::new(rand::random()), questions: Vec::new() };
         let signed = coordinator.facts(&query).await?.signed;

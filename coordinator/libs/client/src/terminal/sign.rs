@@ -1,9 +1,10 @@
 //! Signing documents in an open session.
 
-use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignBody, SignDocument, SignResult};
+use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignAnswerBody, SignBody, SignDocument, SignResult};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{Embedding, Gap};
 use warifu_pki::{Certificate, TrustAnchor};
+use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{DocumentDigest, DocumentId, DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
 
 use super::answer::check_in_place;
@@ -109,7 +110,7 @@ impl Prepared {
         Ok(())
     }
 
-    /// As [`Self::sign_under`], for a holder whose certificate a pinned CA issued itself.
+    /// As [`Self::sign_under`], with only the intermediates that the response brings.
     pub async fn sign(&self, client: &ApiClient, anchors: &[TrustAnchor]) -> Result<SignedDocument, TerminalError> {
         self.sign_under(client, anchors, &[]).await
     }
@@ -158,7 +159,10 @@ pub async fn sign_all(
     let plain = || {
         documents.iter().map(|document| SignDocument { xml: document.xml.clone(), request: document.request.clone() })
     };
-    let results = if documents.iter().any(|document| document.accept_unverified_prescription) {
+    let SignAnswerBody { results, intermediates: sent } = if documents
+        .iter()
+        .any(|document| document.accept_unverified_prescription)
+    {
         let accept = documents.iter().map(|document| document.accept_unverified_prescription);
         let said = plain()
             .zip(accept)
@@ -174,11 +178,13 @@ pub async fn sign_all(
         }
     } else {
         client.sign(&SignBody { documents: plain().collect() }).await?
-    }
-    .results;
+    };
     if results.len() != documents.len() {
         return Err(TerminalError::Answer { reason: "it does not have one result for each document".to_owned() });
     }
+    let sent = sent.into_iter().flatten().take(documents.len() * INTERMEDIATES_MAX);
+    let sent = sent.filter_map(|der| Certificate::parse(der.as_slice()).ok());
+    let intermediates = &Vec::from_iter(sent.chain(intermediates.iter().cloned()));
     Ok(documents.iter().zip(results).map(|(document, result)| document.check(result, anchors, intermediates)).collect())
 }
 

@@ -136,6 +136,18 @@ async fn a_terminal_follows_no_replacement_without_consents_in_any_cluster() {
 }
 
 #[tokio::test]
+async fn a_terminal_knows_whether_a_roster_that_it_cannot_follow_has_a_new_ca() {
+    let replaced = Served::founded(false).with_replacement(&[]);
+    for (served, expected) in [(replaced.with_ca(2), true), (replaced, false)] {
+        let failure = served.terminal(None).catch_up(&served.coordinator()).await.expect_err("no consents").failure;
+        assert!(
+            matches!(failure, FollowFailure::Unconsented { has_new_ca, .. } if has_new_ca == expected),
+            "{failure:?}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_roster_file_vouches_for_its_own_replacements() {
     let state = tempfile::tempdir().expect("a directory");
     let served = Served::founded(false).with_replacement(&[]);
