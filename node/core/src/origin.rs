@@ -4,7 +4,8 @@
 //! every member, and therefore of an honest one.
 
 use warifu_protocol::generation::OriginProof;
-use warifu_protocol::{ClusterRecord, CredentialId, Epoch, Name, NodeId, Order, OrderBody, OrderCommand, Sha256};
+use warifu_protocol::renewal::KeyHandle;
+use warifu_protocol::{ClusterRecord, CredentialId, Epoch, Name, NodeId, Order, OrderBody, Sha256};
 use warifu_threshold::rsa::generate::{Parameters, Unsupported};
 use warifu_threshold::rsa::{KeyOrder, KeySize, Members};
 
@@ -23,38 +24,29 @@ pub fn parameters(cluster: &ClusterRecord, bits: u16) -> Result<Parameters, Unsu
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct OrderedKey {
     pub(crate) parameters: Parameters,
-    /// The hash that every member confirms.
+    /// The hash that every member confirms. It names the key's handle, and the credential through the order.
     pub(crate) context: Sha256,
+    credential: CredentialId,
     holder: Name,
     bits: u16,
 }
 
 impl OrderedKey {
-    /// Returns `None` unless the order asks this roster for a key for this credential. Approvals are not checked.
-    pub(crate) fn of(
-        cluster: &ClusterRecord,
-        order: &OrderBody,
-        credential: CredentialId,
-        epoch: Epoch,
-    ) -> Option<Self> {
-        let OrderCommand::GenerateRsaKeys { enrolments, bits } = &order.command else { return None };
+    /// Returns `None` unless the order asks this roster for the key with this handle. Approvals are not checked.
+    pub(crate) fn of(cluster: &ClusterRecord, order: &OrderBody, key: KeyHandle, epoch: Epoch) -> Option<Self> {
+        let bits = order.command.generated_bits()?;
         if order.cluster != cluster.cluster || order.dealing_roster() != Some(cluster.roster_version) {
             return None;
         }
-        let holder = enrolments.iter().find(|enrolment| enrolment.credential == credential)?.holder.clone();
-        let (parameters, digest) = (parameters(cluster, *bits).ok()?, order.digest());
-        let context = parameters.context(cluster.cluster.as_bytes(), digest.as_bytes(), credential.as_bytes(), epoch.0);
-        Some(Self { parameters, context: Sha256::new(context), holder, bits: *bits })
+        let (credential, holder) = order.command.generated_for(key)?;
+        let (parameters, digest) = (parameters(cluster, bits).ok()?, order.digest());
+        let context = parameters.context(cluster.cluster.as_bytes(), digest.as_bytes(), key.as_bytes(), epoch.0);
+        Some(Self { parameters, context: Sha256::new(context), credential, holder: holder.clone(), bits })
     }
 
     /// As [`Self::of`], if the order has the approvals that this cluster requires.
-    pub(crate) fn approved(
-        cluster: &ClusterRecord,
-        order: &Order,
-        credential: CredentialId,
-        epoch: Epoch,
-    ) -> Option<Self> {
-        let ordered = Self::of(cluster, &order.body, credential, epoch)?;
+    pub(crate) fn approved(cluster: &ClusterRecord, order: &Order, key: KeyHandle, epoch: Epoch) -> Option<Self> {
+        let ordered = Self::of(cluster, &order.body, key, epoch)?;
         cluster.check_approvals(order, order.body.command.class()).is_ok().then_some(ordered)
     }
 
@@ -94,7 +86,7 @@ pub fn verify_origin(
     let ordered =
         |cluster| Some((cluster, OrderedKey::approved(cluster, &proof.order, proof.credential, proof.epoch)?));
     let (cluster, ordered) = revisions.iter().find_map(ordered).ok_or(OriginError::NotOrdered)?;
-    if proof.credential != credential || holder.is_some_and(|holder| ordered.holder != *holder) {
+    if ordered.credential != credential || holder.is_some_and(|holder| ordered.holder != *holder) {
         return Err(OriginError::OtherHolder);
     }
     if ordered.decode(proof.key.as_slice()).is_none_or(|found| found.key().id().0 != *key.as_bytes()) {

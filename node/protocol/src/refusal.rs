@@ -541,10 +541,6 @@ pub enum Refusal {
     #[cfg(feature = "version-5")]
     #[error("the next key is in no complete backup point yet; the switch is possible once the sites have backed up")]
     NextKeyNotBackedUp,
-    /// The next key could not sign.
-    #[cfg(feature = "version-5")]
-    #[error("only {remaining} of the {needed} necessary nodes hold the next key; cancel it, and order another")]
-    NextKeyLost { remaining: u8, needed: u8 },
 }
 
 impl Refusal {
@@ -656,9 +652,10 @@ impl Refusal {
             #[cfg(feature = "version-5")]
             Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } | Self::OrderLost => Fault::Order,
             #[cfg(feature = "version-5")]
-            Self::NextKeyExists { .. } | Self::NextKeyUnknown { .. } | Self::NextKeyLost { .. } => Fault::Order,
-            #[cfg(feature = "version-5")]
-            Self::NextKeyNotGenerated | Self::NextKeyNotBackedUp => Fault::Cluster,
+            Self::NextKeyExists { .. }
+            | Self::NextKeyUnknown { .. }
+            | Self::NextKeyNotGenerated
+            | Self::NextKeyNotBackedUp => Fault::Order,
             Self::CertificateMoved
             | Self::SignerSet { .. }
             | Self::CommitmentsChanged

@@ -4,17 +4,33 @@
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_core::origin::parameters;
-use warifu_core::registry::{GenerationReads as _, Registry as _};
+use warifu_core::registry::{GenerationReads as _, KeyReads as _, Registry as _, StateStore};
+use warifu_pki::CertificateKey;
 use warifu_protocol::generation::{GenerationStep, OriginProof, RsaGeneration};
-use warifu_protocol::{Blob, Command, Enrolment, Epoch, Order, OrderBody, OrderCommand, OrderId};
+use warifu_protocol::renewal::{KeyHandle, NextKeyOrder};
+use warifu_protocol::{Blob, Command, CredentialId, Enrolment, Epoch, Order, OrderBody, OrderCommand, OrderId};
 
-use crate::{World, identity, trial_key};
+use crate::{Ca, World, identity, trial_key};
 
 impl World {
     /// An approved order for keys that the current roster generates.
     pub fn generation_order(&mut self, enrolments: Vec<Enrolment>, bits: u16) -> Order {
+        self.order_for_roster(OrderCommand::GenerateRsaKeys { enrolments, bits })
+    }
+
+    /// An approved order for next keys, each given by its credential and its handle.
+    pub fn next_key_order(&mut self, keys: &[(CredentialId, KeyHandle)], bits: u16) -> Order {
+        let keys = keys
+            .iter()
+            .map(|&(credential, key)| NextKeyOrder { credential, holder: self.credential(credential).holder, key })
+            .collect();
+        self.order_for_roster(OrderCommand::GenerateNextKeys { keys, bits })
+    }
+
+    /// An approved order whose identifier names the current roster.
+    pub fn order_for_roster(&mut self, command: OrderCommand) -> Order {
         let id = OrderId::of_dealing(self.store.cluster().unwrap().roster_version, self.fresh().to_be_bytes());
-        let body = OrderBody { id, ..self.order_body(OrderCommand::GenerateRsaKeys { enrolments, bits }) };
+        let body = OrderBody { id, ..self.order_body(command) };
         self.officers.approve(body, &[])
     }
 
@@ -39,17 +55,61 @@ impl World {
 
     /// A confirmation of a trial key in the open attempt.
     pub fn confirmation_of(&self, key: usize) -> GenerationStep {
-        let members = parameters(&self.store.cluster().unwrap(), 2048).unwrap().members();
-        let key = Blob(trial_key(key).deal(members, &mut ChaCha20Rng::seed_from_u64(1)).order.encode());
-        GenerationStep::Confirm { context: self.store.generation().unwrap().attempt.unwrap().context, key }
+        trial_confirmation(&self.store, key)
     }
 
     /// Enrols a holder with a trial key as if the nodes had generated it, and returns its proof.
     pub fn generate_as_if(&mut self, enrolment: Enrolment, key: usize) -> OriginProof {
         let order = self.generation_order(vec![enrolment], 2048);
         self.must(Command::Order(order));
+        self.generate_queued(key)
+    }
+
+    /// Gives a credential a trial key as its next key, as if the nodes had generated it.
+    pub fn next_key_as_if(&mut self, credential: CredentialId, handle: KeyHandle, key: usize) -> OriginProof {
+        let order = self.next_key_order(&[(credential, handle)], 2048);
+        self.must(Command::Order(order));
+        self.generate_queued(key)
+    }
+
+    /// The switch to a credential's generated next key, with a certificate for the same licence.
+    pub fn switch_command(&mut self, credential: CredentialId) -> OrderCommand {
+        let serial = 900_000 + self.fresh();
+        self.signing_ca.switch_command(&self.store, credential, serial)
+    }
+
+    /// As [`Self::next_key_as_if`], followed by the switch.
+    pub fn switch_as_if(&mut self, credential: CredentialId, handle: KeyHandle, key: usize) -> OriginProof {
+        let proof = self.next_key_as_if(credential, handle, key);
+        let switch = self.switch_command(credential);
+        self.must_order(switch);
+        proof
+    }
+
+    /// Makes a trial key the result for the first key of the queue.
+    pub fn generate_queued(&mut self, key: usize) -> OriginProof {
         self.begin_generation();
         self.all_nodes_log(&self.confirmation_of(key));
         self.store.latest_origin_proof().unwrap().unwrap()
     }
+}
+
+impl Ca {
+    /// Certifies a credential's generated next key, and returns the switch to it.
+    pub fn switch_command(&self, state: &impl StateStore, credential: CredentialId, serial: u64) -> OrderCommand {
+        let record = state.credential(credential).unwrap().unwrap();
+        let key = state.credential_keys(credential).unwrap().next.unwrap().handle;
+        let public = state.key_record(key).unwrap().unwrap().key.unwrap().public_key();
+        let CertificateKey::Rsa { pkcs1, .. } = public else { panic!("a next key is an RSA key") };
+        let role = &record.certificate.as_ref().unwrap().roles[0];
+        let certificate = self.certify(serial, &pkcs1, &record.subject, role, |_| {});
+        OrderCommand::SwitchKey { credential, key, certificate, intermediates: Vec::new() }
+    }
+}
+
+/// Returns the step with which every node confirms a trial key in the open attempt.
+pub fn trial_confirmation(state: &impl StateStore, key: usize) -> GenerationStep {
+    let members = parameters(&state.cluster().unwrap(), 2048).unwrap().members();
+    let key = Blob(trial_key(key).deal(members, &mut ChaCha20Rng::seed_from_u64(1)).order.encode());
+    GenerationStep::Confirm { context: state.generation().unwrap().attempt.unwrap().context, key }
 }

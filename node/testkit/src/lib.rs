@@ -59,6 +59,7 @@ pub use ca::{
     set_validity, signing_params,
 };
 pub use card::{Card, statement};
+pub use generation::trial_confirmation;
 pub use kept::{TEST_DIRECTORY, cluster_directory, test_directory};
 pub use metrics::{metric_value, must_list_metrics};
 pub use mock_server::MockTls;

@@ -16,7 +16,7 @@ use warifu_threshold::ed25519::PublicPackage;
 use warifu_threshold::rsa::KeyState;
 
 use super::shares::OpenShare;
-use crate::registry::{CeremonyKind, CeremonyRecord, CredentialKey, Registry as _, StateStore, StateStoreError};
+use crate::registry::{CeremonyKind, CeremonyRecord, CredentialKey, KeyReads as _, StateStore, StateStoreError};
 use crate::signer::KeyShare;
 
 /// Hashes the terms of one kind of ceremony.
@@ -64,7 +64,7 @@ pub(super) struct NamedKey {
 impl NamedKey {
     /// Reads the key in its current epoch.
     pub(super) fn read<S: StateStore>(state: &S, credential: CredentialId) -> Result<Self, StateStoreError> {
-        let record = state.credential(credential)?;
+        let record = state.key_record(credential)?;
         let epoch = record.as_ref().map_or(Epoch(0), |record| record.epoch);
         Ok(Self { credential, epoch, group_key: record.and_then(|record| Some(record.key?.group_key)) })
     }

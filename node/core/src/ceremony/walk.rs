@@ -2,7 +2,9 @@
 
 use warifu_protocol::{CredentialId, UnixMillis};
 
-use crate::registry::{CredentialRecord, RefreshRules, Registry, StateStore, StateStoreError, StoreNumbers};
+use crate::registry::{
+    CredentialRecord, KeyReads as _, RefreshRules, Registry, StateStore, StateStoreError, StoreNumbers,
+};
 
 /// Credentials that one look reads: some milliseconds of work.
 pub const PAGE: usize = 512;
@@ -137,7 +139,7 @@ impl Walk {
             // It asked before, and what it has counted since is a part.
             self.again();
         }
-        let page = state.credentials(self.after, PAGE)?;
+        let page = state.key_records(self.after, PAGE)?;
         let is_last = page.len() < PAGE;
         let mut batch = Vec::new();
         let mut holders = Vec::new();

@@ -11,7 +11,7 @@ use warifu_protocol::{ClusterRecord, NodeId, NodeSigned, Refusal};
 
 use super::context::{ApplyAbort, Context};
 use super::nodes::check_signature;
-use super::{Overlay, StateStore, StateStoreError, encode, log_version, read, table};
+use super::{Overlay, Registry as _, StateStore, StateStoreError, encode, log_version, read, table};
 
 /// Returns the record.
 pub fn backups<S: StateStore>(state: &S) -> Result<Backups, StateStoreError> {
@@ -46,6 +46,18 @@ pub(crate) fn recoverable_point<S: StateStore>(
 pub(crate) fn expects_backups<S: StateStore>(state: &S) -> Result<bool, StateStoreError> {
     let has_journal = site_checks(state)?.values().any(|(_, check)| check.fault != Some(BackupFault::NoJournal));
     Ok(has_journal || backups(state)?.complete.is_some())
+}
+
+/// Returns true if changes of keys wait for backup points. A recovery drops the record of points, but shows that they are made.
+pub(super) fn makes_points<S: StateStore>(state: &S) -> Result<bool, StateStoreError> {
+    Ok(expects_backups(state)? || state.get(&[table::RECOVERED])?.is_some())
+}
+
+/// Returns true if a recovery would have the entry at `index`, or if the cluster makes no backup points.
+pub fn is_backed_up<S: StateStore>(state: &S, index: u64) -> Result<bool, StateStoreError> {
+    let cluster = state.cluster()?;
+    let point = recoverable_point(state, &cluster, cluster.is_strict())?;
+    Ok(point.is_some_and(|point| index < point) || !makes_points(state)?)
 }
 
 /// The key of the conversion's log index. A recovery drops it with the points, and every later point has the conversion.
@@ -115,6 +127,7 @@ pub(super) fn apply<S: StateStore>(
     })?;
     if let Some(point) = completed {
         super::daily_points::mark(state, &point)?;
+        super::switch::retire_former_keys(state, context.index, now)?;
     }
     if is_changed { Ok(Applied::Done) } else { Err(Refusal::OrderReplayed.into()) }
 }
@@ -137,9 +150,8 @@ fn note_check<S: StateStore>(
 
 /// Notes whether a command has changed something that a recovery from the latest point would lose.
 pub(super) fn note_changes<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
-    let matters = |key: &Vec<u8>| {
-        matches!(key.first(), Some(&(table::CREDENTIAL | table::FACILITY | table::TERMINAL | table::CLUSTER)))
-    };
+    let tables = [table::CREDENTIAL, table::OTHER_KEY, table::FACILITY, table::TERMINAL, table::CLUSTER];
+    let matters = |key: &Vec<u8>| key.first().is_some_and(|first| tables.contains(first));
     if state.changes().keys().any(matters) {
         change(state, |record| record.has_changes = record.latest().is_some())?;
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
     AnchorKind, Blob, CeremonyId, CredentialId, Enrolment, FeatureGate, OrderId, Origin, Refusal, SubjectFields,
@@ -16,6 +17,8 @@ use super::ceremony::{ed25519, rsa};
 use super::context::{ApplyAbort, Context};
 use super::crl::holds;
 use super::due;
+use super::key_reads::{KeyReads as _, record_key};
+use super::next_keys;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
@@ -71,17 +74,21 @@ pub(super) fn admit<S: StateStore>(
     origin: Origin,
 ) -> Result<(), ApplyAbort> {
     let Enrolment { credential, holder, subject } = enrolment;
-    if state.credential(*credential)?.is_some()
-        || super::recovery::is_buried(state, table::CREDENTIAL, credential.as_ref())?
-    {
-        return Err(Refusal::CredentialExists { credential: *credential }.into());
-    }
+    check_unused(state, *credential)?;
     if state.credential_of(holder)?.is_some() {
         return Err(Refusal::HolderHasCredential { holder: holder.clone() }.into());
     }
     let record = CredentialRecord::enrolled(holder.clone(), subject.clone(), order, origin);
     write(state, *credential, &record);
     state.put(key(table::HOLDER, &[holder.as_str().as_bytes()]), encode(credential));
+    Ok(())
+}
+
+/// Refuses the identifier of a new credential or key if either has it already. Shares are stored under both.
+pub(super) fn check_unused<S: StateStore>(state: &S, id: KeyHandle) -> Result<(), ApplyAbort> {
+    if state.key_record(id)?.is_some() || super::recovery::is_buried(state, table::CREDENTIAL, id.as_ref())? {
+        return Err(Refusal::CredentialExists { credential: id }.into());
+    }
     Ok(())
 }
 
@@ -259,6 +266,7 @@ pub(super) fn revoke<S: StateStore>(
     if credential.state == CredentialState::Revoked {
         return Ok(Applied::Done);
     }
+    next_keys::end_with_credential(state, context, id)?;
     let delay = context.cluster.policy.destroy_after_revocation_millis;
     if delay == Some(0) {
         sessions::close_all(state, id, None)?;
@@ -309,6 +317,7 @@ pub(super) fn destroy<S: StateStore>(
         | CredentialState::Suspended
         | CredentialState::Revoked => {}
     }
+    next_keys::end_with_credential(state, context, id)?;
     sessions::close_all(state, id, None)?;
     end_for_good(state, context.index, id, credential)?;
     Ok(Applied::Done)
@@ -337,11 +346,16 @@ fn end_for_good<S: StateStore>(
     credential.state = CredentialState::Destroyed;
     write_changed(state, id, credential);
     state.put(key(table::DESTROYED, &[&index.to_be_bytes(), id.as_ref()]), Vec::new());
-    rsa::refresh::key_destroyed(state, id)
+    let in_use = state.key_in_use(id)?;
+    rsa::refresh::key_destroyed(state, in_use)
 }
 
 pub(super) fn existing<S: StateStore>(state: &S, credential: CredentialId) -> Result<CredentialRecord, ApplyAbort> {
     state.credential(credential)?.ok_or(ApplyAbort::Refused(Refusal::CredentialUnknown { credential }))
+}
+
+pub(super) fn existing_key<S: StateStore>(state: &S, handle: KeyHandle) -> Result<CredentialRecord, ApplyAbort> {
+    state.key_record(handle)?.ok_or(ApplyAbort::Refused(Refusal::CredentialUnknown { credential: handle }))
 }
 
 /// Writes a record with its version raised.
@@ -350,13 +364,15 @@ pub(super) fn write_changed<S: StateStore>(state: &mut Overlay<'_, S>, id: Crede
     write(state, id, &record);
 }
 
-/// Writes a record whose change is none that an officer's order could be about: who holds shares, and of which epoch.
+/// Writes a key's record after a change that no officer's order could be about: who holds shares, and of which epoch.
 pub(super) fn write_unversioned<S: StateStore>(
     state: &mut Overlay<'_, S>,
-    id: CredentialId,
+    handle: KeyHandle,
     record: &CredentialRecord,
-) {
-    write(state, id, record);
+) -> Result<(), StateStoreError> {
+    let place = record_key(state, handle)?;
+    state.put(place, encode(record));
+    Ok(())
 }
 
 fn write<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, record: &CredentialRecord) {

@@ -48,5 +48,5 @@ pub(super) fn settle<S: StateStore>(
             state.delete(due);
         }
     }
-    Ok(())
+    super::switch::retire_former_keys(state, index, now)
 }

@@ -4,12 +4,14 @@
 
 use std::collections::BTreeSet;
 
+use warifu_protocol::renewal::CredentialKeys;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     CertificateHash, Command, CredentialChange, CredentialEvent, CredentialId, FeatureGate, Name, NodeId, Note,
     OrderCommand, OrderId, Origin, UnixMillis,
 };
 
+use super::key_reads::KeyReads as _;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding};
 use super::store::{Overlay, StateStore, StateStoreError};
@@ -30,7 +32,7 @@ pub(super) fn note<S: StateStore>(
     (index, at, version): (u64, UnixMillis, u16),
     command: Option<&Command>,
 ) -> Result<(), StateStoreError> {
-    let ids: Vec<CredentialId> = trial.changes().keys().filter_map(|changed| credential_of(changed)).collect();
+    let ids: BTreeSet<CredentialId> = trial.changes().keys().filter_map(|changed| credential_of(changed)).collect();
     let (order, officers) = behind(command);
     let event = |change| CredentialEvent { index, at, change, order, officers: officers.clone() };
     for (id, note) in annotations(command) {
@@ -57,6 +59,9 @@ pub(super) fn note<S: StateStore>(
         {
             // Before the state that follows from it.
             changes.splice(..0, cards_changed(old, &new));
+        }
+        if trial.changes().contains_key(&key(table::CREDENTIAL_KEYS, &[id.as_ref()])) {
+            note_keys(&before.credential_keys(id)?, &trial.credential_keys(id)?, &mut changes);
         }
         if changes.is_empty() {
             continue;
@@ -93,7 +98,8 @@ fn annotations(command: Option<&Command>) -> Vec<(CredentialId, &Note)> {
 
 fn credential_of(changed: &[u8]) -> Option<CredentialId> {
     let (first, id) = changed.split_first()?;
-    (*first == table::CREDENTIAL).then(|| <[u8; CredentialId::LEN]>::try_from(id).ok().map(CredentialId::new))?
+    matches!(*first, table::CREDENTIAL | table::CREDENTIAL_KEYS)
+        .then(|| <[u8; CredentialId::LEN]>::try_from(id).ok().map(CredentialId::new))?
 }
 
 fn behind(command: Option<&Command>) -> (Option<OrderId>, Vec<Name>) {
@@ -170,6 +176,34 @@ fn cards_changed(old: &CredentialRecord, new: &CredentialRecord) -> Vec<Credenti
     changes
 }
 
+/// Adds what happened to the next and former keys.
+fn note_keys(old: &CredentialKeys, new: &CredentialKeys, changes: &mut Vec<CredentialChange>) {
+    match (old.next, new.next) {
+        _ if old.in_use != new.in_use => {
+            // The record shows the epoch and holders of another key, which is no refresh.
+            changes.retain(|change| {
+                !matches!(change, CredentialChange::Refreshed { .. } | CredentialChange::Holders { .. })
+            });
+            changes.insert(0, CredentialChange::KeySwitched { from: old.in_use, to: new.in_use });
+        }
+        (None, Some(next)) => changes.push(CredentialChange::NextKeyOrdered { key: next.handle, bits: next.bits }),
+        (Some(queued), Some(next)) if queued.generated != next.generated => {
+            changes.push(CredentialChange::NextKeyGenerated { key: next.handle });
+        }
+        (Some(next), None) => changes.push(CredentialChange::NextKeyEnded { key: next.handle }),
+        _ => {}
+    }
+    for (place, former) in new.former.iter().enumerate() {
+        let before = old.former.get(place);
+        if before.is_some_and(|before| before.listed_at != former.listed_at) {
+            changes.push(CredentialChange::CertificateListed { certificate: former.certificate_hash });
+        }
+        if before.and_then(|before| before.destroyed_at) != former.destroyed_at {
+            changes.push(CredentialChange::FormerKeyDestroyed { key: former.handle });
+        }
+    }
+}
+
 fn nodes(holders: &[Holding]) -> Vec<NodeId> {
     holders.iter().map(|holding| holding.node).collect()
 }
@@ -183,6 +217,11 @@ fn follows(state: CredentialState, changes: &[CredentialChange]) -> bool {
         CredentialChange::Certified { .. } | CredentialChange::Unbound { .. } => state == CredentialState::Certified,
         CredentialChange::Bound { .. } => state == CredentialState::Active,
         CredentialChange::Enrolled
+        | CredentialChange::NextKeyOrdered { .. }
+        | CredentialChange::NextKeyGenerated { .. }
+        | CredentialChange::NextKeyEnded { .. }
+        | CredentialChange::KeySwitched { .. }
+        | CredentialChange::FormerKeyDestroyed { .. }
         | CredentialChange::State { .. }
         | CredentialChange::Renamed { .. }
         | CredentialChange::Annotated { .. }

@@ -112,7 +112,7 @@ fn page<S: StateStore + ?Sized, T: DeserializeOwned>(
     found.iter().map(|(place, value)| Ok((handle_in(place)?, decode(value)?))).collect()
 }
 
-fn handle_in(place: &[u8]) -> Result<KeyHandle, StateStoreError> {
+pub(super) fn handle_in(place: &[u8]) -> Result<KeyHandle, StateStoreError> {
     place.last_chunk().map(|bytes| KeyHandle::new(*bytes)).ok_or_else(damaged)
 }
 

@@ -26,6 +26,10 @@ pub mod table {
     pub const KEY_RETIRING: u8 = 0x83;
     /// Next and former keys by the log index that destroyed them.
     pub const KEY_ENDED: u8 = 0x84;
+    /// The next and former keys that have shares.
+    pub const OTHER_KEY_HELD: u8 = 0x85;
+    /// Former keys by the digest of their certificate's issuer and serial, until a CRL revokes it.
+    pub const FORMER_SERIAL: u8 = 0x86;
     /// Credential by holder.
     pub const HOLDER: u8 = 0x13;
     /// Sessions.

@@ -18,7 +18,7 @@ use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::versions::log_version;
-use super::{credentials, evidence, inbox, names, roster, sessions};
+use super::{credentials, evidence, inbox, names, next_keys, roster, sessions, switch};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -158,8 +158,12 @@ pub(super) fn carry_out<S: StateStore>(
             inbox::order_new_keys(state, context, order, (enrolments, *bits, dealer))
         }
         OrderCommand::DealNewKeys { order: digest, keys } => inbox::deal_new_keys(state, context, order, *digest, keys),
-        OrderCommand::GenerateRsaKeys { enrolments, bits } => {
-            rsa::generation::enqueue(state, context, order, (enrolments, *bits))
+        OrderCommand::GenerateRsaKeys { bits, .. } | OrderCommand::GenerateNextKeys { bits, .. } => {
+            rsa::generation::enqueue(state, context, order, *bits)
+        }
+        OrderCommand::CancelNextKey { credential, key } => next_keys::cancel(state, context, *credential, *key),
+        OrderCommand::SwitchKey { credential, key, certificate, intermediates } => {
+            switch::ordered(state, context, *credential, *key, (certificate, intermediates))
         }
         // The history has it from the order itself.
         OrderCommand::Annotate { .. } => Ok(Applied::Done),

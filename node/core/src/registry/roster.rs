@@ -12,10 +12,11 @@ use warifu_protocol::{
 
 use super::ceremony::{ed25519, ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
+use super::key_reads::KeyReads as _;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{nodes, plan, replacements, strict, versions};
+use super::{nodes, other_keys, plan, replacements, strict, versions};
 use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
@@ -41,6 +42,7 @@ pub(super) fn revise<S: StateStore>(
                 check_rsa_fits(state, &revised)??;
             }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {
+                other_keys::destroy_all_lost(state, &Context { cluster: &revised, ..*context })?;
                 check_shares(state, &revised, gone)?;
                 leave(state, &Context { cluster: &revised, ..*context }, gone)?;
                 state.delete(key(table::NODE, &[&[gone.get()]]));
@@ -61,6 +63,7 @@ pub(super) fn revise<S: StateStore>(
                 return Err(Refusal::RosterRefused { reason }.into());
             }
             plan::follow(state, &revised, order.body.digest(), Some(node.id))??;
+            other_keys::destroy_all_lost(state, &Context { cluster: &revised, ..*context })?;
             check_shares(state, &revised, node.id)?;
             leave(state, &Context { cluster: &revised, ..*context }, node.id)?;
             // It comes last, so that sites are asked for consent only to an order that nothing else refuses.
@@ -169,18 +172,21 @@ fn check_refreshed<S: StateStore>(state: &Overlay<'_, S>, node: NodeId) -> Resul
     })
 }
 
-/// Looks at every credential whose key is in use.
+/// Looks at every key that has shares.
 fn each_in_use<S: StateStore>(
     state: &S,
     check: impl Fn(CredentialId, &CredentialRecord) -> Result<(), Refusal>,
 ) -> Result<(), ApplyAbort> {
     let mut after: Option<CredentialId> = None;
     loop {
-        let page = state.credentials(after, PAGE)?;
+        let page = state.key_records(after, PAGE)?;
         let Some((last, _)) = page.last() else { return Ok(()) };
         after = Some(*last);
-        for (credential, record) in page.iter().filter(|(_, record)| record.needs_shares()) {
-            check(*credential, record)?;
+        for (handle, record) in page.iter().filter(|(_, record)| record.needs_shares()) {
+            // The owner is read only for a refusal, which names the credential.
+            if check(*handle, record).is_err() {
+                check(state.owner_of_key(*handle)?, record)?;
+            }
         }
     }
 }

@@ -5,10 +5,11 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     LOG_AHEAD_MILLIS_MAX, RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX, SIGNATURE_BYTES_MAX,
 };
+use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
-    AuditEvent, CertificateHash, CredentialId, Epoch, Name, NodeId, NonceId, ObjectVersion, Policy, Refusal,
-    RequestHash, SessionId, Sha256, SignedRequest, StopObject, Threshold, UnixMillis, VerifiedHeads,
+    AuditEvent, CertificateHash, CredentialChange, CredentialId, Epoch, Name, NodeId, NonceId, ObjectVersion, Policy,
+    Refusal, RequestHash, SessionId, Sha256, SignedRequest, StopObject, Threshold, UnixMillis, VerifiedHeads,
 };
 
 use warifu_threshold::{Contribution, SignersError, Suite};
@@ -16,8 +17,8 @@ use warifu_threshold::{Contribution, SignersError, Suite};
 use super::authorities::check_authorities;
 use super::session_cache::{CachedSession, SessionCache};
 use crate::registry::{
-    CertificateRecord, CredentialKey, CredentialRecord, Holding, Registry, RsaRefreshReads as _, SessionRecord,
-    StateStore, StateStoreError, StoreNumbers,
+    CertificateRecord, CredentialKey, CredentialRecord, Holding, KeyReads as _, Registry, RsaRefreshReads as _,
+    SessionRecord, StateStore, StateStoreError, StoreNumbers,
 };
 use warifu_pki::render_csr;
 
@@ -69,6 +70,7 @@ pub enum CheckError {
 pub struct CheckedWork {
     pub(super) kind: CheckedKind,
     pub(super) credential: CredentialId,
+    key: KeyHandle,
     pub(super) epoch: Epoch,
     pub(super) message: Vec<u8>,
     pub(super) rendered: Sha256,
@@ -123,8 +125,11 @@ pub fn check<S: StateStore>(state: &S, context: &CheckContext, item: &SignItem) 
     }
     match &item.work {
         SignWork::Document { request, certificate } => check_document(state, context, item, request, *certificate),
-        SignWork::Csr { credential } => check_csr(state, context, item, *credential, None),
-        SignWork::CsrAt { credential, version } => check_csr(state, context, item, *credential, Some(*version)),
+        SignWork::Csr { credential } => check_csr(state, context, item, *credential, None, None),
+        SignWork::CsrAt { credential, version } => check_csr(state, context, item, *credential, Some(*version), None),
+        SignWork::NextCsr { credential, key, version } => {
+            check_csr(state, context, item, *credential, Some(*version), Some(*key))
+        }
         SignWork::KeyTest { credential } => check_key_test(state, context, item, *credential),
         SignWork::Proof(of) => check_proof(state, context, item, of),
     }
@@ -209,6 +214,12 @@ impl CheckedWork {
         self.credential
     }
 
+    /// Returns the handle under which the shares are stored.
+    #[must_use]
+    pub const fn key(&self) -> KeyHandle {
+        self.key
+    }
+
     /// Returns the epoch of the shares that sign.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
@@ -247,6 +258,9 @@ fn check_document<S: StateStore>(
         return Err(wrong_state(record, "active"));
     }
     let certificate = record.certificate.as_ref().ok_or_else(|| wrong_state(record, "a certificate"))?;
+    if named != certificate.hash && may_lack_switch(state, credential, &cached.keys, named)? {
+        return Err(CheckError::behind());
+    }
     check_certificate(context, certificate, named)?;
     if cached.is_vouched_for.get().is_none() {
         check_authorities(state, context, request.session, session, record, certificate)?;
@@ -270,15 +284,28 @@ fn check_document<S: StateStore>(
     let rendered = render_with(&fields, suite)
         .map_err(|error| Refusal::Malformed { what: "request".to_owned(), reason: error.to_string() })?;
     let kind = CheckedKind::Document { request: signed.clone(), hash, certificate: named, card: session.card };
-    check_signers(state, context, item, kind, credential, record, rendered.signed_info)
+    check_signers(state, context, item, kind, (credential, cached.keys.in_use), record, rendered.signed_info)
 }
 
+/// Returns true if a certificate may be that of the next key. One that was installed before is outdated instead.
+fn may_lack_switch<S: StateStore>(
+    state: &S,
+    credential: CredentialId,
+    keys: &CredentialKeys,
+    named: CertificateHash,
+) -> Result<bool, StateStoreError> {
+    let installation = CredentialChange::Certified { certificate: named };
+    Ok(keys.next.is_some() && state.history(credential)?.iter().all(|event| event.change != installation))
+}
+
+/// Checks the CSR of the key in use, or of the next key if the work names one.
 fn check_csr<S: StateStore>(
     state: &S,
     context: &CheckContext,
     item: &SignItem,
     credential: CredentialId,
     version: Option<ObjectVersion>,
+    next: Option<KeyHandle>,
 ) -> Result<CheckedWork, CheckError> {
     let record = state.credential(credential)?.ok_or_else(CheckError::behind)?;
     let is_first = record.state == CredentialState::Generated && record.certificate.is_none();
@@ -300,9 +327,15 @@ fn check_csr<S: StateStore>(
             _,
         ) => {}
     }
-    let key = record.key.as_ref().ok_or_else(|| wrong_state(&record, "a generated key"))?;
+    let keys = state.credential_keys(credential)?;
+    let handle = next.unwrap_or(keys.in_use);
+    let signing = state.key_record(handle)?.ok_or_else(CheckError::behind)?;
+    if next.is_some() && keys.next.is_none_or(|known| known.handle != handle) {
+        return Err(Refusal::NextKeyUnknown { credential, key: handle }.into());
+    }
+    let key = signing.key.as_ref().ok_or_else(CheckError::behind)?;
     let message = render_csr(&record.subject, &key.public_key()).info;
-    check_signers(state, context, item, CheckedKind::Csr, credential, &record, message)
+    check_signers(state, context, item, CheckedKind::Csr, (credential, handle), &signing, message)
 }
 
 fn check_session(
@@ -384,7 +417,7 @@ fn check_key_test<S: StateStore>(
     check_set(context, item, &dealt.share_nodes)?;
     let key = dealt.key();
     let test = key.rsa().ok_or_else(CheckError::behind)?.test_line().into_bytes();
-    finish(context, item, CheckedKind::KeyTest, credential, &key, test)
+    finish(context, item, CheckedKind::KeyTest, (credential, credential), &key, test)
 }
 
 /// The proof that this node's part for other work was right, which it judges as if it were asked for the part again.
@@ -412,7 +445,7 @@ fn check_signers<S: StateStore>(
     context: &CheckContext,
     item: &SignItem,
     kind: CheckedKind,
-    credential: CredentialId,
+    (credential, handle): (CredentialId, KeyHandle),
     record: &CredentialRecord,
     message: Vec<u8>,
 ) -> Result<CheckedWork, CheckError> {
@@ -422,8 +455,15 @@ fn check_signers<S: StateStore>(
     // During a refresh shares of both epochs sign, but never one of each: they would not fit together.
     let holders = record.share_nodes_of(item.epoch).filter(|holders| context.stores.holds(holders, context.node));
     check_set(context, item, holders.ok_or(Refusal::ShareMissing)?)?;
-    let key = state.key_in_epoch(credential, record, item.epoch)?;
-    finish(context, item, kind, credential, &key.ok_or_else(|| wrong_state(record, "a generated key"))?, message)
+    let key = state.key_in_epoch(handle, record, item.epoch)?;
+    finish(
+        context,
+        item,
+        kind,
+        (credential, handle),
+        &key.ok_or_else(|| wrong_state(record, "a generated key"))?,
+        message,
+    )
 }
 
 /// The signers must be t nodes that hold shares, ascending, this one among them.
@@ -441,7 +481,7 @@ fn finish(
     context: &CheckContext,
     item: &SignItem,
     kind: CheckedKind,
-    credential: CredentialId,
+    (credential, handle): (CredentialId, KeyHandle),
     key: &CredentialKey,
     message: Vec<u8>,
 ) -> Result<CheckedWork, CheckError> {
@@ -456,6 +496,7 @@ fn finish(
     Ok(CheckedWork {
         kind,
         credential,
+        key: handle,
         epoch: item.epoch,
         rendered: Sha256::new(sha256(&message)),
         message,

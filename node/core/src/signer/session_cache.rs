@@ -3,9 +3,11 @@
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use warifu_protocol::SessionId;
+use warifu_protocol::renewal::CredentialKeys;
 
 use crate::registry::{
-    CredentialRecord, Registry as _, SessionRecord, StateStore, StateStoreError, TerminalRecord, facility_ended_at,
+    CredentialRecord, KeyReads as _, Registry as _, SessionRecord, StateStore, StateStoreError, TerminalRecord,
+    facility_ended_at,
 };
 
 /// A session with its terminal and its holder's credential.
@@ -15,6 +17,7 @@ pub(super) struct CachedSession {
     /// `None` also if its facility has ended.
     pub(super) terminal: Option<TerminalRecord>,
     pub(super) credential: Option<CredentialRecord>,
+    pub(super) keys: CredentialKeys,
     /// Set once the CAs were found to stand for the card and the certificate.
     pub(super) is_vouched_for: OnceLock<()>,
 }
@@ -39,6 +42,7 @@ impl SessionCache {
         let cached = Arc::new(CachedSession {
             terminal: state.terminal(session.statement.terminal)?.filter(|_| !has_ended),
             credential: state.credential(session.statement.credential)?,
+            keys: state.credential_keys(session.statement.credential)?,
             session,
             is_vouched_for: OnceLock::new(),
         });

@@ -135,7 +135,7 @@ impl<M: MapItems> ShareIssuer<'_, M> {
     /// Makes the shares. `outcomes` is what became of the writes: `None` when they are not durable, and then there is
     /// no share.
     ///
-    /// `random` is for proofs of suites that have them. `share` opens this node's share of a credential, or says what
+    /// `random` is for proofs of suites that have them. `share` opens this node's share by the key's handle, or says what
     /// to answer instead.
     pub fn answer(
         &self,
@@ -228,7 +228,7 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         if let Some(refused) = stopped() {
             return refused;
         }
-        let made = match share(work.credential(), work.epoch()) {
+        let made = match share(work.key(), work.epoch()) {
             Ok(share) => prepared.sign(boot_now(), &share, random()).unwrap_or_else(SignAnswer::from),
             Err(answer) => answer,
         };

@@ -26,7 +26,9 @@ use crate::ceremony::terms;
 use crate::ceremony::walk::{PAGE, REST_PER_PAGE_MILLIS, rests};
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket as _;
-use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, log_version};
+use crate::registry::{
+    CredentialRecord, KeyReads as _, Registry, StateStore, StateStoreError, StoreNumbers, log_version,
+};
 use crate::signer::{KeyShare, ShareRecord};
 
 /// Rest after a search that found nothing missing.
@@ -149,7 +151,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         let (mut store, mut found) = (Vec::new(), Vec::new());
         for (key, mut gathered) in std::mem::take(&mut self.partial) {
             let Some(record) =
-                state.credential(key.0)?.filter(|record| lacks(record, own, &stores) && record.epoch == key.1)
+                state.key_record(key.0)?.filter(|record| lacks(record, own, &stores) && record.epoch == key.1)
             else {
                 self.put_aside.remove(&key.0);
                 continue;
@@ -216,7 +218,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         self.silent.remove(&from);
         let own = self.identity.node();
         for (key, sealed) in asked.keys.iter().zip(reply) {
-            let record = state.credential(key.0)?;
+            let record = state.key_record(key.0)?;
             let public = record
                 .as_ref()
                 .and_then(|record| record.key.as_ref()?.rsa())
@@ -265,7 +267,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         }
         let mut reply = Vec::with_capacity(keys.len());
         for key in keys {
-            let record = state.credential(key.0)?.filter(|record| record.epoch == key.1 && lacks(record, to, &stores));
+            let record = state.key_record(key.0)?.filter(|record| record.epoch == key.1 && lacks(record, to, &stores));
             let public = record.and_then(|record| record.key.as_ref()?.rsa());
             let opened = shares.open_record(key.0, key.1).and_then(|record| record.open().ok());
             let public = public.filter(|public| terms::rsa_key_fits(&cluster, key.1, public, opened.as_ref()));
@@ -308,7 +310,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         let keys_max =
             if log_version(state)? >= LARGE_REPAIRS_SINCE { self.keys_asked } else { SHARES_ASKED_MAX_RELEASED };
         let mut weight_left = WEIGHT_MAX;
-        let page = state.credentials(self.after, PAGE)?;
+        let page = state.key_records(self.after, PAGE)?;
         let is_last = page.len() < PAGE;
         for (id, record) in page {
             self.after = Some(id);

@@ -6,7 +6,9 @@ use warifu_protocol::{CredentialId, Epoch, NodeId, NodeSigned, Refusal, SharesFo
 
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::{self, check_signature};
+use crate::registry::other_keys;
 use crate::registry::reader::Registry;
 use crate::registry::records::NodeRecord;
 use crate::registry::store::{Overlay, StateStore};
@@ -24,7 +26,7 @@ pub(in crate::registry) fn lose<S: StateStore>(
     let record = next_word(state, node, message.body.number)?;
     let mut found = false;
     for (id, epoch) in shares {
-        let Some(mut credential) = state.credential(*id)? else { continue };
+        let Some(mut credential) = state.key_record(*id)? else { continue };
         let holders = if credential.epoch == *epoch {
             &mut credential.share_nodes
         } else {
@@ -37,7 +39,8 @@ pub(in crate::registry) fn lose<S: StateStore>(
         holders.retain(|holding| holding.node != node);
         if holders.len() < count {
             found = true;
-            credentials::write_unversioned(state, *id, &credential);
+            credentials::write_unversioned(state, *id, &credential)?;
+            other_keys::destroy_if_lost(state, context, *id)?;
         }
     }
     if !found {
@@ -63,7 +66,7 @@ pub(in crate::registry) fn find<S: StateStore>(
     let holding = stores.holding(node).ok_or(Refusal::NodeUnknown { node })?;
     let mut found = false;
     for (id, epoch) in shares {
-        let Some(mut credential) = state.credential(*id)?.filter(|credential| credential.epoch == *epoch) else {
+        let Some(mut credential) = state.key_record(*id)?.filter(|credential| credential.epoch == *epoch) else {
             continue;
         };
         if !credential.may_hold_share(node) || !state.may_find_share(*id, &credential, node, &stores)? {
@@ -73,7 +76,7 @@ pub(in crate::registry) fn find<S: StateStore>(
         credential.share_nodes.push(holding);
         credential.share_nodes.sort_unstable();
         credential.epoch_made.give(node);
-        credentials::write_unversioned(state, *id, &credential);
+        credentials::write_unversioned(state, *id, &credential)?;
         found = true;
     }
     if !found {

@@ -1,6 +1,7 @@
 //! Activation of a complete CRL: it is compared with the active one, stored, and applied to everything that it revokes.
 
 use warifu_pki::{Certificate, Crl};
+use warifu_protocol::since::LISTED_ISSUER_SINCE;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
@@ -11,7 +12,7 @@ use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
 use crate::registry::recovery::{CRL_TO_RELOAD, had_newer_crl};
 use crate::registry::store::{Overlay, StateStore};
-use crate::registry::{bindings, cards, credentials, sessions};
+use crate::registry::{bindings, cards, credentials, log_version, sessions, switch};
 use warifu_protocol::printable::error_chain;
 
 /// Reads a list by the rules that its entry goes by.
@@ -64,18 +65,24 @@ pub(in crate::registry) fn take<S: StateStore>(
     }
     super::signers::record(state, context, issuer.spki_hash(), &record, crl)?;
     holds::record(state, context, issuer.spki_hash(), crl)?;
-    replace_serials(state, issuer, crl)
+    replace_serials(state, context, issuer, crl)
 }
 
 fn replace_serials<S: StateStore>(
     state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
     issuer: &Certificate,
     crl: &Crl,
 ) -> Result<(), ApplyAbort> {
     let digests = crl.revoked().map(|entry| cards::serial_digest(issuer.spki_hash(), &entry.serial)).collect();
     for digest in serials::replace(state, crl.series(), digests)? {
         match state.serial_owner(digest)? {
-            Some(SerialOwner::Certificate(credential)) => suspend(state, credential, issuer, digest)?,
+            Some(SerialOwner::Certificate(credential)) => {
+                suspend(state, credential, issuer, digest)?;
+                if !holds::is_held(state, issuer.spki_hash(), digest)? {
+                    switch::note_revocation(state, context.now, digest)?;
+                }
+            }
             Some(SerialOwner::Card(credential)) => end_card(state, credential, digest)?,
             Some(SerialOwner::Authority(spki)) => end_authority(state, spki)?,
             None => {}
@@ -94,6 +101,7 @@ fn suspend<S: StateStore>(
     if let Some(mut credential) = state.credential(id)?
         && matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended)
         && is_its_certificate(&credential, issuer, revoked)
+        && (is_its_issuer(&credential, issuer) || log_version(state)? < LISTED_ISSUER_SINCE)
     {
         credential.certificate_listed = true;
         credential.settle();
@@ -101,6 +109,11 @@ fn suspend<S: StateStore>(
         sessions::close_all(state, id, None)?;
     }
     Ok(())
+}
+
+/// A new CA may give a holder the serial that her old certificate had.
+fn is_its_issuer(credential: &CredentialRecord, issuer: &Certificate) -> bool {
+    credential.certificate.as_ref().is_some_and(|installed| installed.issuer == issuer.spki_hash())
 }
 
 fn is_its_certificate(credential: &CredentialRecord, issuer: &Certificate, digest: Sha256) -> bool {

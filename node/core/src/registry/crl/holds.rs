@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use warifu_pki::{Certificate, Crl, ListedAt, RevocationReason, serial_digest};
-use warifu_protocol::{FeatureGate, SpkiHash};
+use warifu_protocol::{FeatureGate, Sha256, SpkiHash};
 
 use super::lookup::covering;
 use super::serials::is_listed;
@@ -12,6 +12,7 @@ use crate::registry::context::Context;
 use crate::registry::reader::{Registry as _, key, prefix_end, table};
 use crate::registry::records::{CertificateRecord, SerialOwner};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::switch;
 
 /// Records the holds of a CRL that becomes active, and forgets those that it turns into revocations.
 pub(super) fn record<S: StateStore>(
@@ -34,7 +35,10 @@ pub(super) fn record<S: StateStore>(
         let digest = serial_digest(issuer, &entry.serial);
         let record = key(table::CERTIFICATE_HELD, &[issuer.as_ref(), digest.as_ref()]);
         match (is_hold, held.contains(&record)) {
-            (false, true) => state.delete(record),
+            (false, true) => {
+                state.delete(record);
+                switch::note_revocation(state, context.now, digest)?;
+            }
             (true, false) if matches!(state.serial_owner(digest)?, Some(SerialOwner::Certificate(_))) => {
                 state.put(record, Vec::new());
             }
@@ -42,6 +46,15 @@ pub(super) fn record<S: StateStore>(
         }
     }
     Ok(())
+}
+
+/// Returns true if a holder's certificate was last listed as on hold.
+pub(in crate::registry) fn is_held<S: StateStore>(
+    state: &S,
+    issuer: SpkiHash,
+    digest: Sha256,
+) -> Result<bool, StateStoreError> {
+    Ok(state.get(&key(table::CERTIFICATE_HELD, &[issuer.as_ref(), digest.as_ref()]))?.is_some())
 }
 
 /// Ends the hold of a certificate if a fresh CRL covers it and no CRL lists it. Returns whether it did.

@@ -18,7 +18,7 @@ use crate::ceremony::shares::OpenShare;
 use crate::ceremony::terms;
 use crate::identity::NodeIdentity;
 use crate::registry::{
-    CeremonyKind, CeremonyMessage, CeremonyRecord, CeremonyStep, Registry, StateStore, keeps_old_epoch,
+    CeremonyKind, CeremonyMessage, CeremonyRecord, CeremonyStep, KeyReads as _, Registry, StateStore, keeps_old_epoch,
 };
 use crate::signer::ShareRecord;
 
@@ -462,7 +462,7 @@ impl<S: StateStore> StepContext<'_, S> {
         let cluster = self.state.cluster()?;
         let mut old = Vec::with_capacity(self.record.credentials.len());
         for credential in &self.record.credentials {
-            let record = self.state.credential(*credential)?;
+            let record = self.state.key_record(*credential)?;
             let share = record.as_ref().and_then(|record| shares.open_share(*credential, record.epoch));
             let public = record.and_then(|record| record.key);
             let public = public.and_then(|key| terms::public_package(&cluster, &key));
@@ -476,7 +476,7 @@ impl<S: StateStore> StepContext<'_, S> {
     fn new_epoch(&self, credential: CredentialId) -> Result<Epoch, CeremonyError> {
         Ok(match self.record.kind {
             CeremonyKind::Generate => Epoch(1),
-            CeremonyKind::Refresh => Epoch(self.state.credential(credential)?.map_or(0, |record| record.epoch.0) + 1),
+            CeremonyKind::Refresh => Epoch(self.state.key_record(credential)?.map_or(0, |record| record.epoch.0) + 1),
         })
     }
 

@@ -16,7 +16,9 @@ use crate::ceremony::start_quota::StartQuota;
 use crate::ceremony::terms;
 use crate::ceremony::terms::NamedKey;
 use crate::identity::NodeIdentity;
-use crate::registry::{CeremonyKind, CeremonyRecord, CeremonyStep, Registry, StateStore, StateStoreError, is_ordered};
+use crate::registry::{
+    CeremonyKind, CeremonyRecord, CeremonyStep, KeyReads as _, Registry, StateStore, StateStoreError, is_ordered,
+};
 
 /// Open ceremonies that a node begins: those with the smallest ids, which are the same at every node. The others wait
 /// for these to end.
@@ -224,7 +226,7 @@ fn begin<S: StateStore>(
 /// Whether this is a refresh whose keys have all been revoked or destroyed since it began.
 fn refreshes_only_ended_keys<S: StateStore>(context: &StepContext<'_, S>) -> Result<bool, StateStoreError> {
     for id in &context.record.credentials {
-        if context.state.credential(*id)?.is_some_and(|credential| credential.needs_shares()) {
+        if context.state.key_record(*id)?.is_some_and(|credential| credential.needs_shares()) {
             return Ok(false);
         }
     }

@@ -12,7 +12,7 @@ use super::view::View;
 use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::terms::public_package;
 use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
-use crate::registry::{Registry, StateStore};
+use crate::registry::{KeyReads as _, Registry, StateStore};
 use crate::signer::ShareRecord;
 
 pub(super) struct Receiving {
@@ -99,7 +99,7 @@ impl Receiving {
         for (place, ((credential, epoch), expected)) in
             context.record.credentials.iter().zip(&basis.receiver).enumerate()
         {
-            let record = context.state.credential(*credential)?.ok_or_else(unfit)?;
+            let record = context.state.key_record(*credential)?.ok_or_else(unfit)?;
             let key = record.key.ok_or_else(unfit)?;
             let public = public_package(&cluster, &key).ok_or_else(unfit)?;
             let column = self.sigmas.values().filter_map(|scalars| scalars.get(place));

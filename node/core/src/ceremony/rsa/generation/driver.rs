@@ -21,7 +21,8 @@ use crate::ceremony::terms::report_contradiction;
 use crate::identity::NodeIdentity;
 use crate::origin::OrderedKey;
 use crate::registry::{
-    GenerationAttempt, GenerationReads as _, Registry as _, RsaRefreshReads as _, StateStore, StateStoreError, site_set,
+    GenerationAttempt, GenerationReads as _, KeyReads as _, Registry as _, RsaRefreshReads as _, StateStore,
+    StateStoreError, site_set,
 };
 use crate::signer::ShareRecord;
 
@@ -159,7 +160,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         }
         (self.member, self.batches, self.proposed, self.yielding_since) = (None, 0, None, None);
         let Some((credential, epoch)) = std::mem::replace(&mut self.seen, open) else { return Ok(None) };
-        let record = state.credential(credential)?;
+        let record = state.key_record(credential)?;
         let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
         if let Some(void) = state.generation()?.void.filter(|_| was_not_withdrawn) {
             let (cause, reported_by, suspects) = (void.cause.as_str(), void.reported_by, site_set(&void.suspects));

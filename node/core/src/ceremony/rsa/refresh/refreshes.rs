@@ -17,7 +17,8 @@ use crate::ceremony::shares::OpenShare;
 use crate::ceremony::start_quota::StartQuota;
 use crate::identity::NodeIdentity;
 use crate::registry::{
-    Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError, site_set,
+    KeyReads as _, Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError,
+    site_set,
 };
 use crate::site::MapItems;
 
@@ -168,7 +169,7 @@ fn erase_after<S: StateStore>(ended: &RsaRefreshRecord, state: &S) -> Result<Cer
     }
     let mut over = Vec::new();
     for (id, old) in &ended.keys {
-        let Some(record) = state.credential(*id)? else { continue };
+        let Some(record) = state.key_record(*id)? else { continue };
         for epoch in [*old, ended.epoch] {
             if state.is_epoch_over(&record, epoch)? {
                 over.push((*id, epoch));

@@ -25,6 +25,7 @@ use super::generation;
 use crate::registry::ceremony::rsa;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{
@@ -36,7 +37,7 @@ use crate::registry::store::{Overlay, StateStore, StateStoreError};
 /// it has the new one.
 const SWITCH_DEADLINES: u64 = 3;
 
-/// Opens a refresh of the Ed25519 keys that an order names, and makes its RSA keys due.
+/// Opens a refresh of the Ed25519 keys that an order names, and makes its RSA keys due, next keys included.
 pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -50,9 +51,14 @@ pub(in crate::registry) fn start<S: StateStore>(
     check_named(ids)?;
     let mut others = Vec::new();
     for id in ids {
+        let keys = state.credential_keys(*id)?;
+        if let Some(next) = keys.next.filter(|next| next.generated.is_some()) {
+            let record = credentials::existing_key(state, next.handle)?;
+            rsa::refresh::order(state, context, next.handle, &record)?;
+        }
         match state.credential(*id)?.filter(|record| record.needs_shares() && record.is_rsa()) {
             Some(record) if FeatureGate::RsaRefresh.is_in(context.version) => {
-                rsa::refresh::order(state, context, *id, &record)?;
+                rsa::refresh::order(state, context, keys.in_use, &record)?;
             }
             Some(_) | None => others.push(*id),
         }
@@ -93,7 +99,7 @@ pub(in crate::registry) fn open<S: StateStore>(
     let stores = state.store_numbers()?;
     let mut holders = None;
     for id in ids {
-        let record = credentials::existing(state, *id)?;
+        let record = credentials::existing_key(state, *id)?;
         check(*id, &record)?;
         if state.ceremony_of(*id)?.is_some() {
             return Err(Refusal::CredentialInCeremony { credential: *id }.into());
@@ -126,7 +132,7 @@ pub(in crate::registry) fn keep_holders<S: StateStore>(
     let stores = StoreNumbers::of(context.cluster);
     for credential in &record.credentials {
         // One that was stopped for good meanwhile needs no new shares.
-        if let Some(credential) = state.credential(*credential)?.filter(CredentialRecord::needs_shares) {
+        if let Some(credential) = state.key_record(*credential)?.filter(CredentialRecord::needs_shares) {
             record.candidates.retain(|node| stores.holds(&credential.share_nodes, *node));
         }
     }
@@ -144,7 +150,7 @@ pub(in crate::registry) fn switch<S: StateStore>(
     let stores = state.store_numbers()?;
     for (credential_id, package) in record.credentials.iter().zip(packages) {
         // One that was stopped for good meanwhile needs no new shares.
-        let Some(mut credential) = state.credential(*credential_id)?.filter(|credential| credential.needs_shares())
+        let Some(mut credential) = state.key_record(*credential_id)?.filter(|credential| credential.needs_shares())
         else {
             continue;
         };
@@ -160,7 +166,7 @@ pub(in crate::registry) fn switch<S: StateStore>(
         credential.epoch.0 += 1;
         credential.epoch_made = EpochMade { index: context.index, at: context.now, given: record.participants.clone() };
         credential.share_nodes = record.participants.iter().filter_map(|node| stores.holding(*node)).collect();
-        credentials::write_unversioned(state, *credential_id, &credential);
+        credentials::write_unversioned(state, *credential_id, &credential)?;
     }
     record.step = CeremonyStep::Switch;
     record.deadline = context.now.plus(SWITCH_DEADLINES * context.cluster.policy.ceremony_millis_max);
@@ -199,10 +205,10 @@ pub(in crate::registry) fn retire<S: StateStore>(
         return Err(refusal.into());
     }
     for credential_id in &record.credentials {
-        if let Some(mut credential) = state.credential(*credential_id)? {
+        if let Some(mut credential) = state.key_record(*credential_id)? {
             credential.previous = None;
             credential.share_nodes.retain(|holding| record.receipts.contains(&holding.node));
-            credentials::write_unversioned(state, *credential_id, &credential);
+            credentials::write_unversioned(state, *credential_id, &credential)?;
         }
     }
     record.step = CeremonyStep::Done;
@@ -221,7 +227,7 @@ pub(crate) fn keeps_old_epoch<S: StateStore>(
 ) -> Result<Option<Refusal>, StateStoreError> {
     let (stores, needed) = (state.store_numbers()?, state.cluster()?.threshold.0);
     for id in &record.credentials {
-        let Some(credential) = state.credential(*id)?.filter(CredentialRecord::needs_shares) else { continue };
+        let Some(credential) = state.key_record(*id)?.filter(CredentialRecord::needs_shares) else { continue };
         if let Err(refusal) =
             stores.check_left(*id, &credential.share_nodes, needed, |node| record.receipts.contains(&node))
         {

@@ -15,6 +15,7 @@ use warifu_threshold::ed25519::repair::{PointBytes, commitments_fit, interpolate
 use super::generation;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry, encode, key, prefix_end, repair_message_key, table};
 use crate::registry::records::{CredentialRecord, RepairBasis, RepairRecord};
@@ -51,7 +52,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     let holding = stores.holding(receiver).ok_or(Refusal::NodeUnknown { node: receiver })?;
     let mut records = Vec::with_capacity(body.credentials.len());
     for id in &body.credentials {
-        let record = credentials::existing(state, *id)?;
+        let record = credentials::existing_key(state, *id)?;
         if !record.is_share_missing(receiver, &stores) {
             return Err(Refusal::ShareNotMissing { node: receiver, credential: *id }.into());
         }
@@ -186,7 +187,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
     for ((id, epoch), verifying_share) in record.credentials.iter().zip(&basis.receiver) {
         // A credential that was stopped for good meanwhile has no use for it.
         let Some(mut credential) =
-            state.credential(*id)?.filter(|credential| credential.needs_shares() && credential.epoch == *epoch)
+            state.key_record(*id)?.filter(|credential| credential.needs_shares() && credential.epoch == *epoch)
         else {
             continue;
         };
@@ -197,7 +198,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
         if let Some(key) = &mut credential.key {
             key.public_key_package = with_share(&key.public_key_package, record.receiver, verifying_share)?;
         }
-        credentials::write_unversioned(state, *id, &credential);
+        credentials::write_unversioned(state, *id, &credential)?;
     }
     end(state, body.ceremony, &record)?;
     Ok(Applied::Done)

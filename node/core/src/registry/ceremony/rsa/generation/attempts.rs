@@ -5,19 +5,20 @@ use std::collections::BTreeMap;
 use warifu_protocol::generation::{
     ATTEMPTS_MAX, GenerationFailure, GenerationStep, OriginProof, RsaGeneration, VoidAttempts,
 };
+use warifu_protocol::renewal::GeneratedKey;
 use warifu_protocol::wire::{Applied, CredentialState};
-use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, NodeSigned, Order, Refusal};
+use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, NodeSigned, Order, Refusal, Sha256};
 use warifu_threshold::rsa::KeyState;
 
 use super::queue;
 use super::reads::{GenerationReads as _, damaged};
 use crate::origin::OrderedKey;
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::credentials;
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry as _, encode, key, table};
 use crate::registry::records::{CredentialKey, EpochMade, GenerationAttempt, GenerationRecord};
 use crate::registry::store::{Overlay, StateStore};
+use crate::registry::{KeyReads as _, credentials, next_keys};
 
 /// The time for all members to join, and then the time for the key. After either, any node can make the attempt void.
 const JOIN_MILLIS: u64 = 60_000;
@@ -169,15 +170,21 @@ fn activate<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let (id, group_key) = (proof.credential, checked.key().id().0);
     let (stores, members) = (state.store_numbers()?, context.cluster.node_ids());
-    let mut credential = credentials::existing(state, id)?;
+    let mut credential = credentials::existing_key(state, id)?;
     credential.key = Some(CredentialKey { group_key, public_key_package: Blob(checked.encode()) });
     credential.share_nodes = members.iter().filter_map(|node| stores.holding(*node)).collect();
     credential.epoch = proof.epoch;
     // An order to refresh that came after the start is not served by seeds that were drawn before it.
     credential.epoch_made = EpochMade { index: started, at: context.now, given: members };
     credential.state = CredentialState::Generated;
-    credentials::write_changed(state, id, credential);
-    state.put(key(table::GROUP_KEY, &[&group_key]), encode(&id));
+    let owner = state.owner_of_key(id)?;
+    if owner == id {
+        credentials::write_changed(state, id, credential);
+    } else {
+        let generated = GeneratedKey { key: Sha256::new(group_key), index: context.index };
+        next_keys::generated(state, owner, &credential, generated)?;
+    }
+    state.put(key(table::GROUP_KEY, &[&group_key]), encode(&owner));
     state.put(key(table::ORIGIN_DIGEST, &[id.as_ref()]), encode(&proof.digest()));
     // No member has joined this attempt before its archive had the previous proof.
     state.put(key(table::ORIGIN_LATEST, &[]), encode(proof));

@@ -2,15 +2,15 @@
 
 use warifu_protocol::generation::{AbandonedKeys, ORDER_KEYS_MAX, QUEUE_KEYS_MAX};
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Enrolment, Order, Origin, Refusal, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Order, Origin, Refusal, UnixMillis};
 
 use super::reads::{GenerationReads as _, damaged, place_key};
 use crate::origin::parameters;
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::credentials;
 use crate::registry::reader::{decode, encode, key, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder};
 use crate::registry::store::{Overlay, StateStore};
+use crate::registry::{KeyReads as _, credentials, next_keys};
 
 /// The time after its pause for which a void attempt still counts against an order into an empty queue.
 const VOID_KEPT_MILLIS: u64 = 24 * 60 * 60_000;
@@ -20,11 +20,14 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: &Order,
-    (enrolments, bits): (&[Enrolment], u16),
+    bits: u16,
 ) -> Result<Applied, ApplyAbort> {
+    let enrolments = order.body.command.enrolments();
+    let next = order.body.command.next_keys();
+    let left = Vec::from_iter(enrolments.iter().map(|one| one.credential).chain(next.iter().map(|one| one.key)));
     let too_large = |what: &str, limit| Refusal::TooLarge { what: what.to_owned(), limit };
     let malformed = |reason| Refusal::Malformed { what: "the order".to_owned(), reason };
-    if !(1..=ORDER_KEYS_MAX).contains(&enrolments.len()) {
+    if !(1..=ORDER_KEYS_MAX).contains(&left.len()) {
         return Err(too_large("the number of keys to generate (at least 1)", ORDER_KEYS_MAX as u64).into());
     }
     let (id, current) = (order.body.id, context.cluster.roster_version);
@@ -36,14 +39,16 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
     credentials::new_ceremony(state, id)?;
     let mut record = state.generation()?;
     record.void.take_if(|void| record.queued == 0 && context.now >= void.paused_until.plus(VOID_KEPT_MILLIS));
-    record.queued += enrolments.len() as u32;
+    record.queued += left.len() as u32;
     if record.queued > QUEUE_KEYS_MAX {
         return Err(too_large("the number of keys that wait for their generation", QUEUE_KEYS_MAX.into()).into());
     }
     for enrolment in enrolments {
         credentials::admit(state, id, enrolment, Origin::Generated)?;
     }
-    let left = enrolments.iter().map(|enrolment| enrolment.credential).collect();
+    for ordered in next {
+        next_keys::admit(state, context, id, ordered, bits)?;
+    }
     state.put(queue_key(context.index), encode(&QueuedOrder { order: order.clone(), left }));
     state.put(place_key(id), encode(&context.index));
     write(state, &record);
@@ -93,7 +98,7 @@ pub(super) fn remove<S: StateStore>(
     if state.first_queued()?.is_some_and(|(first, _)| first == credential) {
         (record.attempt, record.failed_attempts) = (None, 0);
     }
-    let place = place_key(credentials::existing(state, credential)?.enrolled_by);
+    let place = place_key(credentials::existing_key(state, credential)?.enrolled_by);
     let entry = queue_key(read(state, &place)?.ok_or_else(|| damaged("an order has no place"))?);
     let mut queued: QueuedOrder = read(state, &entry)?.ok_or_else(|| damaged("an order is missing"))?;
     queued.left.retain(|left| *left != credential);
@@ -116,6 +121,9 @@ pub(super) fn abandon<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let count = record.recently_abandoned(now).map_or(0, |keys| keys.count).saturating_add(1);
     record.abandoned = Some(AbandonedKeys { count, at: now });
+    if state.is_other_key(credential)? {
+        return Ok(next_keys::forget(state, credential)?);
+    }
     credentials::forget(state, credential)
 }
 

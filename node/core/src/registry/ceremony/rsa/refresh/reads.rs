@@ -7,6 +7,7 @@ use warifu_threshold::rsa::refresh::{Attempt, Candidate, Piece};
 use warifu_threshold::rsa::{KeyState, Members, SiteSet};
 
 use crate::registry::ceremony::rsa::generation::GenerationReads as _;
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::reader::{Registry as _, key, read, table};
 use crate::registry::records::{CredentialKey, CredentialRecord, MemberKeys, RsaRefreshFailures, RsaRefreshRecord};
 use crate::registry::store::{StateStore, StateStoreError};
@@ -100,7 +101,7 @@ pub trait RsaRefreshReads: StateStore {
     /// # Errors
     /// When the store fails, or the credential has no RSA key.
     fn rsa_key(&self, id: CredentialId) -> Result<KeyState, StateStoreError> {
-        let key = self.credential(id)?.and_then(|record| record.key?.rsa());
+        let key = self.key_record(id)?.and_then(|record| record.key?.rsa());
         key.ok_or_else(|| damaged("a credential has no RSA key"))
     }
 

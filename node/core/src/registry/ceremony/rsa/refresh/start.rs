@@ -9,6 +9,7 @@ use super::reads::{RsaRefreshReads as _, site_set};
 use crate::registry::ceremony::ed25519::refresh::check_named;
 use crate::registry::ceremony::refreshes_due::RefreshRules;
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{CredentialRecord, RsaRefreshRecord, RsaRefreshStep, StoreNumbers};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -55,7 +56,7 @@ impl RsaRefreshBatch {
     /// # Errors
     /// When the store fails.
     pub fn add<S: StateStore>(&mut self, state: &S, id: CredentialId) -> Result<Result<(), Refusal>, StateStoreError> {
-        let Some(record) = state.credential(id)? else { return Ok(Err(Refusal::CredentialUnknown { credential: id })) };
+        let Some(record) = state.key_record(id)? else { return Ok(Err(Refusal::CredentialUnknown { credential: id })) };
         let (Some(Suite::Rsa(size)), Some(_)) = (record.suite(), self.rules.rsa_cause(state, id, &record)?) else {
             return Ok(Err(Refusal::RefreshNotDue { credential: id }));
         };

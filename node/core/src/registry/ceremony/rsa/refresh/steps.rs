@@ -10,6 +10,8 @@ use warifu_threshold::rsa::refresh::{Candidate, Piece, SeedHashes};
 use super::reads::{Item, RsaRefreshReads as _, damaged};
 use super::start::start;
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry as _, encode, key, read, table};
 use crate::registry::records::{
@@ -145,7 +147,7 @@ fn switch<S: StateStore>(
 ) -> Result<(), StateStoreError> {
     let (stores, candidates) = (state.store_numbers()?, state.rsa_candidates(record)?);
     for ((id, _), candidate) in record.keys.iter().zip(candidates) {
-        let mut credential = state.credential(*id)?.ok_or_else(|| damaged("a credential is missing"))?;
+        let mut credential = state.key_record(*id)?.ok_or_else(|| damaged("a credential is missing"))?;
         let (Some(public), Some(candidate)) = (&mut credential.key, candidate) else {
             return Err(damaged("a confirmed key has no state"));
         };
@@ -162,7 +164,7 @@ fn switch<S: StateStore>(
             state.delete(ordered);
         }
         state.delete(key(table::RSA_REFRESH_ALONE, &[id.as_ref()]));
-        state.put(key(table::CREDENTIAL, &[id.as_ref()]), encode(&credential));
+        credentials::write_unversioned(state, *id, &credential)?;
     }
     state.delete(key(table::RSA_REFRESH_FAILURES, &[]));
     record.awaited.clone_from(&record.members);
@@ -180,9 +182,9 @@ fn retire_if_complete<S: StateStore>(
         return Ok(());
     }
     for (id, _) in &record.keys {
-        if let Some(mut credential) = state.credential(*id)? {
+        if let Some(mut credential) = state.key_record(*id)? {
             credential.previous = None;
-            state.put(key(table::CREDENTIAL, &[id.as_ref()]), encode(&credential));
+            credentials::write_unversioned(state, *id, &credential)?;
         }
     }
     close(state)
