@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use warifu_archive::AuditLog as _;
 use warifu_archive::query::{self, Examination, IndexedLog, LogView};
 use warifu_core::audit::open_cosigned;
-use warifu_core::directory::{key_histories, known_key};
+use warifu_core::directory::{key_histories, keys_of_credentials, known_key};
 use warifu_core::registry::{self, Registry as _};
 use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
@@ -126,6 +126,13 @@ impl AuditService {
             AuditCall::Examine { sought, margin_millis } => self.examine(sought, margin_millis).await,
             AuditCall::LastSignatures(credentials) => {
                 self.with_logs(move |logs| query::last_signatures(logs, &credentials)).await
+            }
+            AuditCall::Keys { after } => {
+                self.work(move |service| {
+                    let state = service.context.state.view().map_err(failed)?;
+                    keys_of_credentials(&state, after).map(AuditReply::Keys).map_err(failed)
+                })
+                .await
             }
             AuditCall::Histories { after } => {
                 self.work(move |service| {

@@ -10,6 +10,6 @@ mod slots;
 
 pub use facts::answer_all;
 pub use index::{HolderIndex, changed_credentials};
-pub use keys::{key_histories, known_key};
+pub use keys::{key_histories, keys_of_credentials, known_key};
 pub use queries::{answer, needs_index};
 pub use warifu_pki::folding::{bare_number, fold, fold_romaji, has_words};

@@ -5,8 +5,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::testimony::{Sought, Testimony};
+use crate::renewal::CredentialKeys;
 use crate::retention::{ArchiveStatus, Retention};
-use crate::wire::{Read, View};
+use crate::wire::{CredentialView, Read, View};
 use crate::witness::{CosignedCheckpoint, LogId, WitnessedLog};
 use crate::{
     Blob, CertificateHash, Checkpoint, CredentialId, DocumentDigest, DocumentId, Name, NodeSigned, OrderId, SessionId,
@@ -52,6 +53,8 @@ pub enum AuditCall {
     LastSignatures(Vec<CredentialId>),
     /// Summarizes the histories of the credentials that follow this one.
     Histories { after: Option<CredentialId> },
+    /// Returns a page of the credentials that follow this one, each with all its keys. Since version 5.
+    Keys { after: Option<CredentialId> },
 }
 
 /// The reply to the [`AuditCall`] in the same position.
@@ -65,6 +68,7 @@ pub enum AuditReply {
     Testimony(Box<NodeSigned<Testimony>>),
     LastSignatures(Vec<Option<UnixMillis>>),
     Histories(Vec<KeyHistory>),
+    Keys(Vec<(CredentialView, CredentialKeys)>),
 }
 
 /// The part of a credential's history that a report needs.
@@ -326,6 +330,7 @@ impl fmt::Display for AuditCall {
             Self::Examine { sought, .. } => write!(f, "examine the logs for {} signature(s)", sought.len()),
             Self::LastSignatures(credentials) => write!(f, "find the last signatures of {} key(s)", credentials.len()),
             Self::Histories { .. } => f.write_str("read the histories of keys"),
+            Self::Keys { .. } => f.write_str("read the keys of credentials"),
         }
     }
 }

@@ -12,7 +12,8 @@ use warifu_core::registry::MemoryStore;
 use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, Gap};
 use warifu_protocol::generation::OriginProof;
-use warifu_protocol::{ClusterRecord, CredentialId, Genesis, LogId, NodeId, RosterChain};
+use warifu_protocol::renewal::KeyHandle;
+use warifu_protocol::{ClusterRecord, Genesis, LogId, NodeId, RosterChain};
 
 use super::error::AuditError;
 use super::remote::Unanswered;
@@ -130,9 +131,9 @@ impl Copies {
         Some(Gap::Unwitnessed { from })
     }
 
-    /// Reads a credential's proof of origin from each copy that has one.
-    pub(super) fn origin_proofs(&self, credential: CredentialId) -> impl Iterator<Item = OriginProof> {
-        self.logs.iter().filter_map(move |copied| copied.store.archive().origin_proof(credential))
+    /// Reads a key's proof of origin from each copy that has one.
+    pub(super) fn origin_proofs(&self, key: KeyHandle) -> impl Iterator<Item = OriginProof> {
+        self.logs.iter().filter_map(move |copied| copied.store.archive().origin_proof(key))
     }
 
     /// Answers a call for each node that has a copy, among `nodes` if there are any.
@@ -143,7 +144,11 @@ impl Copies {
     ) -> Result<BTreeMap<NodeId, Result<AuditReply, Unanswered>>, AuditError> {
         if matches!(
             call,
-            AuditCall::State(_) | AuditCall::Facts | AuditCall::Examine { .. } | AuditCall::Histories { .. }
+            AuditCall::State(_)
+                | AuditCall::Facts
+                | AuditCall::Examine { .. }
+                | AuditCall::Histories { .. }
+                | AuditCall::Keys { .. }
         ) {
             return Err(AuditError::NeedsCluster);
         }
@@ -172,9 +177,11 @@ impl Copies {
                 query::prove(&copied.indexed, cosigned, positions)
             }
             AuditCall::LastSignatures(credentials) => query::last_signatures(&views(), credentials),
-            AuditCall::State(_) | AuditCall::Facts | AuditCall::Examine { .. } | AuditCall::Histories { .. } => {
-                Err(failed(AuditError::NeedsCluster.to_string()))
-            }
+            AuditCall::State(_)
+            | AuditCall::Facts
+            | AuditCall::Examine { .. }
+            | AuditCall::Histories { .. }
+            | AuditCall::Keys { .. } => Err(failed(AuditError::NeedsCluster.to_string())),
         }
     }
 }
