@@ -14,7 +14,9 @@ use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
-use warifu_node::local::{BackupError, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept};
+use warifu_node::local::{
+    BackupError, Destruction, Ended, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept,
+};
 use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::{USER_PIN, node, with_softhsm};
@@ -85,7 +87,13 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     }
 
     let store = open();
-    runtime.block_on(store.destroy_shares(DESTROYED.to_vec(), 5, clock::now())).unwrap();
+    runtime
+        .block_on(store.destroy_shares(
+            DESTROYED.map(|id| Destruction::of_credential(id, vec![id])).to_vec(),
+            5,
+            clock::now(),
+        ))
+        .unwrap();
     assert_eq!(store.share_count().unwrap(), 8);
     drop(store);
     let (found, _) = look(&[&disk, &before], &ever_wrapped);
@@ -152,7 +160,7 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     runtime.block_on(store.store_shares(&[share(1, 2), share(3, 1), share(3, 2), share(4, 1), share(4, 2)])).unwrap();
     let standing = |of, epoch: Epoch| -> Result<ShareStatus, LocalStoreError> {
         Ok(match of {
-            _ if of == credential(3) => ShareStatus::Destroyed,
+            _ if of == credential(3) => ShareStatus::Destroyed(Destruction::of_credential(of, vec![of])),
             _ if epoch.0 < 2 => ShareStatus::Over,
             _ => ShareStatus::Lives,
         })
@@ -163,7 +171,11 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     let again = store.sweep_shares(&mut cursor, clock::now(), standing).unwrap();
     assert_eq!(again, Swept { is_last: true, ..Swept::default() });
     assert_eq!(store.share_count().unwrap(), 2);
-    assert_eq!(store.unshredded(9).unwrap(), [credential(3)], "it is shredded as one that an order destroys");
+    assert_eq!(
+        store.unshredded(9).unwrap(),
+        [Ended { credential: credential(3), key: None }],
+        "it is shredded as one that an order destroys"
+    );
     runtime.block_on(store.store_shares(&[share(3, 3)])).unwrap();
     assert_eq!(store.share_count().unwrap(), 2, "none of it is taken any more");
 }

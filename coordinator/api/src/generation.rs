@@ -16,7 +16,7 @@ pub struct GenerationAnswer {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OriginsBody {
-    /// At most 100.
+    /// At most 100 key handles. The handle of a credential's first key is the credential's identifier.
     pub credentials: Vec<CredentialId>,
 }
 

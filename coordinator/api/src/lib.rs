@@ -16,6 +16,7 @@ mod facts;
 mod generation;
 mod holders;
 mod inbox;
+mod keys;
 mod lenient;
 pub mod limits;
 mod messages;
@@ -42,6 +43,7 @@ pub use facts::{ConsentRuleAnswer, FactsAnswer, FactsFailure, RosterConsentsAnsw
 pub use generation::{GenerationAnswer, OriginsAnswer, OriginsBody};
 pub use holders::{CardShown, HolderCredential};
 pub use inbox::InboxChanged;
+pub use keys::{CsrQuery, KeyReceiptsAnswer};
 pub use messages::*;
 pub use officers::OfficersAnswer;
 pub use open::Open;

@@ -56,6 +56,8 @@ pub const CREDENTIAL_OF_HOLDER: &str = "/v1/holders/{holder}/credential";
 pub const HISTORY: &str = "/v1/credentials/{credential}/history";
 /// `GET` (ca): the credential's CSR, signed by its threshold key.
 pub const CSR: &str = "/v1/credentials/{credential}/csr";
+/// `GET`: the nodes' receipts for a former or cancelled key, by its handle.
+pub const KEY_RECEIPTS: &str = "/v1/keys/{key}/receipts";
 /// `GET` (ca, operations, auditor): the version of an object, for the next order; `kind` is `credential`, `facility` or
 /// `terminal`.
 pub const OBJECT_VERSION: &str = "/v1/objects/{kind}/{id}/version";

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use warifu_prescription::{RenderError, RenderedSignature, SignatureFields, render_with};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::SignWork;
 use warifu_protocol::{CertificateHash, CredentialId, Epoch, ObjectVersion, SignedRequest, canonical};
 use warifu_threshold::Suite;
@@ -114,6 +115,19 @@ impl Job {
         key: Arc<GroupKey>,
     ) -> Self {
         Self { work: SignWork::CsrAt { credential, version }, message: info, epoch, key }
+    }
+
+    /// As [`Self::csr`], for the next key with this handle. The epoch is that key's.
+    #[must_use]
+    pub const fn next_csr(
+        credential: CredentialId,
+        handle: KeyHandle,
+        version: ObjectVersion,
+        info: Vec<u8>,
+        epoch: Epoch,
+        key: Arc<GroupKey>,
+    ) -> Self {
+        Self { work: SignWork::NextCsr { credential, key: handle, version }, message: info, epoch, key }
     }
 }
 

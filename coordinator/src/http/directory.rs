@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use warifu_api::Problem;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, LOOKUP_KEYS_MAX, PAGE_ROWS_MAX, SEARCH_BYTES_MAX};
+use warifu_protocol::key_directory::KEY_ROWS_MAX;
 use warifu_protocol::wire::{Read, View};
 
 use super::app::App;
@@ -31,8 +32,8 @@ pub(super) async fn directory(
     match view {
         Some(View::Directory(answer)) => Ok(Json(answer)),
         _ => Err(malformed(format!(
-            "a search may have at most {SEARCH_BYTES_MAX} bytes of text and a `limit` of 1 to {PAGE_ROWS_MAX}, and a \
-             lookup at most {LOOKUP_KEYS_MAX} keys"
+            "a search may have at most {SEARCH_BYTES_MAX} bytes of text and a `limit` of 1 to {PAGE_ROWS_MAX} \
+             ({KEY_ROWS_MAX} by keys), and a lookup at most {LOOKUP_KEYS_MAX} keys"
         ))
         .into()),
     }

@@ -7,8 +7,8 @@ use axum::{Extension, Json};
 use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
     CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery, CrlsAnswer,
-    CsrAnswer, HistoryAnswer, InterfaceVersion, OfficersAnswer, Problem, ProblemCode, RevocationsAnswer,
-    RevocationsBody, VersionAnswer,
+    CsrAnswer, CsrQuery, HistoryAnswer, InterfaceVersion, KeyReceiptsAnswer, OfficersAnswer, Problem, ProblemCode,
+    RevocationsAnswer, RevocationsBody, VersionAnswer,
 };
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
@@ -20,7 +20,7 @@ use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller, Reader};
 use super::orders::parse_id;
 use super::problem_response::{ProblemResponse, malformed};
-use crate::signing::{csr, read_problem};
+use crate::signing::{csr, next_csr, read_problem};
 
 /// Returns a page of credentials in ascending order.
 #[utoipa::path(get, path = "/v1/credentials", tag = "registry", params(("after" = Option<CredentialId>, Query), ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000)),
@@ -83,15 +83,33 @@ pub(super) async fn credential_history(
     }
 }
 
-/// Returns the credential's CSR, signed by its threshold key.
-#[utoipa::path(get, path = "/v1/credentials/{credential}/csr", tag = "ca", params(("credential" = CredentialId, Path)),
+/// Returns the credential's CSR, signed by its key in use. With `next=true` it is the CSR of its next key.
+#[utoipa::path(get, path = "/v1/credentials/{credential}/csr", tag = "ca", params(("credential" = CredentialId, Path), ("next" = Option<bool>, Query)),
     responses((status = 200, body = CsrAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential_csr(
     State(app): State<Arc<App>>,
     _: Caller<Authority>,
     Path(credential): Path<String>,
+    query: Result<Query<CsrQuery>, axum::extract::rejection::QueryRejection>,
 ) -> Result<Json<CsrAnswer>, ProblemResponse> {
-    Ok(Json(csr(&app.nodes, &app.views, parse_id(&credential)?).await?))
+    let Query(query) = query.map_err(|error| malformed(error.body_text()))?;
+    let credential = parse_id(&credential)?;
+    Ok(Json(if query.next {
+        next_csr(&app.nodes, &app.views, credential).await?
+    } else {
+        csr(&app.nodes, &app.views, credential).await?
+    }))
+}
+
+/// Returns the nodes' receipts for the destruction of one former or cancelled key, which is named by its handle.
+#[utoipa::path(get, path = "/v1/keys/{key}/receipts", tag = "registry", params(("key" = CredentialId, Path)),
+    responses((status = 200, body = KeyReceiptsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn key_receipts(
+    State(app): State<Arc<App>>,
+    _: Caller<Reader>,
+    Path(key): Path<String>,
+) -> Result<Json<KeyReceiptsAnswer>, ProblemResponse> {
+    Ok(Json(KeyReceiptsAnswer { receipts: app.nodes.key_receipts(parse_id(&key)?).await }))
 }
 
 /// Returns the version of an object, which the next order that changes it must name.

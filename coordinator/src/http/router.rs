@@ -103,6 +103,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(reads::credential))
         .routes(routes!(reads::credential_history))
         .routes(routes!(reads::credential_csr))
+        .routes(routes!(reads::key_receipts))
         .routes(routes!(directory::directory))
         .routes(routes!(reads::object_version))
         .routes(routes!(reads::ceremony))
@@ -184,6 +185,7 @@ mod tests {
             paths::CREDENTIAL,
             paths::HISTORY,
             paths::CSR,
+            paths::KEY_RECEIPTS,
             paths::DIRECTORY,
             paths::OBJECT_VERSION,
             paths::CEREMONY,

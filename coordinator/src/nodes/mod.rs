@@ -12,6 +12,7 @@ mod fleet;
 mod generation;
 mod imports;
 mod intermediates;
+mod key_receipts;
 mod plans;
 mod probe;
 mod propose;

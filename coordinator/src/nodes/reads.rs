@@ -179,6 +179,7 @@ fn newness(view: Option<&View>) -> u64 {
             | View::RsaKeys(_)
             | View::Facts(_)
             | View::Generation(_)
+            | View::KeyReceipt(_)
             | View::Backups(_)
             | View::RecoveryLight(_),
         ) => 1,
@@ -198,6 +199,7 @@ fn newness(view: Option<&View>) -> u64 {
             match answer {
                 DirectoryAnswer::Indexing => 0,
                 DirectoryAnswer::Holders(page) => 1 + page.total + of_rows(&page.holders),
+                DirectoryAnswer::Keys(page) => 1 + page.rows.iter().map(|row| 1 + row.holder.version.0).sum::<u64>(),
                 DirectoryAnswer::Found(found) => 1 + found.iter().map(|rows| of_rows(rows)).sum::<u64>(),
                 _ => 1,
             }

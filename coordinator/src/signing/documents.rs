@@ -89,7 +89,30 @@ pub(crate) async fn csr(
         Ok((Job::csr(credential, view.version, info.clone(), view.epoch, Arc::clone(&view.key)), info))
     })
     .await?;
-    let der = assemble_csr(&info, &signed.signature).map_err(|error| {
+    csr_answer(credential, &info, &signed)
+}
+
+/// Has the CSR of a credential's next key signed by that key.
+pub(crate) async fn next_csr(
+    nodes: &Arc<Nodes>,
+    views: &Arc<Views>,
+    credential: CredentialId,
+) -> Result<CsrAnswer, Problem> {
+    for _ in 0..VIEWS_MAX {
+        let (handle, view) = views.next_key(credential).await?;
+        let info = render_csr(&view.subject, &CertificateKey::of_threshold(&view.key.public_key())).info;
+        let job = Job::next_csr(credential, handle, view.version, info.clone(), view.epoch, Arc::clone(&view.key));
+        match gather(nodes, credential, job, pending()).await {
+            Ok(signed) => return csr_answer(credential, &info, &signed),
+            Err(SignFailure::ViewStale) => {}
+            Err(failure) => return Err(sign_problem(&failure)),
+        }
+    }
+    Err(sign_problem(&SignFailure::ViewStale))
+}
+
+fn csr_answer(credential: CredentialId, info: &[u8], signed: &Signed) -> Result<CsrAnswer, Problem> {
+    let der = assemble_csr(info, &signed.signature).map_err(|error| {
         Problem::of(500, ProblemCode::Internal, Fault::Coordinator, format!("the CSR cannot be assembled: {error}"))
     })?;
     let pem = pem::encode(&pem::Pem::new("CERTIFICATE REQUEST", der.clone()));

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 use warifu_api::{Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, MonotonicMillis, is_view_due, lacks_holders};
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{CredentialView, Read, SessionView, View};
 use warifu_protocol::{
     Blob, CredentialId, Epoch, Fault, Name, NodeId, ObjectVersion, OpenSession, Refusal, SessionId, Statement,
@@ -170,7 +171,20 @@ impl Views {
         }
     }
 
-    fn keep(&self, view: CredentialView) -> Result<Arc<SigningView>, Problem> {
+    /// Reads a credential's next key, which is never cached.
+    pub(crate) async fn next_key(&self, credential: CredentialId) -> Result<(KeyHandle, SigningView), Problem> {
+        let found = self.nodes.read(&Read::NextKey(credential)).await.map_err(|error| read_problem(&error))?;
+        let Some(View::Credential(view)) = found else {
+            let state = self.credential(credential).await?.state.to_string();
+            return Err(Problem::from(&Refusal::CredentialState { state, needs: "a next key".to_owned() }));
+        };
+        if view.public_key_package.is_none() {
+            return Err(Problem::from(&Refusal::NextKeyNotGenerated));
+        }
+        Ok((view.credential, self.parse(*view)?))
+    }
+
+    fn parse(&self, view: CredentialView) -> Result<SigningView, Problem> {
         let Some(package) = &view.public_key_package else {
             let (state, needs) = (view.state.to_string(), "a generated key".to_owned());
             return Err(Problem::from(&Refusal::CredentialState { state, needs }));
@@ -180,9 +194,14 @@ impl Views {
             .map_err(|error| {
                 Problem::of(503, ProblemCode::KeyUnusable, Fault::Cluster, error.to_string()).retry_after(1)
             })?;
-        let CredentialView { credential, version, epoch, subject, certificate, .. } = view;
+        let CredentialView { version, epoch, subject, certificate, .. } = view;
         let asked_at = Mutex::new(self.nodes.clock.now());
-        let view = Arc::new(SigningView { version, epoch, key: Arc::new(key), subject, certificate, asked_at });
+        Ok(SigningView { version, epoch, key: Arc::new(key), subject, certificate, asked_at })
+    }
+
+    fn keep(&self, view: CredentialView) -> Result<Arc<SigningView>, Problem> {
+        let credential = view.credential;
+        let view = Arc::new(self.parse(view)?);
         // A certificate is about to come where there is none; no node would say that the view is old.
         if view.certificate.is_some() {
             self.credentials.insert(credential, Arc::clone(&view));

@@ -156,7 +156,7 @@ pub enum AuditEvent {
         /// be.
         index: Option<u64>,
     },
-    /// The node deletes its shares of a destroyed credential, of all epochs, and takes none any more.
+    /// The node deletes its shares of a destroyed credential, of all its keys and epochs, and takes none any more.
     SharesDeleted { credential: CredentialId },
     /// The node says that nothing of a destroyed credential's shares can be read again.
     GoneGiven {
@@ -287,6 +287,10 @@ pub enum AuditEvent {
         /// Nodes that signed the same one.
         vouched_by: Vec<NodeId>,
     },
+    /// The node deletes its shares of one former or cancelled key, and takes none any more.
+    KeySharesDeleted { credential: CredentialId, key: crate::renewal::KeyHandle },
+    /// The node says that nothing of that key's shares can be read again.
+    KeyGoneGiven { gone: crate::KeyDestructionReceipt },
 }
 
 /// The facts about a login that are not restricted. They can be searched without an archive key, and after erasure.

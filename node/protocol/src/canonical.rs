@@ -68,6 +68,8 @@ pub const TAG_AUDIT_ANSWER: &str = "warifu-audit-answer-v1";
 pub const TAG_TESTIMONY: &str = "warifu-testimony-v1";
 /// A node's word that nothing of a destroyed credential's shares can be read again.
 pub const TAG_GONE: &str = "warifu-gone-v1";
+/// The same for one key of a credential, whose other keys may live on.
+pub const TAG_KEY_GONE: &str = "warifu-key-gone-v1";
 /// A node's receipt for a stop that it obeys.
 pub const TAG_RECEIPT: &str = "warifu-receipt-v1";
 /// A node's wish for the shares that it lacks.

@@ -41,6 +41,12 @@ pub enum DirectoryQuery {
     /// Lists the cards that are revoked or may end before this time, unless a later card of their kind has replaced them.
     /// Since version 4.
     EndingCards { before: UnixMillis, after: Option<Blob> },
+    /// Searches for holders by their keys too, and returns `limit` of them, 1 to 256. Since version 5.
+    #[cfg(feature = "version-5")]
+    Keys { search: Search, filter: crate::key_directory::KeyFilter, after: Option<Blob>, limit: u16 },
+    /// Counts the keys. Since version 5.
+    #[cfg(feature = "version-5")]
+    KeyCounts,
 }
 
 impl DirectoryQuery {
@@ -48,10 +54,13 @@ impl DirectoryQuery {
     #[must_use]
     pub fn is_within_limits(&self) -> bool {
         match self {
-            Self::Search { search, limit, .. } => {
-                let size = search.text.len() + search.states.len() + search.suite.as_ref().map_or(0, String::len);
-                size <= SEARCH_BYTES_MAX && (1..=PAGE_ROWS_MAX).contains(limit)
+            Self::Search { search, limit, .. } => search.is_short() && (1..=PAGE_ROWS_MAX).contains(limit),
+            #[cfg(feature = "version-5")]
+            Self::Keys { search, limit, .. } => {
+                search.is_short() && (1..=crate::key_directory::KEY_ROWS_MAX).contains(limit)
             }
+            #[cfg(feature = "version-5")]
+            Self::KeyCounts => true,
             Self::LookUp(keys) => {
                 let is_long = |key: &Lookup| matches!(key, Lookup::SerialNumber(text) if text.len() > SEARCH_BYTES_MAX);
                 keys.len() <= LOOKUP_KEYS_MAX && !keys.iter().any(is_long)
@@ -85,6 +94,12 @@ pub struct Search {
     pub without_card: bool,
 }
 
+impl Search {
+    fn is_short(&self) -> bool {
+        self.text.len() + self.states.len() + self.suite.as_ref().map_or(0, String::len) <= SEARCH_BYTES_MAX
+    }
+}
+
 /// An exact key of credentials.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -96,7 +111,7 @@ pub enum Lookup {
     Credential(CredentialId),
     /// The credentials that are not destroyed and have this serial number in their subject.
     SerialNumber(String),
-    /// The credential with this Ed25519 public key or RSA key identifier.
+    /// The credential with this Ed25519 public key or RSA key identifier, be it its key in use or another.
     Key(Sha256),
 }
 
@@ -121,6 +136,12 @@ pub enum DirectoryAnswer {
     PendingBindings { rows: Vec<PendingRow>, next: Option<Blob> },
     /// Cards.
     EndingCards { rows: Vec<CardRow>, next: Option<Blob> },
+    /// The result of a search by keys.
+    #[cfg(feature = "version-5")]
+    Keys(crate::key_directory::KeysPage),
+    /// The numbers of keys.
+    #[cfg(feature = "version-5")]
+    KeyCounts(crate::key_directory::KeyCounts),
 }
 
 /// A page of a search, in ascending order of the holders' identifiers.

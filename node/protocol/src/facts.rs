@@ -73,6 +73,9 @@ pub enum Question {
     /// Could the cluster be recovered now, and to when? Since version 5.
     #[cfg(feature = "version-5")]
     RecoveryLight,
+    /// Which keys does this credential have, and which has it had? Since version 5.
+    #[cfg(feature = "version-5")]
+    Keys(CredentialId),
 }
 
 /// A node's answer to a question.
@@ -115,6 +118,9 @@ pub enum Answer {
     /// The state of the backups.
     #[cfg(feature = "version-5")]
     RecoveryLight(crate::recovery_light::RecoveryLight),
+    /// Absent if there is no such credential.
+    #[cfg(feature = "version-5")]
+    Keys(Option<Box<crate::key_directory::KeysRow>>),
 }
 
 /// How far a cluster is on its way to being strict.

@@ -28,6 +28,7 @@ pub mod history;
 pub mod ids;
 pub mod import;
 pub mod inbox;
+pub mod key_directory;
 pub mod keys;
 pub mod language;
 pub mod limits;

@@ -241,6 +241,13 @@ impl Read {
             Self::Facts(query) if query.questions.contains(&crate::facts::Question::RecoveryLight) => 5,
             Self::RecoveryLight => 5,
             Self::Intermediates(_) => 5,
+            #[cfg(feature = "version-5")]
+            Self::Facts(query) if query.questions.iter().any(|one| matches!(one, crate::facts::Question::Keys(_))) => 5,
+            #[cfg(feature = "version-5")]
+            Self::Directory(
+                crate::directory::DirectoryQuery::Keys { .. } | crate::directory::DirectoryQuery::KeyCounts,
+            ) => 5,
+            Self::NextKey(_) | Self::KeyReceipt(_) => 5,
             Self::Facts(_)
             | Self::RosterConsents { .. }
             | Self::ConsentRule
@@ -380,6 +387,9 @@ impl OrderReply {
             Self::View(Some(View::Credential(view))) => view.origin.told_in(version),
             Self::View(Some(View::Credentials(views))) => {
                 views.iter_mut().for_each(|view| view.origin.told_in(version))
+            }
+            Self::View(Some(View::OriginProofs(proofs))) => {
+                proofs.retain(|proof| in_frames(proof.order.body.command.since()) <= version.max(4))
             }
             Self::View(Some(View::Inbox(page))) => page.omit_newer_than(version),
             // Whoever asks for it did not send it and could not.

@@ -5,10 +5,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::canonical::{TAG_GONE, TAG_RECEIPT, sha256};
+use crate::canonical::{TAG_GONE, TAG_KEY_GONE, TAG_RECEIPT, sha256};
 use crate::{
     BootId, CardClosing, CertificateHash, ClusterId, Command, CredentialId, NodeEntry, NodeId, NodeSigned,
-    NodeStatement, Order, SessionClosing, SessionId, SignatureInvalid, StopId, StoreId, Threshold, UnixMillis,
+    NodeStatement, Order, SessionClosing, SessionId, Sha256, SignatureInvalid, StopId, StoreId, Threshold, UnixMillis,
     card_closing_message, closing_message,
 };
 
@@ -194,12 +194,60 @@ pub fn check_gone(
     gone: &NodeSigned<DestructionReceipt>,
 ) -> Result<(), ReceiptError> {
     let node = gone.node;
-    let entry = nodes.iter().find(|entry| entry.id == node).ok_or(ReceiptError::NodeUnknown { node })?;
-    gone.verify(cluster, &entry.identity).map_err(|source| ReceiptError::Signature { node, source })?;
+    check_signer(cluster, nodes, gone)?;
     match stop.target() {
         Some((object, kind)) if kind.may_destroy() && object == StopObject::Credential(gone.body.credential) => Ok(()),
         Some(_) | None => Err(ReceiptError::Other { node }),
     }
+}
+
+/// A node's statement that its disk and its backups hold no readable share of one former or cancelled key. It says nothing
+/// of the credential's other keys.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct KeyDestructionReceipt {
+    pub credential: CredentialId,
+    /// The key's handle.
+    pub key: CredentialId,
+    /// The identifier of the public key; absent if the key was cancelled before its generation.
+    pub key_id: Option<Sha256>,
+    /// The store that held the shares.
+    pub store: StoreId,
+    /// KEK generations that were destroyed after the deletion.
+    pub destroyed: Vec<u32>,
+    /// True if the KEK provider provably kept no copy of those generations.
+    pub proves_destruction: bool,
+    /// The time of the destruction, by the node's clock.
+    pub at: UnixMillis,
+}
+
+impl NodeStatement for KeyDestructionReceipt {
+    const TAG: &'static str = TAG_KEY_GONE;
+}
+
+/// Checks that a node of the roster has signed the receipt for the key with this handle.
+pub fn check_key_gone(
+    cluster: ClusterId,
+    nodes: &[NodeEntry],
+    credential: CredentialId,
+    key: CredentialId,
+    gone: &NodeSigned<KeyDestructionReceipt>,
+) -> Result<(), ReceiptError> {
+    check_signer(cluster, nodes, gone)?;
+    if (gone.body.credential, gone.body.key) != (credential, key) {
+        return Err(ReceiptError::Other { node: gone.node });
+    }
+    Ok(())
+}
+
+fn check_signer<T: NodeStatement>(
+    cluster: ClusterId,
+    nodes: &[NodeEntry],
+    signed: &NodeSigned<T>,
+) -> Result<(), ReceiptError> {
+    let node = signed.node;
+    let entry = nodes.iter().find(|entry| entry.id == node).ok_or(ReceiptError::NodeUnknown { node })?;
+    signed.verify(cluster, &entry.identity).map_err(|source| ReceiptError::Signature { node, source })
 }
 
 /// The number of receipts that are required.

@@ -97,6 +97,7 @@ fn signed_in_audit_entry(entry: AuditEntry) -> Vec<Vec<u8>> {
         AuditEvent::DocumentShare { request, .. } => vec![request.request.message()],
         AuditEvent::ReceiptGiven { receipt } => by_node(&receipt),
         AuditEvent::GoneGiven { gone } => by_node(&gone),
+        AuditEvent::KeyGoneGiven { gone } => by_node(&gone),
         _ => Vec::new(),
     }
 }

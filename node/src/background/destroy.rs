@@ -1,4 +1,4 @@
-//! Destruction of a credential at this node: its shares are deleted, then shredded, and the node issues a receipt.
+//! Destruction of a credential or of one key: the node deletes the shares, shreds them, and issues a receipt.
 //!
 //! While the gate is open, this goes on from the log index that the local store remembers: shares are deleted, and
 //! tombstone and position written, in one transaction; then everything that lives is sealed under a new
@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
-use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, Registry as _, StateStoreError};
-use warifu_protocol::{CredentialId, DestructionReceipt, UnixMillis};
+use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, KeyReads as _, Registry as _, StateStore, StateStoreError};
+use warifu_protocol::{DestructionReceipt, KeyDestructionReceipt, Sha256, UnixMillis};
 
 use crate::clock;
 use crate::kek::KekGeneration;
-use crate::local::{LocalStore, LocalStoreError, Mark, Shredded};
-use crate::service::NodeContext;
+use crate::local::{Destruction, Ended, Gone, LocalStore, LocalStoreError, Mark, Shredded};
+use crate::service::{NodeContext, destruction_of};
 use crate::store::StoreError;
 
 /// The interval between scans for destroyed credentials.
@@ -87,8 +87,8 @@ impl DestroyService {
         let Found { destroyed, unshredded, has_rotated_today } = found?;
         if let Some((through, _)) = destroyed.last() {
             let through = *through;
-            let credentials = destroyed.into_iter().map(|(_, credential)| credential).collect();
-            return self.context.local.destroy_shares(credentials, through, clock::now()).await;
+            let destructions = destroyed.into_iter().map(|(_, destruction)| destruction).collect();
+            return self.context.local.destroy_shares(destructions, through, clock::now()).await;
         }
         if let Some(complete) = self.take_complete(rotated).await? {
             return self.attest(complete).await;
@@ -109,7 +109,7 @@ impl DestroyService {
         let local = Arc::clone(&self.context.local);
         let mut waiting =
             crate::blocking::run(move || local.unshredded(SHREDDED_MAX)).await.map_err(|_| StoreError::Closed)??;
-        waiting.retain(|credential| rotated.iter().all(|one| one.waiting.binary_search(credential).is_err()));
+        waiting.retain(|ended| rotated.iter().all(|one| one.waiting.binary_search(ended).is_err()));
         tracing::info!(
             keys = waiting.len(),
             "keys were destroyed; rotating the key-encryption key, so create a new backup afterwards"
@@ -134,31 +134,47 @@ impl DestroyService {
         Ok(oldest.is_complete(&retired, saved).then(|| rotated.remove(0)))
     }
 
-    async fn attest(&self, Rotated { waiting, shredded }: Rotated) -> Result<(), LocalStoreError> {
-        let destroyed: Vec<u32> = shredded.destroyed.iter().map(|generation| generation.0).collect();
-        let (store, at, proves_destruction) =
-            (self.context.local.meta().store, clock::now(), shredded.proves_destruction);
-        let say = |credential| {
-            self.context.identity.sign(DestructionReceipt {
-                credential,
-                store,
-                destroyed: destroyed.clone(),
-                proves_destruction,
-                at,
-            })
-        };
+    async fn attest(self: &Arc<Self>, Rotated { waiting, shredded }: Rotated) -> Result<(), LocalStoreError> {
+        let at = clock::now();
+        let shredded = Arc::new(shredded);
         for step in waiting.chunks(STEP) {
-            self.context.local.record_gone(step.iter().copied().map(say).collect()).await?;
+            let service = Arc::clone(self);
+            let shredded = Arc::clone(&shredded);
+            let step = step.to_vec();
+            let sign = move || {
+                step.into_iter().map(|ended| service.receipt(ended, &shredded, at)).collect::<Result<Vec<_>, _>>()
+            };
+            let receipts = crate::blocking::run(sign).await.map_err(|_| StoreError::Closed)??;
+            self.context.local.record_gone(receipts).await?;
         }
         let local = Arc::clone(&self.context.local);
         let note = move || local.set_mark(Mark::DestructionGeneration, shredded.current.0.into());
         crate::blocking::run(note).await.map_err(|_| StoreError::Closed)?
     }
 
+    fn receipt(
+        &self,
+        Ended { credential, key }: Ended,
+        shredded: &Shredded,
+        at: UnixMillis,
+    ) -> Result<Gone, StoreError> {
+        let NodeContext { identity, local, state, .. } = &self.context;
+        let store = local.meta().store;
+        let destroyed = Vec::from_iter(shredded.destroyed.iter().map(|generation| generation.0));
+        let proves_destruction = shredded.proves_destruction;
+        let Some(key) = key else {
+            let receipt = DestructionReceipt { credential, store, destroyed, proves_destruction, at };
+            return Ok(Gone::Credential(identity.sign(receipt)));
+        };
+        let record = state.view()?.key_record(key).map_err(failed)?;
+        let key_id = record.and_then(|record| record.key).map(|public| Sha256::new(public.group_key));
+        let receipt = KeyDestructionReceipt { credential, key, key_id, store, destroyed, proves_destruction, at };
+        Ok(Gone::Key(identity.sign(receipt)))
+    }
+
     fn found(&self, unattested: Option<KekGeneration>) -> Result<Found, LocalStoreError> {
         let through = self.context.local.destroyed_through()?;
-        let failed = |error: StateStoreError| StoreError::Corrupt { what: "the registry", detail: error.reason };
-        let destroyed = self.context.state.view()?.destroyed_after(through, STEP).map_err(failed)?;
+        let destroyed = destructions_after(&self.context.state.view()?, through, STEP).map_err(failed)?;
         let unshredded = self.context.local.unshredded_count()?;
         Ok(Found {
             destroyed,
@@ -166,6 +182,28 @@ impl DestroyService {
             has_rotated_today: unshredded > 0 && has_rotated_today(&self.context.local, unattested, clock::now())?,
         })
     }
+}
+
+/// Returns the next destructions after a log index, each with its own index, and none missing up to the last of them.
+fn destructions_after(
+    state: &impl StateStore,
+    index: u64,
+    limit: usize,
+) -> Result<Vec<(u64, Destruction)>, StateStoreError> {
+    let credentials = state.destroyed_after(index, limit)?;
+    let mut keys = state.ended_keys(index, limit)?;
+    // One position serves both lists, and either may have been cut off.
+    let end = credentials.last().into_iter().chain(keys.last()).map(|(index, _)| *index).min();
+    for (index, credential) in credentials {
+        keys.push((index, state.key_in_use(credential)?));
+    }
+    keys.retain(|(index, _)| Some(*index) <= end);
+    keys.sort_by_key(|(index, _)| *index);
+    keys.into_iter().map(|(index, key)| Ok((index, destruction_of(state, key)?))).collect()
+}
+
+fn failed(error: StateStoreError) -> StoreError {
+    StoreError::Corrupt { what: "the registry", detail: error.reason }
 }
 
 /// Returns true if destructions made the current KEK generation, less than a day ago. `unattested` is the last
@@ -183,9 +221,9 @@ fn has_rotated_today(
 
 /// The work that a scan found.
 struct Found {
-    /// Destroyed credentials whose shares are not deleted, with the log index that destroyed them.
-    destroyed: Vec<(u64, CredentialId)>,
-    /// The number of credentials whose shares are deleted, and that have no receipt yet.
+    /// Destroyed credentials and keys whose shares are not deleted, with the log index that destroyed them.
+    destroyed: Vec<(u64, Destruction)>,
+    /// The number of those whose shares are deleted, and that have no receipt yet.
     unshredded: u64,
     has_rotated_today: bool,
 }
@@ -193,7 +231,7 @@ struct Found {
 /// A rotation whose receipts are not signed yet.
 struct Rotated {
     /// Sorted.
-    waiting: Vec<CredentialId>,
+    waiting: Vec<Ended>,
     /// Its `destroyed` includes the generations that wait, because the receipts name them.
     shredded: Shredded,
 }

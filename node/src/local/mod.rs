@@ -23,6 +23,7 @@ mod witnessed;
 pub use backup::{BackupError, BackupHeader, BackupSummary, RestoredShares};
 pub(crate) use backup::{FrozenShares, check_backup};
 pub use check::LocalDamage;
+pub use destroyed::{Destruction, Ended, Gone};
 pub use marks::Mark;
 pub(crate) use meta::found_as;
 pub use meta::{StoreMeta, draw_boot};

@@ -1,4 +1,4 @@
-//! Key shares, sealed.
+//! Key shares, sealed. The `credential` of a share is the handle of its key, and differs from its owner for a next key.
 
 use std::collections::BTreeSet;
 

@@ -1,23 +1,23 @@
-//! Superseded shares: those of retired epochs, and those of credentials whose destruction this store missed.
+//! Superseded shares: those of retired epochs, and those of keys whose destruction this store missed.
 
 use std::collections::BTreeSet;
 
 use warifu_protocol::{CredentialId, Epoch, UnixMillis};
 
-use super::destroyed::bury;
+use super::destroyed::{Destruction, bury};
 use super::shares::{SHARES, parse_share_key, share_key};
 use super::sweep::SweepCursor;
 use super::{LocalStore, LocalStoreError};
 
 /// The status of a share according to the registry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ShareStatus {
     /// It signs, may sign again, or is of an epoch that is still to come.
     Lives,
     /// Its epoch is over, or no key ever came of it.
     Over,
-    /// Its credential is destroyed.
-    Destroyed,
+    /// Its key is destroyed.
+    Destroyed(Destruction),
 }
 
 /// The result of scanning a page of shares.
@@ -25,7 +25,7 @@ pub enum ShareStatus {
 pub struct Swept {
     /// Shares that were over and deleted.
     pub superseded: usize,
-    /// Destroyed credentials whose shares were found and deleted; they are shredded as those of an order are.
+    /// Destroyed keys whose shares were found and deleted; they are shredded as those of an order are.
     pub destroyed: usize,
     /// Whether that page was the last: the next call begins anew.
     pub is_last: bool,
@@ -67,8 +67,8 @@ impl LocalStore {
             match standing(credential, epoch)? {
                 ShareStatus::Lives => {}
                 ShareStatus::Over => over.push(key),
-                ShareStatus::Destroyed => {
-                    destroyed.insert(credential);
+                ShareStatus::Destroyed(destruction) => {
+                    destroyed.insert(destruction);
                 }
             }
         }
@@ -81,7 +81,7 @@ impl LocalStore {
                         table.remove(key.as_slice())?;
                     }
                 }
-                destroyed.iter().try_for_each(|credential| bury(transaction, *credential, now))
+                destroyed.iter().try_for_each(|destruction| bury(transaction, destruction, now))
             });
             deleted.map_err(LocalStoreError::from)?;
         }

@@ -4,16 +4,16 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use warifu_core::ceremony::OpenShare;
-use warifu_core::registry::{Registry as _, RsaRefreshReads as _, StateStoreError};
+use warifu_core::registry::{KeyReads as _, RsaRefreshReads as _, StateStore, StateStoreError};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::OwnShares;
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Command, CredentialId, Epoch, UnixMillis};
 use warifu_threshold::ed25519::KeyPackage;
 
 use super::ceremony::CeremonyService;
-use crate::local::{LocalStore, LocalStoreError, ShareStatus, SweepCursor};
-use crate::state::StateView;
+use crate::local::{Destruction, LocalStore, LocalStoreError, ShareStatus, SweepCursor};
 use crate::store::StoreError;
 
 /// Rest after a page without shares of ended epochs, and after the last page. A pass over 800,000 keys takes four hours.
@@ -60,17 +60,29 @@ impl OwnShares for LocalStore {
 
 /// Returns the status of one of this node's shares according to the registry.
 pub(crate) fn share_standing(
-    view: &StateView,
-    credential: CredentialId,
+    view: &impl StateStore,
+    handle: KeyHandle,
     epoch: Epoch,
 ) -> Result<ShareStatus, LocalStoreError> {
     let failed = |error: StateStoreError| StoreError::Corrupt { what: "a credential", detail: error.reason };
-    Ok(match view.credential(credential).map_err(failed)? {
-        Some(record) if record.state == CredentialState::Destroyed => ShareStatus::Destroyed,
+    Ok(match view.key_record(handle).map_err(failed)? {
+        Some(record) if record.state == CredentialState::Destroyed => {
+            ShareStatus::Destroyed(destruction_of(view, handle).map_err(failed)?)
+        }
         Some(record) if !view.is_epoch_over(&record, epoch).map_err(failed)? => ShareStatus::Lives,
         // Of a credential that is not there no key came: its key generation or import was given up.
         Some(_) | None => ShareStatus::Over,
     })
+}
+
+/// Returns what has ended a destroyed key. The key in use ends only with its credential, and so with all other keys.
+pub(crate) fn destruction_of(state: &impl StateStore, handle: KeyHandle) -> Result<Destruction, StateStoreError> {
+    let credential = state.owner_of_key(handle)?;
+    let keys = state.credential_keys(credential)?;
+    if keys.in_use != handle {
+        return Ok(Destruction::of_key(credential, handle));
+    }
+    Ok(Destruction::of_credential(credential, keys.handles().collect()))
 }
 
 impl CeremonyService {

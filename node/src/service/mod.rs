@@ -25,7 +25,7 @@ mod witness;
 
 pub use all_cores::AllCores;
 pub use audit::AuditService;
-pub(crate) use background::share_standing;
+pub(crate) use background::{destruction_of, share_standing};
 pub use ceremony::CeremonyService;
 pub use confirm::ConfirmService;
 pub use context::NodeContext;

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use warifu_core::registry::{self, CrlRecord, Overlay, Registry as _, StateStoreError, crl_number, crls_in_use};
+use warifu_core::directory::next_key_view;
+use warifu_core::registry::{
+    self, CrlRecord, KeyReads as _, Overlay, Registry as _, StateStoreError, crl_number, crls_in_use,
+};
 use warifu_protocol::limits::{
     CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
 };
@@ -274,6 +277,11 @@ impl OrderService {
             return Ok(answer.map(View::Directory));
         }
         let view = self.context.state.view().map_err(|error| error.to_string())?;
+        if let Read::KeyReceipt(key) = read {
+            let credential = view.owner_of_key(*key).map_err(|error| error.to_string())?;
+            let receipt = self.context.local.key_gone(credential, *key).map_err(|error| error.to_string())?;
+            return Ok(receipt.map(|signed| View::KeyReceipt(Box::new(signed))));
+        }
         let mut found = answer(&view, read).map_err(|error| error.to_string())?;
         if let Some(View::Inbox(page)) = &mut found {
             self.mark_vetoed(page);
@@ -344,7 +352,13 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
         Read::SignerRevocations(queries) => registry::signer_revocations(state, queries)?.map(View::SignerRevocations),
         Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
-        Read::RsaKeys | Read::Directory(_) | Read::Facts(_) | Read::Generation | Read::OriginProofs(_) => None,
+        Read::RsaKeys
+        | Read::Directory(_)
+        | Read::Facts(_)
+        | Read::Generation
+        | Read::OriginProofs(_)
+        | Read::KeyReceipt(_) => None,
+        Read::NextKey(id) => next_key_view(state, *id)?.map(|view| View::Credential(Box::new(view))),
         Read::RosterConsents { after } => {
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }

@@ -9,7 +9,7 @@ use rand_core::OsRng;
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider};
-use warifu_node::local::{BackupError, BackupSummary, LocalStore, LocalStoreError, RestoredShares};
+use warifu_node::local::{BackupError, BackupSummary, Destruction, LocalStore, LocalStoreError, RestoredShares};
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::node;
 use warifu_threshold::rsa::{Members, Shares, SiteSet};
@@ -120,7 +120,13 @@ fn a_share_of_a_destroyed_credential_does_not_come_back_with_a_backup() {
     // A store that took part in the destruction of two of the ten without having their shares, as a replaced one does.
     let (store, kek) = (must_found(node(1), CLUSTER), site.kek.clone());
     let destroyed = [credential(3), credential(7)];
-    site.runtime.block_on(store.destroy_shares(destroyed.to_vec(), 40, clock::now())).unwrap();
+    site.runtime
+        .block_on(store.destroy_shares(
+            destroyed.iter().map(|id| Destruction::of_credential(*id, vec![*id])).collect(),
+            40,
+            clock::now(),
+        ))
+        .unwrap();
     assert_eq!(store.restore(&path, &kek).unwrap(), RestoredShares { backup: made, destroyed: 2 });
     store.unlock(kek).unwrap();
     for number in 0..10 {

@@ -363,6 +363,8 @@ impl World {
             | Read::ConsentRule
             | Read::Intermediates(_)
             | Read::Backups
+            | Read::NextKey(_)
+            | Read::KeyReceipt(_)
             | Read::RecoveryLight
             | Read::SignerRevocations(_)
             | Read::SessionWithCredential(_)

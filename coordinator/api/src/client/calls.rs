@@ -10,9 +10,9 @@ use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
-    CardClosing, CeremonyId, Consent, ConsentRule, CredentialId, DealingView, FinishedPlan, ImportPacket, Name, NodeId,
-    NodeSigned, ObjectVersion, OpenSession, Order, OrderId, SessionClosing, SessionId, SessionOpening, SignedEnquiry,
-    StopId,
+    CardClosing, CeremonyId, Consent, ConsentRule, CredentialId, DealingView, FinishedPlan, ImportPacket,
+    KeyDestructionReceipt, Name, NodeId, NodeSigned, ObjectVersion, OpenSession, Order, OrderId, SessionClosing,
+    SessionId, SessionOpening, SignedEnquiry, StopId,
 };
 
 use super::error::ApiError;
@@ -27,8 +27,9 @@ use crate::messages::{
 };
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
-    CrlPieceAnswer, FactsAnswer, HolderCredential, OfficersAnswer, PlanShown, PlansAnswer, RevocationsAnswer,
-    RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
+    CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown, PlansAnswer,
+    RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
+    TerminalsBody, paths,
 };
 
 /// # Errors
@@ -291,6 +292,17 @@ impl ApiClient {
     /// Returns a CSR for the credential, signed by its threshold key.
     pub async fn csr(&self, credential: CredentialId) -> Result<CsrAnswer, ApiError> {
         self.get(&fill(paths::CSR, &[credential.to_string()])).await
+    }
+
+    /// As [`Self::csr`], for the next key. An older coordinator returns the CSR of the key in use, so compare the key.
+    pub async fn next_csr(&self, credential: CredentialId) -> Result<CsrAnswer, ApiError> {
+        self.get(&format!("{}?next=true", fill(paths::CSR, &[credential.to_string()]))).await
+    }
+
+    /// Returns the nodes' receipts for the former or cancelled key with this handle, unverified.
+    pub async fn key_receipts(&self, key: CredentialId) -> Result<Vec<NodeSigned<KeyDestructionReceipt>>, ApiError> {
+        let answer: KeyReceiptsAnswer = self.get(&fill(paths::KEY_RECEIPTS, &[key.to_string()])).await?;
+        Ok(answer.receipts)
     }
 
     /// Reads the version of an object, 0 if it does not exist.

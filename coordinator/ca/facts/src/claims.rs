@@ -7,6 +7,7 @@ use warifu_client::error::ErrorKind;
 use warifu_pki::Crl;
 use warifu_protocol::directory::{Annotation, Lookup};
 use warifu_protocol::facts::{Answer, CrlIssue, Question};
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{CredentialId, Name, Reference, Sha256};
 
 use crate::error::FactsError;
@@ -32,6 +33,16 @@ pub enum Claim {
         key: Option<Sha256>,
     },
     Noted(Annotation),
+    /// The sites have generated the next key with this handle. It may be in use by now.
+    NextKeyReady {
+        credential: CredentialId,
+        key: KeyHandle,
+    },
+    /// The key with this handle is in use.
+    Switched {
+        credential: CredentialId,
+        key: KeyHandle,
+    },
     /// This CRL, or a later one of its series, is active.
     CrlReached {
         series: Sha256,
@@ -56,7 +67,12 @@ impl Claim {
     const fn order(&self) -> Option<Sha256> {
         match self {
             Self::Applied(order) | Self::Posted { order, .. } | Self::Declined(order) => Some(*order),
-            Self::HasKey { .. } | Self::Noted(_) | Self::CrlReached { .. } | Self::CrlActive { .. } => None,
+            Self::NextKeyReady { .. }
+            | Self::Switched { .. }
+            | Self::HasKey { .. }
+            | Self::Noted(_)
+            | Self::CrlReached { .. }
+            | Self::CrlActive { .. } => None,
         }
     }
 
@@ -64,6 +80,7 @@ impl Claim {
         match self {
             Self::Applied(order) | Self::Posted { order, .. } | Self::Declined(order) => Question::Order(*order),
             Self::HasKey { credential, .. } => Question::Credentials(Lookup::Credential(*credential)),
+            Self::NextKeyReady { credential, .. } | Self::Switched { credential, .. } => Question::Keys(*credential),
             Self::Noted(note) => Question::Note(note.clone()),
             Self::CrlReached { series, .. } | Self::CrlActive { series, .. } => Question::Crls(*series),
         }
@@ -82,6 +99,11 @@ impl Claim {
             (Self::HasKey { key, .. }, Answer::Credentials(rows)) => {
                 rows.iter().any(|row| row.key.is_some() && (key.is_none() || row.key == *key))
             }
+            (Self::NextKeyReady { key, .. }, Answer::Keys(Some(row))) => {
+                row.keys.in_use == *key
+                    || row.keys.next.is_some_and(|next| next.handle == *key && next.generated.is_some())
+            }
+            (Self::Switched { key, .. }, Answer::Keys(Some(row))) => row.keys.in_use == *key,
             (Self::Noted(_), Answer::Note(is_noted)) => *is_noted,
             (Self::CrlActive { issue, .. }, Answer::Crls(active)) => active.contains(issue),
             // Each key of a CA numbers its CRLs by itself, so the number alone could be that of another key's CRL.
@@ -105,6 +127,10 @@ impl fmt::Display for Claim {
             Self::Posted { order, .. } => write!(f, "the inbox has order {} with its approvals", Reference::of(*order)),
             Self::Declined(order) => write!(f, "order {} has ended", Reference::of(*order)),
             Self::HasKey { credential, .. } => write!(f, "the nodes hold the key of credential {credential}"),
+            Self::NextKeyReady { credential, .. } => {
+                write!(f, "the nodes hold the next key of credential {credential}")
+            }
+            Self::Switched { credential, .. } => write!(f, "credential {credential} has switched to its next key"),
             Self::Noted(note) => write!(f, "credential {} has the note", note.credential),
             Self::CrlReached { issue, .. } | Self::CrlActive { issue, .. } => {
                 write!(f, "the nodes took CRL number {}", issue.number)

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use warifu_api::{ApiError, FactsFailure};
+use warifu_api::{ApiError, FactsFailure, ProblemCode};
 use warifu_client::cluster::{ClusterFileError, RosterError};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::{ErrorKind, chain};
@@ -59,6 +59,8 @@ pub enum FactsError {
          dealt it on purpose, report it to the security officers"
     )]
     NotGenerated { holder: Name },
+    #[error("holder {holder} has no generated next key: order one, or wait until the sites have generated it")]
+    NoNextKey { holder: Name },
     #[error("order {order} was lost in the recovery, whatever the coordinator reports; write a new one")]
     OrderLost { order: Reference },
     #[error("a roster pin is set, but no genesis is given")]
@@ -110,6 +112,9 @@ impl Explain for FactsError {
                 "加入者 {holder} の鍵には、拠点で生成された証明がありません。担当者が意図して配布した鍵でなければ、\
                  セキュリティ責任者に報告してください。"
             ),
+            Self::NoNextKey { holder } => {
+                format!("加入者 {holder} には、生成済みの次の鍵がありません。生成を指示するか、完了を待ってください。")
+            }
             Self::OrderLost { order } => {
                 format!("指示 {order} は、クラスターの復旧で失われました。新しい指示を作成してください。")
             }
@@ -134,6 +139,7 @@ impl FactsError {
             Self::Memory(_)
             | Self::Remembered(_)
             | Self::OrderLost { .. }
+            | Self::NoNextKey { .. }
             | Self::NotGenerated { .. }
             | Self::OriginFalse { .. } => ErrorKind::Refused,
             Self::Directory(error) => error.kind(),
@@ -211,6 +217,16 @@ impl Failure {
     /// Returns true if the nodes may only need a moment to apply the log.
     pub(crate) fn may_pass(&self) -> bool {
         matches!(self, Self::Shorter { .. }) || (matches!(self, Self::Tally { .. }) && !self.is_false())
+    }
+
+    /// Returns true if a coordinator or nodes that do not know the question explain the failure.
+    pub(crate) fn may_be_outdated(&self) -> bool {
+        match self {
+            Self::TooOld => true,
+            Self::Api(error) => error.problem().is_some_and(|problem| problem.is(ProblemCode::Malformed)),
+            Self::Tally { error: TallyError::TooFew { faults, .. }, .. } => faults.is_empty(),
+            _ => false,
+        }
     }
 
     /// Returns true if nodes that are down or behind do not explain the failure.

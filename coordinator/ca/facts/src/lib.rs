@@ -15,6 +15,7 @@ mod claims;
 mod csr;
 pub mod directory;
 mod error;
+mod keys;
 mod lookups;
 mod memory;
 mod origins;
@@ -22,8 +23,8 @@ mod sites;
 
 pub use assessment::Assessment;
 pub use claims::Claim;
-pub use csr::is_csr_of;
 pub use csr::key_id;
+pub use csr::{is_csr_of, is_next_csr_of};
 pub use error::FactsError;
 pub use lookups::Fact;
 pub use memory::Memory;

@@ -8,7 +8,9 @@ use warifu_protocol::cluster::revisions;
 use warifu_protocol::directory::HolderRow;
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
-use warifu_protocol::{CredentialId, NodeId, Origin};
+use warifu_protocol::key_directory::KeysRow;
+use warifu_protocol::renewal::KeyHandle;
+use warifu_protocol::{CredentialId, NodeId, Origin, Sha256};
 use warifu_threshold::Suite;
 
 use crate::error::FactsError;
@@ -48,6 +50,14 @@ impl CheckedKey {
 /// The result of verifying a proof; `Err(None)` if there is none.
 type Verified = Result<Vec<NodeId>, Option<OriginError>>;
 
+/// One key of a credential, whose proof is to be verified.
+#[derive(Clone, Copy)]
+struct Unproved<'a> {
+    row: &'a HolderRow,
+    handle: KeyHandle,
+    key: Option<Sha256>,
+}
+
 impl Sites {
     /// Verifies the proof of each RSA key that the sites do not sign as dealt or imported. Returns a result for each row.
     pub async fn check_origins(
@@ -61,14 +71,10 @@ impl Sites {
         unproved.retain(|_| {
             !matches!(origins.next(), None | Some(Answer::Origin(Some(Origin::Dealt { .. } | Origin::Imported { .. }))))
         });
-        let verified = self.verify_proofs(unproved).await?;
+        let verified = self.verify_keys_in_use(unproved).await?;
         let checked = |row: &Fact<HolderRow>| {
             let provenance = match verified.get(&row.credential) {
-                Some(Ok(nodes)) => Provenance::Generated(nodes.clone()),
-                Some(Err(Some(fault))) => {
-                    return Err(FactsError::OriginFalse { holder: row.holder.clone(), fault: *fault });
-                }
-                Some(Err(None)) => return Err(FactsError::OriginMissing { holder: row.holder.clone() }),
+                Some(result) => Provenance::Generated(generators(row, result)?),
                 None if answers.is_some() && is_rsa(row) => Provenance::OnceWhole,
                 None => Provenance::NotChecked,
             };
@@ -82,37 +88,76 @@ impl Sites {
         self.check_origins(std::slice::from_ref(row)).await?.swap_remove(0)
     }
 
-    /// Asks each coordinator for the proofs that those before it did not have right.
-    async fn verify_proofs(
+    /// Verifies the proof of a credential's next key, and returns the nodes that generated it.
+    pub async fn check_next_origin(&self, row: &Fact<KeysRow>) -> Result<Vec<NodeId>, FactsError> {
+        let holder = &row.holder;
+        let Some((handle, generated)) = row.keys.next.and_then(|next| Some((next.handle, next.generated?))) else {
+            return Err(FactsError::NoNextKey { holder: holder.holder.clone() });
+        };
+        let verified = self.verify_proofs(vec![Unproved { row: holder, handle, key: Some(generated.key) }]).await?;
+        generators(holder, &verified[&holder.credential])
+    }
+
+    /// Takes each key for its credential's first, and asks for its handle only if that fails: an older cluster knows none.
+    async fn verify_keys_in_use(
         &self,
-        mut open: Vec<&Fact<HolderRow>>,
+        rows: Vec<&Fact<HolderRow>>,
     ) -> Result<BTreeMap<CredentialId, Verified>, FactsError> {
-        let mut verified = BTreeMap::from_iter(open.iter().map(|row| (row.credential, Err(None))));
+        let mut open =
+            Vec::from_iter(rows.into_iter().map(|row| Unproved { row, handle: row.credential, key: row.key }));
+        let first = self.verify_proofs(open.clone()).await;
+        open.retain(|one| !first.as_ref().is_ok_and(|verified| verified[&one.handle].is_ok()));
+        let credentials = Vec::from_iter(open.iter().map(|one| one.row.credential));
+        let known = self.keys(&credentials).await?.unwrap_or_default();
+        for one in &mut open {
+            if let Some(row) = known.get(&one.row.credential) {
+                // The row may be from before the latest switch.
+                let former = row.keys.former.iter().find(|former| Some(former.key) == one.key);
+                one.handle = former.map_or(row.keys.in_use, |former| former.handle);
+            }
+        }
+        if open.iter().all(|one| one.handle == one.row.credential) {
+            return first;
+        }
+        let mut verified = first.unwrap_or_default();
+        verified.extend(self.verify_proofs(open).await?);
+        Ok(verified)
+    }
+
+    /// Asks each coordinator for the proofs that those before it did not have right. The results are by credential.
+    async fn verify_proofs(&self, mut open: Vec<Unproved<'_>>) -> Result<BTreeMap<CredentialId, Verified>, FactsError> {
+        let mut verified = BTreeMap::from_iter(open.iter().map(|one| (one.row.credential, Err(None))));
         let Some(trust) = self.trust().filter(|_| !open.is_empty()) else { return Ok(verified) };
         let revisions = revisions(&trust.genesis, trust.roster.orders()).expect("the roster chain is verified");
         let mut failure = None;
         for client in self.client().each() {
             for part in open.chunks(PROOFS_ASKED_MAX) {
-                let asked = Vec::from_iter(part.iter().map(|row| row.credential));
+                let asked = Vec::from_iter(part.iter().map(|one| one.handle));
                 let Ok(proofs) =
                     patiently(|| client.origin_proofs(&asked)).await.map_err(|error| failure = Some(error))
                 else {
                     break;
                 };
-                for row in part {
-                    if let Some((proof, key)) =
-                        proofs.iter().find(|proof| proof.credential == row.credential).zip(row.key)
-                    {
+                for Unproved { row, handle, key } in part {
+                    if let Some((proof, key)) = proofs.iter().find(|proof| proof.credential == *handle).zip(*key) {
                         let result = verify_origin(&revisions, proof, (row.credential, Some(&row.holder)), key);
                         verified.insert(row.credential, result.map_err(Some));
                     }
                 }
             }
-            open.retain(|row| verified[&row.credential].is_err());
+            open.retain(|one| verified[&one.row.credential].is_err());
         }
         let has_no_proof = verified.values().all(|result| *result == Err(None));
         failure.filter(|_| has_no_proof).map_or(Ok(verified), |error| Err(error.into()))
     }
+}
+
+fn generators(row: &HolderRow, result: &Verified) -> Result<Vec<NodeId>, FactsError> {
+    let holder = row.holder.clone();
+    result.clone().map_err(|fault| match fault {
+        Some(fault) => FactsError::OriginFalse { holder, fault },
+        None => FactsError::OriginMissing { holder },
+    })
 }
 
 fn is_rsa(row: &HolderRow) -> bool {

@@ -524,6 +524,8 @@ impl Sites {
             }
             Read::Backups
             | Read::Intermediates(_)
+            | Read::NextKey(_)
+            | Read::KeyReceipt(_)
             | Read::RecoveryLight
             | Read::SignerRevocations(_)
             | Read::Generation

@@ -68,6 +68,7 @@ pub fn answer_all(
             }),
             Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
             Question::Lost(digest) => Answer::Lost(crate::registry::is_order_lost(state, *digest)?),
+            Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

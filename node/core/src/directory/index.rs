@@ -11,12 +11,15 @@ use std::ops::Bound;
 use warifu_pki::folding::{bare_number, fold, fold_romaji};
 use warifu_pki::names_and_serial;
 use warifu_protocol::directory::Search;
+use warifu_protocol::key_directory::{KeyCounts, KeyFilter, NextKeyStage, OriginKind, runs_past_2030};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, UnixMillis};
 use warifu_threshold::Suite;
 
 use super::slots::Slots;
-use crate::registry::{Changes, CredentialRecord, Registry as _, StateStore, StateStoreError, holder_names, table};
+use crate::registry::{
+    Changes, CredentialRecord, KeyReads as _, Registry as _, StateStore, StateStoreError, holder_names, table,
+};
 
 /// Fragments hash to this many bits. A holder has some 70 fragments, and so about an eighth of all hashes.
 const HASH_BITS: u32 = 9;
@@ -56,6 +59,12 @@ enum Feature {
     WithoutCard,
     State(CredentialState),
     Suite(Suite),
+    Origin(OriginKind),
+    NextKey(NextKeyStage),
+    FormerKey,
+    /// The CA owes a revocation, unless the certificate has expired since.
+    Unrevoked,
+    Past2030,
     /// The hash of a fragment of the text.
     Fragment(u16),
 }
@@ -72,13 +81,20 @@ pub(super) struct Entry {
     state: CredentialState,
     suite: Option<Suite>,
     has_card: bool,
+    /// Absent until there is a key.
+    origin: Option<OriginKind>,
+    next_key: NextKeyStage,
+    has_former_key: bool,
+    /// The last end of the former certificates that the CA should revoke.
+    unrevoked_until: Option<UnixMillis>,
+    is_past_2030: bool,
 }
 
 /// Returns the credentials whose entries these changes affect.
 #[must_use]
 pub fn changed_credentials(changes: &Changes) -> Vec<CredentialId> {
     let of_table = |table: u8| changes.range(vec![table]..vec![table + 1]);
-    let keys = of_table(table::CREDENTIAL).chain(of_table(table::HOLDER_NAMES));
+    let keys = of_table(table::CREDENTIAL).chain(of_table(table::HOLDER_NAMES)).chain(of_table(table::CREDENTIAL_KEYS));
     keys.filter_map(|(key, _)| Some(CredentialId::new(key.get(1..)?.try_into().ok()?))).collect()
 }
 
@@ -141,6 +157,50 @@ impl HolderIndex {
         }
         let has_words = |entry: &Entry| words.iter().all(|word| entry.has_word(word));
         found.iter().filter(|slot| self.entry(*slot).is_some_and(has_words)).chain(named).collect()
+    }
+
+    /// Returns the matches whose keys meet these further conditions at the time `now`.
+    pub(super) fn search_keys(&self, search: &Search, filter: &KeyFilter, now: UnixMillis) -> Slots {
+        let is_about_live_keys = filter.origin.is_some() || filter.next.is_some() || filter.past_2030;
+        let required = [
+            (is_about_live_keys && search.states.is_empty()).then_some(Feature::Live),
+            filter.origin.map(Feature::Origin),
+            filter.next.map(Feature::NextKey),
+            filter.has_former.then_some(Feature::FormerKey),
+            filter.past_2030.then_some(Feature::Past2030),
+        ];
+        let mut found = self.search(search);
+        for feature in required.into_iter().flatten() {
+            found.intersect(&self.with_any([feature]));
+        }
+        if filter.owes_revocation {
+            found.intersect(&self.owing_revocation(now));
+        }
+        found
+    }
+
+    pub(super) fn key_counts(&self, now: UnixMillis) -> KeyCounts {
+        let live = self.with_any([Feature::Live]);
+        let count = |feature: Feature| {
+            let mut found = self.with_any([feature]);
+            found.intersect(&live);
+            found.count() as u64
+        };
+        let suites = [Suite::Ed25519].into_iter().chain(Suite::RSA);
+        let suites = suites.map(|suite| (suite.to_string(), count(Feature::Suite(suite))));
+        KeyCounts {
+            suites: suites.filter(|(_, keys)| *keys > 0).collect(),
+            once_whole: count(Feature::Origin(OriginKind::Imported)) + count(Feature::Origin(OriginKind::Dealt)),
+            past_2030: count(Feature::Past2030),
+            next_queued: count(Feature::NextKey(NextKeyStage::Queued)),
+            next_generated: count(Feature::NextKey(NextKeyStage::Generated)),
+            owing_revocation: self.owing_revocation(now).count() as u64,
+        }
+    }
+
+    fn owing_revocation(&self, now: UnixMillis) -> Slots {
+        let is_valid = |entry: &Entry| entry.unrevoked_until >= Some(now);
+        self.with_any([Feature::Unrevoked]).iter().filter(|slot| self.entry(*slot).is_some_and(is_valid)).collect()
     }
 
     /// Returns the destroyed credentials, or the others, whose identifier, serial number or name is this text.
@@ -249,6 +309,8 @@ impl Entry {
         lines.push(subject.common_name().split(' ').map(fold_romaji).collect());
         lines.extend(japanese.map(fold));
         lines.dedup();
+        let keys = state.credential_keys(id)?;
+        let unrevoked = keys.former.iter().filter(|former| former.is_revocation_owed(former.not_after));
         Ok(Self {
             credential: id,
             text: lines.join("\n").into(),
@@ -258,6 +320,14 @@ impl Entry {
             state: record.state,
             suite: record.suite(),
             has_card: record.authenticators.iter().any(|card| !card.suspended),
+            origin: record.key.as_ref().map(|_| OriginKind::from(&record.origin)),
+            next_key: NextKeyStage::from(&keys),
+            has_former_key: !keys.former.is_empty(),
+            unrevoked_until: unrevoked.map(|former| former.not_after).max(),
+            is_past_2030: record
+                .suite()
+                .zip(certificate)
+                .is_some_and(|(suite, certificate)| runs_past_2030(&suite.to_string(), certificate.not_after)),
         })
     }
 
@@ -281,6 +351,11 @@ impl Entry {
             self.is_live().then_some(Feature::Live),
             (!self.has_card).then_some(Feature::WithoutCard),
             self.suite.map(Feature::Suite),
+            self.origin.map(Feature::Origin),
+            Some(Feature::NextKey(self.next_key)),
+            self.has_former_key.then_some(Feature::FormerKey),
+            self.unrevoked_until.map(|_| Feature::Unrevoked),
+            self.is_past_2030.then_some(Feature::Past2030),
         ];
         let all = [Feature::Any, Feature::State(self.state)].into_iter().chain(optional.into_iter().flatten());
         all.chain(self.text.lines().chain([tail(&self.certificate_serial)]).flat_map(fragments))

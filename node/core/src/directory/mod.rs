@@ -12,4 +12,5 @@ pub use facts::answer_all;
 pub use index::{HolderIndex, changed_credentials};
 pub use keys::{key_histories, keys_of_credentials, known_key};
 pub use queries::{answer, needs_index};
+pub use rows::next_key_view;
 pub use warifu_pki::folding::{bare_number, fold, fold_romaji, has_words};

@@ -1,12 +1,12 @@
 //! The answers to queries of the directory.
 
-use warifu_protocol::directory::{
-    DirectoryAnswer, DirectoryQuery, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX, Search,
-};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX};
+use warifu_protocol::key_directory::KeysPage;
 use warifu_protocol::{Blob, CredentialId, Name, SessionId, TerminalId};
 
 use super::index::HolderIndex;
 use super::rows;
+use super::slots::Slots;
 use crate::registry::{Due, Registry as _, StateStore, StateStoreError, key, table};
 
 /// Credentials that one key of a lookup returns. Only serial numbers that are not unique come near it.
@@ -15,7 +15,13 @@ const FOUND_PER_KEY_MAX: usize = 8;
 /// Returns true if the answer to a query depends on the index.
 #[must_use]
 pub const fn needs_index(query: &DirectoryQuery) -> bool {
-    matches!(query, DirectoryQuery::Search { .. } | DirectoryQuery::LookUp(_))
+    matches!(
+        query,
+        DirectoryQuery::Search { .. }
+            | DirectoryQuery::LookUp(_)
+            | DirectoryQuery::Keys { .. }
+            | DirectoryQuery::KeyCounts
+    )
 }
 
 /// Answers a query, or returns `None` if it exceeds the limits. The index must have all changes up to `state`.
@@ -28,10 +34,22 @@ pub fn answer(
         return Ok(None);
     }
     Ok(Some(match query {
-        DirectoryQuery::Search { .. } if !index.is_complete() => DirectoryAnswer::Indexing,
-        DirectoryQuery::Search { search, after, limit } => {
-            DirectoryAnswer::Holders(search_page(state, index, search, after.as_ref(), usize::from(*limit))?)
+        DirectoryQuery::Search { .. } | DirectoryQuery::Keys { .. } | DirectoryQuery::KeyCounts
+            if !index.is_complete() =>
+        {
+            DirectoryAnswer::Indexing
         }
+        DirectoryQuery::Search { search, after, limit } => {
+            let matches = index.search(search);
+            let (holders, next) = search_page(index, &matches, after.as_ref(), *limit, |id| rows::holder(state, id))?;
+            DirectoryAnswer::Holders(HolderPage { holders, total: matches.count() as u64, next })
+        }
+        DirectoryQuery::Keys { search, filter, after, limit } => {
+            let matches = index.search_keys(search, filter, state.time()?);
+            let (rows, next) = search_page(index, &matches, after.as_ref(), *limit, |id| rows::keys(state, id))?;
+            DirectoryAnswer::Keys(KeysPage { rows, total: matches.count() as u64, next })
+        }
+        DirectoryQuery::KeyCounts => DirectoryAnswer::KeyCounts(index.key_counts(state.time()?)),
         DirectoryQuery::LookUp(keys) => {
             let found = keys.iter().map(|key| look_up(state, index, key)).collect::<Result<Option<_>, _>>()?;
             found.map_or(DirectoryAnswer::Indexing, DirectoryAnswer::Found)
@@ -81,24 +99,22 @@ pub fn answer(
     }))
 }
 
-fn search_page(
-    state: &impl StateStore,
+/// Returns the rows of one page of these matches, and the position of the next page.
+fn search_page<T>(
     index: &HolderIndex,
-    search: &Search,
+    matches: &Slots,
     after: Option<&Blob>,
-    limit: usize,
-) -> Result<HolderPage, StateStoreError> {
-    let matches = index.search(search);
+    limit: u16,
+    row: impl Fn(CredentialId) -> Result<Option<T>, StateStoreError>,
+) -> Result<(Vec<T>, Option<Blob>), StateStoreError> {
+    let limit = usize::from(limit);
     let after = after.and_then(|after| after.as_slice().split_last_chunk());
-    let mut found = index.first(&matches, after.map(|(holder, id)| (holder, CredentialId::new(*id))), limit + 1);
+    let mut found = index.first(matches, after.map(|(holder, id)| (holder, CredentialId::new(*id))), limit + 1);
     let has_more = found.len() > limit;
     found.truncate(limit);
     let last = found.last().filter(|_| has_more).map(|entry| entry.position());
-    Ok(HolderPage {
-        holders: existing(found.iter().map(|entry| rows::holder(state, entry.credential)))?,
-        total: matches.count() as u64,
-        next: last.map(|(holder, credential)| Blob([holder, credential.as_ref()].concat())),
-    })
+    let next = last.map(|(holder, credential)| Blob([holder, credential.as_ref()].concat()));
+    Ok((existing(found.iter().map(|entry| row(entry.credential)))?, next))
 }
 
 /// Returns `None` if the key needs the index, and that is not complete.

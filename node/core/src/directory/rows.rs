@@ -4,17 +4,41 @@ use warifu_pki::alternative_names;
 use warifu_protocol::directory::{
     CardRow, CardStatus, FacilityRow, HolderRow, PendingRow, Person, SessionRow, TerminalRow,
 };
+use warifu_protocol::key_directory::KeysRow;
+use warifu_protocol::wire::CredentialView;
 use warifu_protocol::{CertificateHash, CredentialId, Name, Policy, SessionId, Sha256, TerminalId, UnixMillis};
 
 use crate::registry::{
-    CredentialRecord, FacilityRecord, Registry as _, StateStore, StateStoreError, card_status, facility_ended_at,
-    facility_name, holder_names, key, read, table, terminal_name,
+    CredentialRecord, FacilityRecord, KeyReads as _, Registry as _, StateStore, StateStoreError, card_status,
+    expects_backups, facility_ended_at, facility_name, holder_names, is_backed_up, key, read, table, terminal_name,
 };
 
 type Row<T> = Result<Option<T>, StateStoreError>;
 
 pub(super) fn holder(state: &impl StateStore, credential: CredentialId) -> Row<HolderRow> {
     state.credential(credential)?.map(|record| holder_of(state, credential, &record)).transpose()
+}
+
+pub(super) fn keys(state: &impl StateStore, credential: CredentialId) -> Row<KeysRow> {
+    let Some(record) = state.credential(credential)? else { return Ok(None) };
+    let keys = state.credential_keys(credential)?;
+    let is_next_backed_up = match keys.next {
+        Some(next) if expects_backups(state)? => {
+            Some(next.generated.map_or(Ok(false), |generated| is_backed_up(state, generated.index))?)
+        }
+        Some(_) | None => None,
+    };
+    Ok(Some(KeysRow { holder: holder_of(state, credential, &record)?, origin: record.origin, keys, is_next_backed_up }))
+}
+
+/// Returns what a coordinator needs for the CSR of a credential's next key.
+pub fn next_key_view(state: &impl StateStore, credential: CredentialId) -> Row<CredentialView> {
+    let Some(next) = state.credential_keys(credential)?.next else { return Ok(None) };
+    let Some((owner, record)) = state.credential(credential)?.zip(state.key_record(next.handle)?) else {
+        return Ok(None);
+    };
+    let view = record.view(next.handle, &state.store_numbers()?);
+    Ok(Some(CredentialView { subject: owner.subject, version: owner.version, ..view }))
 }
 
 fn holder_of(

@@ -21,6 +21,8 @@ pub fn kind_of(event: &AuditEvent) -> &str {
         AuditEvent::ReceiptGiven { receipt } if receipt.kind == StopKind::CloseSession => "session-receipt",
         AuditEvent::ReceiptGiven { .. } => "receipt",
         AuditEvent::GoneGiven { .. } => "destruction-receipt",
+        AuditEvent::KeySharesDeleted { .. } => "key-shares-deleted",
+        AuditEvent::KeyGoneGiven { .. } => "key-destruction-receipt",
         AuditEvent::Started { .. } => "started",
         AuditEvent::Confirmed { .. } => "confirmed",
         AuditEvent::Alarm { .. } => "alarm",
@@ -71,7 +73,8 @@ const KINDS: &str = "\
     ceremony-accused ceremony-confirm ceremony-overdue ceremony-round1 ceremony-round2-hash certificate-listed \
     checkpoint-witnessed cluster-recovered command-refused confirmed consent-demanded consented crl-chunk csr \
     dealing-overdue destruction-receipt epoch-received epoch-retired hold-ended import-aborted import-confirmed \
-    inbox-declined inbox-endorsed inbox-objected inbox-posted kek-destroyed kek-rotating key-dealt key-test \
+    inbox-declined inbox-endorsed inbox-objected inbox-posted kek-destroyed kek-rotating key-dealt \
+    key-destruction-receipt key-shares-deleted key-test \
     key-tested keys-ready log-broken login malformed node-started one-time-key queried receipt recovery-drilled \
     refresh-started repair-aborted repair-accused repair-committed repair-confirmed repair-started \
     replacement-consented restored rsa-generation-aborted rsa-generation-confirmed rsa-generation-joined \

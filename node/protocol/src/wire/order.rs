@@ -99,7 +99,7 @@ pub enum Read {
     ConsentRule,
     /// The queue of RSA keys that the nodes generate.
     Generation,
-    /// The proofs of origin of at most [`crate::generation::PROOFS_ASKED_MAX`] credentials.
+    /// The proofs of origin of at most [`crate::generation::PROOFS_ASKED_MAX`] keys, by their handles.
     OriginProofs(Vec<CredentialId>),
     /// The backup points and drills.
     Backups,
@@ -111,6 +111,10 @@ pub enum Read {
     RecoveryLight,
     /// The CA certificates between this certificate, of a holder or a card, and a pinned CA.
     Intermediates(crate::Blob),
+    /// A credential's next key, as a [`View::Credential`] under the key's handle, with the credential's subject and version.
+    NextKey(CredentialId),
+    /// The node's receipt for a former or cancelled key.
+    KeyReceipt(crate::renewal::KeyHandle),
 }
 
 /// By what a credential is looked for.
@@ -311,4 +315,6 @@ pub enum View {
     RecoveryLight(crate::recovery_light::RecoveryLight),
     /// At most [`crate::limits::INTERMEDIATES_MAX`] certificates, each of which may complete the path.
     Intermediates(Vec<crate::Blob>),
+    /// The node's receipt for one key.
+    KeyReceipt(Box<NodeSigned<crate::KeyDestructionReceipt>>),
 }

@@ -7,11 +7,15 @@ mod reference;
 
 pub use error::DirectoryError;
 pub use queries::{
-    Listing, ending_cards, facilities, find, find_all, look_up, look_up_to_stop, pending_bindings, sessions, terminals,
+    Listing, ending_cards, facilities, find, find_all, find_all_keys, find_keys, key_counts, look_up, look_up_to_stop,
+    pending_bindings, sessions, terminals,
 };
 pub(crate) use queries::{facilities_by_id, terminals_by_id};
 pub use reference::CredentialRef;
 pub use warifu_protocol::directory::{
     CARD_NOTICE_MILLIS, CardRow, CardStatus, FacilityRow, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX, PendingRow,
     Person, Search, SessionRow, TerminalRow,
+};
+pub use warifu_protocol::key_directory::{
+    KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysPage, KeysRow, NextKeyStage, OriginKind,
 };

@@ -10,6 +10,7 @@ use warifu_protocol::directory::{
     CardRow, DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup,
     PAGE_ROWS_MAX, PendingRow, Search, SessionRow, TerminalRow,
 };
+use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysPage};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Name, TerminalId, UnixMillis};
 
@@ -41,6 +42,49 @@ pub async fn find_all(client: &ApiClient, search: &Search, limit: usize) -> Resu
         }
     }
     Err(DirectoryError::Unexpected)
+}
+
+/// As [`find`], with conditions on the keys. `limit` is at most [`KEY_ROWS_MAX`].
+pub async fn find_keys(
+    client: &ApiClient,
+    search: &Search,
+    filter: &KeyFilter,
+    after: Option<Blob>,
+    limit: u16,
+) -> Result<KeysPage, DirectoryError> {
+    match ask(client, &DirectoryQuery::Keys { search: search.clone(), filter: filter.clone(), after, limit }).await? {
+        DirectoryAnswer::Keys(page) => Ok(page),
+        _ => Err(DirectoryError::Unexpected),
+    }
+}
+
+/// As [`find_all`], with conditions on the keys.
+pub async fn find_all_keys(
+    client: &ApiClient,
+    search: &Search,
+    filter: &KeyFilter,
+    limit: usize,
+) -> Result<KeysPage, DirectoryError> {
+    let mut all = KeysPage::default();
+    for _ in 0..PAGES_MAX {
+        let wanted = limit.saturating_sub(all.rows.len()).min(KEY_ROWS_MAX.into()) as u16;
+        let page = find_keys(client, search, filter, all.next.take(), wanted).await?;
+        all.rows.extend(page.rows);
+        all = KeysPage { rows: all.rows, total: page.total, next: page.next };
+        if all.next.is_none() || all.rows.len() >= limit {
+            return Ok(all);
+        }
+    }
+    Err(DirectoryError::Unexpected)
+}
+
+/// Returns the numbers of keys. It asks only once, because a status must not wait for nodes that are down or too old.
+pub async fn key_counts(client: &ApiClient) -> Result<KeyCounts, DirectoryError> {
+    match client.directory(&DirectoryQuery::KeyCounts).await? {
+        DirectoryAnswer::KeyCounts(counts) => Ok(counts),
+        DirectoryAnswer::Indexing => Err(DirectoryError::Indexing),
+        _ => Err(DirectoryError::Unexpected),
+    }
 }
 
 /// Returns the credentials of each key, in the order of the keys.
@@ -80,8 +124,8 @@ fn answers(keys: &[Lookup], found: &[Vec<HolderRow>]) -> bool {
         Lookup::Holder(holder) => row.holder == *holder,
         Lookup::Credential(credential) => row.credential == *credential,
         Lookup::SerialNumber(number) => row.subject.serial_number() == number,
-        // A key is registered before its credential has it.
-        Lookup::Key(key) => row.key.is_none_or(|its| its == *key),
+        // A row shows only the key in use, and not a next or former one.
+        Lookup::Key(_) => true,
     };
     keys.len() == found.len() && keys.iter().zip(found).all(|(key, rows)| rows.iter().all(|row| has(row, key)))
 }

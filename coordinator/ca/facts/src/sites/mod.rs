@@ -211,25 +211,55 @@ impl Sites {
         Ok(Some(all))
     }
 
-    async fn ask_part(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
+    /// As [`Self::ask`], for questions of version 5. It is also `None` if a legacy cluster answers only older ones.
+    pub(crate) async fn ask_since_5(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
         self.recall_chain()?;
-        let Some(trust) = self.trust_or_warn() else { return Ok(None) };
+        let mut all = Vec::with_capacity(questions.len());
+        for part in questions.chunks(QUESTIONS_MAX) {
+            let Some(trust) = self.trust_or_warn() else { return Ok(None) };
+            match self.ask_patiently(&trust, part).await {
+                Ok(answers) => all.extend(answers),
+                Err(failures) if failures.iter().any(|(_, failure)| failure.may_be_outdated()) => {
+                    self.ask_part(&[]).await?;
+                    let is_upgraded = self.trust().is_some_and(|newest| newest.is_strict());
+                    return if is_upgraded { Err(self.error(failures)) } else { Ok(None) };
+                }
+                Err(failures) => return Err(self.error(failures)),
+            }
+        }
+        Ok(Some(all))
+    }
+
+    async fn ask_patiently(
+        &self,
+        trust: &Trust,
+        questions: &[Question],
+    ) -> Result<Vec<Answer>, Vec<(String, Failure)>> {
         let mut repeats = 0;
-        let failures = loop {
-            let failures = match from_any(&self.client, |one| self.ask_one(one, &trust, questions)).await {
+        loop {
+            let failures = match from_any(&self.client, |one| self.ask_one(one, trust, questions)).await {
                 Ok(answers) => {
                     if !self.shared.has_had_facts.swap(true, Ordering::Relaxed) {
-                        self.remember_genesis(&trust);
+                        self.remember_genesis(trust);
                     }
-                    return Ok(Some(answers));
+                    return Ok(answers);
                 }
                 Err(failures) => failures,
             };
             if repeats == REPEATS_MAX || !failures.iter().any(|(_, failure)| failure.may_pass()) {
-                break failures;
+                return Err(failures);
             }
             repeats += 1;
             tokio::time::sleep(REPEAT_PAUSE).await;
+        }
+    }
+
+    async fn ask_part(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
+        self.recall_chain()?;
+        let Some(trust) = self.trust_or_warn() else { return Ok(None) };
+        let failures = match self.ask_patiently(&trust, questions).await {
+            Ok(answers) => return Ok(Some(answers)),
+            Err(failures) => failures,
         };
         let Some((url, _)) = failures.iter().find(|(_, failure)| matches!(failure, Failure::TooOld)) else {
             return Err(self.error(failures));

@@ -1,0 +1,63 @@
+//! Facts about a credential's next and former keys.
+
+use std::collections::BTreeMap;
+
+use warifu_api::retry::patiently;
+use warifu_protocol::directory::HolderRow;
+use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::key_directory::KeysRow;
+use warifu_protocol::renewal::KeyHandle;
+use warifu_protocol::{CredentialId, KeyDestructionReceipt, NodeSigned, check_key_gone};
+
+use crate::directory::DirectoryError;
+use crate::error::FactsError;
+use crate::lookups::Fact;
+use crate::sites::Sites;
+
+impl Fact<KeysRow> {
+    #[must_use]
+    pub fn holder_row(&self) -> Fact<HolderRow> {
+        Fact(self.holder.clone())
+    }
+}
+
+impl Sites {
+    /// Returns the keys of those credentials that exist. It is `None` if a legacy cluster seems too old to tell, which does
+    /// not show that they have no other keys.
+    pub async fn keys(
+        &self,
+        credentials: &[CredentialId],
+    ) -> Result<Option<BTreeMap<CredentialId, Fact<KeysRow>>>, FactsError> {
+        let questions = Vec::from_iter(credentials.iter().copied().map(Question::Keys));
+        let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
+        let mut rows = BTreeMap::new();
+        for answer in answers {
+            let Answer::Keys(row) = answer else { return Err(DirectoryError::Unexpected.into()) };
+            rows.extend(row.map(|row| (row.holder.credential, Fact(*row))));
+        }
+        Ok(Some(rows))
+    }
+
+    /// As [`Self::keys`], for one credential, which must exist.
+    pub async fn keys_of(&self, credential: CredentialId) -> Result<Option<Fact<KeysRow>>, FactsError> {
+        let Some(mut rows) = self.keys(&[credential]).await? else { return Ok(None) };
+        Ok(Some(rows.remove(&credential).ok_or_else(|| DirectoryError::Unknown { id: credential.to_string() })?))
+    }
+
+    /// Returns the valid receipts for a former or cancelled key, at most one for each node of the present roster.
+    pub async fn key_receipts(
+        &self,
+        credential: CredentialId,
+        key: KeyHandle,
+    ) -> Result<Vec<NodeSigned<KeyDestructionReceipt>>, FactsError> {
+        // Any fact brings the roster up to date.
+        self.by_id(&[credential]).await?;
+        let Some(trust) = self.trust() else { return Ok(Vec::new()) };
+        let roster = trust.roster.cluster();
+        let mut receipts = patiently(|| self.client().key_receipts(key)).await?;
+        receipts.retain(|one| check_key_gone(roster.cluster, &roster.nodes, credential, key, one).is_ok());
+        receipts.sort_by_key(|one| one.node);
+        receipts.dedup_by_key(|one| one.node);
+        Ok(receipts)
+    }
+}
