@@ -35,6 +35,7 @@ pub mod directory;
 pub mod generation;
 pub mod genesis;
 pub mod inbox;
+pub mod new_ca;
 pub mod orders;
 mod progress;
 pub mod receipts;

@@ -2,8 +2,8 @@
 
 use warifu_client::error::chain;
 use warifu_desk::genesis::AnchorArgument;
-use warifu_desk::roster;
-use warifu_protocol::Sha256;
+use warifu_desk::{new_ca, roster};
+use warifu_protocol::{AnchorKind, Sha256};
 
 use super::roster::{current_desk, order_change};
 use crate::args::OrderArgs;
@@ -38,6 +38,9 @@ pub(crate) async fn run(command: AnchorsCommand, console: Console) -> Result<(),
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| CommandError::Usage(chain(&error)))?;
     let desk = current_desk(&order).await?;
+    if add.iter().any(|anchor| anchor.kind == AnchorKind::HpkiSigning) {
+        new_ca::before_pinning(&desk.trust.roster).iter().for_each(|text| console.warn(&text.en));
+    }
     let command = roster::anchors(&desk.cluster, add, &remove)?;
     order_change(console, &order, &desk, command).await
 }

@@ -59,7 +59,7 @@ impl Hint for TerminalError {
             Self::SessionThere { .. } => "run `warifu terminal logout --session FILE`, or pass another file as `--out`",
             Self::SessionNotOpen { .. } => "omit `--end` to list the open sessions",
             Self::Path(_) => {
-                "log in again or pass the current roster with `--roster`; pass an intermediate CA with `--intermediate`"
+                "pass `--genesis`, and if that does not help the current `--roster`; pass an intermediate CA with `--intermediate`"
             }
             _ => return None,
         })

@@ -12,6 +12,7 @@ pub(super) mod hospital;
 mod late;
 mod middleware;
 mod mistakes;
+mod new_ca;
 mod pharmacy;
 mod roster;
 mod sandbox;

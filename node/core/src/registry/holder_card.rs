@@ -26,6 +26,8 @@ pub fn check_holder_card<S: StateStore>(
     let check = || -> Result<Name, ApplyAbort> {
         let record = state.credential(credential)?.ok_or(Refusal::CredentialUnknown { credential })?;
         let (certificate, intermediates) = certificates.split_first().ok_or(Refusal::CardUnbound)?;
+        let stored = super::intermediates::intermediates_of(state, certificate)?.unwrap_or_default();
+        let intermediates = if intermediates.is_empty() { stored.as_slice() } else { intermediates };
         let (certificate, signature) = (certificate.as_slice(), signature.as_slice());
         let kind = bindings::usable(&record, CertificateHash::new(sha256(certificate)))?.kind;
         let (cluster, now) = (state.cluster()?, now.max(state.time()?));

@@ -1,6 +1,6 @@
 //! CRLs, cards and certificates of CAs that are not pinned themselves.
 
-use warifu_core::registry::{Registry, intermediates_of};
+use warifu_core::registry::{Registry, encode, intermediates_of, table};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening};
 use warifu_testkit::{Ca, Card, DAY, Holder, NOW, World, set_validity};
@@ -132,4 +132,28 @@ fn a_holders_certificate_of_an_intermediate_ca_is_installed_while_its_ca_is_good
     world.must_load_signing_list(3, &[]);
     assert_eq!(load(&mut world, &list, 1, &ca.der), Ok(Applied::CrlActive));
     world.must_order(order);
+}
+
+#[test]
+fn from_version_5_an_installation_or_a_crl_keeps_the_certificate_of_its_ca() {
+    let (mut world, [holder, _]) = World::generated();
+    let [first, second] = [541, 542].map(|serial| world.signing_ca.under(serial, &format!("CA {serial}"), |_| {}));
+    let [certificate, of_second] = [&first, &second]
+        .map(|ca| ca.certify(holder.serial, &world.group_key(holder.credential), &holder.subject, holder.role, |_| {}));
+    let found =
+        |world: &World| [&certificate, &of_second].map(|der| intermediates_of(&world.store, der).unwrap().unwrap());
+    let [list, second_list] = [&first, &second].map(|ca| ca.crl(1, world.now, &[]));
+    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    load(&mut world, &list, 1, &first.der).unwrap();
+    assert_eq!(found(&world), [vec![], vec![]], "a released node stores nothing");
+
+    world.upgrade();
+    world.must_order(OrderCommand::InstallCertificate {
+        credential: holder.credential,
+        certificate: certificate.clone(),
+        intermediates: vec![second.der.clone(), first.der.clone()],
+    });
+    assert_eq!(found(&world), [vec![first.der.clone()], vec![]]);
+    load(&mut world, &second_list, 1, &second.der).unwrap();
+    assert_eq!(found(&world), [vec![first.der], vec![second.der]]);
 }

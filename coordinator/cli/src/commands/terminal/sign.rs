@@ -54,10 +54,10 @@ pub(crate) struct SignArgs {
     /// Sign a dispensing record even if the doctor's signature in it is missing, invalid or unsupported
     #[arg(long)]
     pub(super) accept_unverified_prescription: bool,
-    /// With --roster: signed genesis file of the cluster
+    /// Signed genesis file of the cluster, to follow CAs that were pinned since the login
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: Option<PathBuf>,
-    /// Roster file from `warifu roster export`, to take CAs that were pinned since the login without a new one
+    /// Roster file from `warifu roster export` [default: the coordinator's roster, once it is verified]
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
     /// Intermediate CA certificate between the holder's certificate and a pinned CA (repeatable)
@@ -146,7 +146,18 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
         }
     }
     let draft = Draft { xml, kind, reference: args.reference.clone(), accept_unverified_prescription: is_unverified };
-    let (prepared, signed) = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await?;
+    let mut sent = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await;
+    if let (Err(TerminalError::Path(_)), Some(genesis)) = (&sent, &args.genesis) {
+        let roster = roster::open(load_genesis(genesis)?, args.roster.as_deref())?;
+        roster::catch_up(&roster, &client, console).await;
+        // The genesis alone may be older than the roster of the login, and must not bring a dropped CA back.
+        if !roster.chain().orders().is_empty() {
+            file.secret.follow(roster.chain().cluster())?;
+            let anchors = trust_anchors(&file.secret.anchors)?;
+            sent = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await;
+        }
+    }
+    let (prepared, signed) = sent?;
     let Request { seq, signing_time, ref document_id, .. } = prepared.request.request;
     files::write_new(out, signed.xml.as_bytes(), MODE_PUBLIC)?;
     // Settled only after the document is saved, so that a failed write can be retried.
