@@ -53,6 +53,7 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
             // Another card's, and a good signature.
             _ => flip(&mut closing.card_certificate),
         },
+        Command::Handover(signed) => flip(&mut signed.card_signature),
         Command::NodeStarted(signed) => forge_signed(signed, dice),
         Command::CeremonyRound1(signed) => forge_signed(signed, dice),
         Command::CeremonyRound2Hash(signed) => forge_signed(signed, dice),

@@ -54,7 +54,9 @@ pub(super) const fn lifted_by(command: &OrderCommand) -> Option<StopObject> {
         OrderCommand::Resume { credential } => StopObject::Credential(*credential),
         OrderCommand::ResumeBinding { credential, card } => StopObject::Card { credential: *credential, card: *card },
         // A binding that was announced and stopped is over; another of the same card has the word of its officers.
-        OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
+        OrderCommand::BindAuthenticator { binding, .. }
+        | OrderCommand::BindWithNotice { binding, .. }
+        | OrderCommand::BindByHandover { binding, .. } => {
             StopObject::Card { credential: binding.credential, card: binding.card }
         }
         _ => return None,

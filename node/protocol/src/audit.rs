@@ -417,6 +417,7 @@ impl Command {
                 | Self::SessionOpened(_)
                 | Self::SessionClosed(_)
                 | Self::SessionClosedByCard(_)
+                | Self::Handover(_)
         )
     }
 
@@ -442,6 +443,9 @@ impl Command {
                 stop: Some(StopCommand::CardClosing(closing.clone()).id()),
                 ..AuditSubject::default()
             },
+            Self::Handover(signed) => {
+                AuditSubject { credential: Some(signed.statement.credential), ..AuditSubject::default() }
+            }
             Self::RsaRefresh(signed) => AuditSubject::of_statement(signed, None),
             Self::RsaGeneration(signed) => AuditSubject::of_statement(signed, None),
             Self::Inbox(crate::InboxCommand::Object(signed)) => AuditSubject::of_statement(signed, None),
@@ -507,6 +511,7 @@ impl Command {
             Self::ImportAborted(_) => "import-aborted",
             Self::SharesFound(_) => "shares-found",
             Self::SessionClosedByCard(_) => "session-closed-by-card",
+            Self::Handover(signed) => signed.statement.kind(),
             Self::OneTimeKey(_) => "one-time-key",
             Self::KeyDealt(_) => "key-dealt",
             Self::KeysReady(_) => "keys-ready",

@@ -30,6 +30,12 @@ pub const TAG_REQUESTS: &str = "warifu-requests-v1";
 pub const TAG_ORDER: &str = "warifu-order-v1";
 /// The text that a card signs to be bound to a credential.
 pub const TAG_BINDING: &str = "warifu-binding-v1";
+/// The statement that a card signs to make or end a handover.
+pub const TAG_HANDOVER: &str = "warifu-handover-v1";
+/// The terminal's signature over that statement.
+pub const TAG_HANDOVER_TERMINAL: &str = "warifu-handover-terminal-v1";
+/// Domain tag for deriving a handover's key from its code.
+pub const TAG_HANDOVER_CODE: &str = "warifu-handover-code-v1";
 /// A node's announcement of its start.
 pub const TAG_NODE_STARTED: &str = "warifu-node-started-v1";
 /// A node's signature over the state root that it has at an index.

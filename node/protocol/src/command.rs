@@ -202,6 +202,8 @@ pub enum Command {
     RsaGeneration(NodeSigned<crate::generation::RsaGeneration>),
     /// A node's statement about its backups.
     Backup(NodeSigned<crate::backup::BackupStep>),
+    /// A card makes or ends a handover.
+    Handover(crate::handover::SignedHandover),
 }
 
 /// Something that only nodes say; it has one tag.

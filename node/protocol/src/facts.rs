@@ -76,6 +76,19 @@ pub enum Question {
     /// Which keys does this credential have, and which has it had? Since version 5.
     #[cfg(feature = "version-5")]
     Keys(CredentialId),
+    /// Which handovers does this credential have? Since version 5.
+    #[cfg(feature = "version-5")]
+    Handovers(CredentialId),
+    /// Whose handovers were made or used after this position? Since version 5.
+    #[cfg(feature = "version-5")]
+    HandoverNews(crate::handover::HandoverNews),
+}
+
+#[cfg(feature = "version-5")]
+impl Question {
+    pub(crate) const fn is_about_handovers(&self) -> bool {
+        matches!(self, Self::Handovers(_) | Self::HandoverNews(_))
+    }
 }
 
 /// A node's answer to a question.
@@ -121,6 +134,12 @@ pub enum Answer {
     /// Absent if there is no such credential.
     #[cfg(feature = "version-5")]
     Keys(Option<Box<crate::key_directory::KeysRow>>),
+    /// A node shows a handover as void while it holds a stop that voids it.
+    #[cfg(feature = "version-5")]
+    Handovers(crate::handover::Handovers),
+    /// At most 128, ascending by time and credential.
+    #[cfg(feature = "version-5")]
+    HandoverNews(Vec<crate::handover::HandoverNews>),
 }
 
 /// How far a cluster is on its way to being strict.

@@ -125,4 +125,13 @@ pub enum CredentialChange {
     /// A former key was destroyed. Recorded since version 5.
     #[cfg(feature = "version-5")]
     FormerKeyDestroyed { key: crate::CredentialId },
+    /// A card made a handover. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    HandoverMade { card: CertificateHash, facility: Name, not_after: UnixMillis },
+    /// This card's handover approved its successor. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    HandoverUsed { card: CertificateHash },
+    /// This card's handover became void. Recorded since version 5.
+    #[cfg(feature = "version-5")]
+    HandoverVoid { card: CertificateHash, cause: crate::handover::HandoverVoid },
 }

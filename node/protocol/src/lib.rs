@@ -23,6 +23,7 @@ pub mod facts;
 pub mod finished_plan;
 pub mod generation;
 pub mod genesis;
+pub mod handover;
 pub mod health;
 pub mod history;
 pub mod ids;

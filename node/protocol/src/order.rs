@@ -265,6 +265,22 @@ pub enum OrderCommand {
         /// DER of CA certificates between it and an anchor.
         intermediates: Vec<Blob>,
     },
+    /// Binds a renewed My Number Card with the approval of the old card's handover, and unbinds the old card. Since
+    /// version 5.
+    #[cfg(feature = "version-5")]
+    BindByHandover {
+        /// The binding that the new card signed.
+        binding: Binding,
+        /// DER of the new card's certificate.
+        certificate: Blob,
+        /// DER of CA certificates between it and an anchor.
+        intermediates: Vec<Blob>,
+        /// The new card's signature over [`Binding::message`].
+        card_signature: Blob,
+        /// The card that made the handover.
+        old_card: CertificateHash,
+        handover: crate::handover::HandoverApproval,
+    },
 }
 
 /// A bound card's approval of an additional card.

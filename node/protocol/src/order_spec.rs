@@ -122,6 +122,12 @@ impl OrderCommand {
                         bound_card: None,
                     })
             }
+            #[cfg(feature = "version-5")]
+            Self::BindByHandover { binding, certificate, intermediates, .. } => {
+                let card = OrderCertificates::Card { kind: binding.kind, certificate, intermediates, bound_card: None };
+                spec("authenticator-handed-over", 5, CommandClass::BindFurther, of(binding.credential), Lost)
+                    .with_certificates(card)
+            }
             Self::UnbindAuthenticator { credential, .. } => {
                 spec("authenticator-unbound", first, CommandClass::Unbind, of(*credential), Applied)
             }

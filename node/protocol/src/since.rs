@@ -168,6 +168,7 @@ impl Command {
                 postings.iter().map(|posting| posting.order.body.command.since()).fold(3, u16::max)
             }
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
+            Self::Handover(_) => 5,
             Self::RsaGeneration(_) => 4,
             Self::Backup(step) if matches!(step.body, crate::backup::BackupStep::Checked { .. }) => BACKUP_CHECKS_SINCE,
             Self::Backup(_) => BACKUP_POINTS_SINCE,
@@ -239,6 +240,8 @@ impl Read {
             Self::Facts(query) if query.questions.iter().any(|one| matches!(one, crate::facts::Question::Lost(_))) => 5,
             #[cfg(feature = "version-5")]
             Self::Facts(query) if query.questions.contains(&crate::facts::Question::RecoveryLight) => 5,
+            #[cfg(feature = "version-5")]
+            Self::Facts(query) if query.questions.iter().any(crate::facts::Question::is_about_handovers) => 5,
             Self::RecoveryLight => 5,
             Self::Intermediates(_) => 5,
             #[cfg(feature = "version-5")]
@@ -350,6 +353,8 @@ impl CredentialChange {
             | Self::NextKeyEnded { .. }
             | Self::KeySwitched { .. }
             | Self::FormerKeyDestroyed { .. } => 5,
+            #[cfg(feature = "version-5")]
+            Self::HandoverMade { .. } | Self::HandoverUsed { .. } | Self::HandoverVoid { .. } => 5,
             Self::Renamed { .. }
             | Self::Annotated { .. }
             | Self::KeyDealt { .. }

@@ -35,6 +35,7 @@ pub mod deploy;
 #[cfg(unix)]
 pub mod disk;
 mod generation;
+mod handover;
 pub mod http;
 mod kept;
 mod metrics;

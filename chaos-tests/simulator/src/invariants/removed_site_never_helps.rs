@@ -110,6 +110,7 @@ const fn author(command: &Command) -> Option<NodeId> {
         | Command::Inbox(_)
         | Command::SessionOpened(_)
         | Command::SessionClosed(_)
+        | Command::Handover(_)
         | Command::SessionClosedByCard(_)
         | Command::KeyDealt(_)
         | Command::KeyTested(_)

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use warifu_protocol::directory::{Annotation, CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
+use warifu_protocol::handover::{HANDOVER_NEWS_MAX, HandoverNews, Handovers};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
+use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId, UnixMillis};
 
 use crate::directory::{self, CredentialRef, DirectoryError};
 use crate::error::FactsError;
@@ -119,6 +120,28 @@ impl Sites {
     /// As [`Self::cards`], for a page that shows them: it is also empty without a prompt answer.
     pub async fn cards_to_show(&self, id: CredentialId) -> Vec<CardStatus> {
         tokio::time::timeout(CARDS_DEADLINE, self.cards(id)).await.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Returns the handovers of each credential. It needs nodes of version 5.
+    pub async fn handovers(&self, credentials: &[CredentialId]) -> Result<Vec<Handovers>, FactsError> {
+        let handovers = |answer| if let Answer::Handovers(found) = answer { Some(found) } else { None };
+        Ok(self.typed(credentials, Question::Handovers, handovers).await?.ok_or(DirectoryError::Unsupported)?)
+    }
+
+    /// Returns the credentials whose handover was made or used since this time, the earliest first.
+    pub async fn handover_news(&self, since: UnixMillis) -> Result<Vec<HandoverNews>, FactsError> {
+        let news = |answer| if let Answer::HandoverNews(found) = answer { Some(found) } else { None };
+        let start = HandoverNews { at: since.minus(1), credential: CredentialId::new([u8::MAX; CredentialId::LEN]) };
+        let mut all: Vec<HandoverNews> = Vec::new();
+        loop {
+            let after = [all.last().copied().unwrap_or(start)];
+            let page =
+                self.typed(&after, Question::HandoverNews, news).await?.ok_or(DirectoryError::Unsupported)?.concat();
+            all.extend_from_slice(&page);
+            if page.len() < HANDOVER_NEWS_MAX {
+                return Ok(all);
+            }
+        }
     }
 
     /// Returns the credential of each card, which is given by the digest of its issuer and serial number.

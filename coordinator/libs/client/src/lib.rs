@@ -10,6 +10,7 @@ pub mod connection;
 pub mod crl;
 pub mod error;
 pub mod files;
+pub mod handover;
 pub mod hardening;
 pub mod interrupt;
 mod kdf;

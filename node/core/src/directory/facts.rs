@@ -66,6 +66,8 @@ pub fn answer_all(
                 Some(SerialOwner::Card(owner)) => Some(owner),
                 Some(SerialOwner::Certificate(_) | SerialOwner::Authority(_)) | None => None,
             }),
+            Question::Handovers(id) => Answer::Handovers(crate::registry::handovers(state, *id)?),
+            Question::HandoverNews(after) => Answer::HandoverNews(crate::registry::handover_news(state, *after)?),
             Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
             Question::Lost(digest) => Answer::Lost(crate::registry::is_order_lost(state, *digest)?),
             Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),

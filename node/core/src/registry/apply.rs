@@ -12,7 +12,7 @@ use super::state_root;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
-use super::{due, history, inbox, nodes, orders, plan, replacements, sessions, strict};
+use super::{due, handover, history, inbox, nodes, orders, plan, replacements, sessions, strict};
 
 /// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -93,6 +93,7 @@ pub fn apply_verified<S: StateStore>(
             let now = pending.time()?.max(entry.at);
             pending.put(key(table::TIME, &[]), encode(&now));
             due::settle(&mut pending, index, now)?;
+            handover::voiding::follow_changes(&*state, &mut pending)?;
             inbox::clear_ended(&mut pending, now)?;
             history::note(&*state, &mut pending, (index, now, entry.version), None)?;
             let outcome = apply_command(&mut pending, (index, now), &entry, verified)?;
@@ -142,6 +143,7 @@ fn apply_command<S: StateStore>(
         Command::SessionOpened(opening) => sessions::open(&mut trial, &context, opening),
         Command::SessionClosed(closing) => sessions::close_by_key(&mut trial, closing),
         Command::SessionClosedByCard(closing) => sessions::close_by_card(&mut trial, closing),
+        Command::Handover(signed) => handover::statements::apply(&mut trial, &context, signed),
         Command::CeremonyRound1(message) => ed25519::generation::round1(&mut trial, &context, message),
         Command::CeremonyRound2Hash(message) => ed25519::generation::round2_hashes(&mut trial, &context, message),
         Command::CeremonyConfirm(message) => ed25519::generation::confirm(&mut trial, &context, message),
@@ -175,6 +177,7 @@ fn apply_command<S: StateStore>(
     match outcome {
         Ok(applied) => {
             super::backups::note_changes(&mut trial)?;
+            handover::voiding::follow_changes(&*pending, &mut trial)?;
             history::note(&*pending, &mut trial, (index, now, entry.version), Some(command))?;
             let changes = trial.into_changes();
             pending.absorb(changes);

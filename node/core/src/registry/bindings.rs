@@ -54,6 +54,27 @@ pub(super) fn bind<S: StateStore>(
     Ok(Applied::Done)
 }
 
+/// Binds a card in the place of another, as one change. The caller has checked who agrees to it.
+pub(super) fn replace<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    evidence: &BindingEvidence<'_>,
+    old_card: CertificateHash,
+) -> Result<(), ApplyAbort> {
+    let id = evidence.binding.credential;
+    // The old card leaves first, so that a holder with the most cards can renew one.
+    let mut without = existing(state, id)?;
+    let place = place_of(&without, old_card)?;
+    let old = without.authenticators.remove(place);
+    state.put(key(table::CREDENTIAL, &[id.as_ref()]), encode(&without));
+    let (mut credential, authenticator) = admit(state, context, evidence)?;
+    card_validity::release(state, &old);
+    own_serial(state, id, &authenticator);
+    take_effect(&mut credential, authenticator);
+    write_changed(state, id, credential);
+    Ok(sessions::close_all(state, id, Some(old_card))?)
+}
+
 /// Announces a card that is bound when the policy's delay is over.
 pub(super) fn bind_with_notice<S: StateStore>(
     state: &mut Overlay<'_, S>,

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use warifu_protocol::handover::{HandoverState, Handovers};
 use warifu_protocol::renewal::CredentialKeys;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -11,6 +12,7 @@ use warifu_protocol::{
     OrderCommand, OrderId, Origin, UnixMillis,
 };
 
+use super::handover::records::{changed_in, handovers};
 use super::key_reads::KeyReads as _;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding};
@@ -23,6 +25,8 @@ pub const HISTORY_MAX: usize = 64;
 pub const HISTORY_BEGINNING: usize = 8;
 /// Notes kept of one credential; beyond it the oldest goes, so that notes never crowd out what happened.
 pub const NOTES_MAX: usize = 16;
+/// Handovers that are kept as made or void. Beyond it the oldest goes, because a card alone can add any number.
+const HANDOVER_EVENTS_MAX: usize = 8;
 
 /// Writes down what `trial`, on top of `before`, does to credentials in the entry of this index, time and version;
 /// without a command, what came due.
@@ -35,14 +39,19 @@ pub(super) fn note<S: StateStore>(
     let ids: BTreeSet<CredentialId> = trial.changes().keys().filter_map(|changed| credential_of(changed)).collect();
     let (order, officers) = behind(command);
     let event = |change| CredentialEvent { index, at, change, order, officers: officers.clone() };
+    for id in changed_in(trial, table::HANDOVERS) {
+        for change in handovers_changed(&handovers(before, id)?, &handovers(&*trial, id)?, command) {
+            let mut history: Vec<CredentialEvent> = trial.history(id)?;
+            make_room(&mut history, HANDOVER_EVENTS_MAX, |change| {
+                matches!(change, CredentialChange::HandoverMade { .. } | CredentialChange::HandoverVoid { .. })
+            });
+            history.push(event(change));
+            write(trial, id, history);
+        }
+    }
     for (id, note) in annotations(command) {
         let mut history: Vec<CredentialEvent> = trial.history(id)?;
-        let is_note = |event: &CredentialEvent| matches!(event.change, CredentialChange::Annotated { .. });
-        if history.iter().filter(|event| is_note(event)).count() >= NOTES_MAX
-            && let Some(oldest) = history.iter().position(is_note)
-        {
-            history.remove(oldest);
-        }
+        make_room(&mut history, NOTES_MAX, |change| matches!(change, CredentialChange::Annotated { .. }));
         history.push(event(CredentialChange::Annotated { note: note.clone() }));
         write(trial, id, history);
     }
@@ -85,6 +94,30 @@ fn write<S: StateStore>(trial: &mut Overlay<'_, S>, id: CredentialId, mut histor
         history.remove(HISTORY_BEGINNING);
     }
     trial.put(key(table::HISTORY, &[id.as_ref()]), encode(&history));
+}
+
+/// Removes the oldest event of a kind, if the history has `limit` of them.
+fn make_room(history: &mut Vec<CredentialEvent>, limit: usize, is_kind: fn(&CredentialChange) -> bool) {
+    if history.iter().filter(|event| is_kind(&event.change)).count() >= limit
+        && let Some(oldest) = history.iter().position(|event| is_kind(&event.change))
+    {
+        history.remove(oldest);
+    }
+}
+
+fn handovers_changed(old: &Handovers, new: &Handovers, command: Option<&Command>) -> Vec<CredentialChange> {
+    let changed = new.handovers.iter().filter(|handover| !old.handovers.contains(handover));
+    let changes = changed.filter_map(|handover| match (handover.state, command) {
+        (HandoverState::Open, Some(Command::Handover(signed))) => Some(CredentialChange::HandoverMade {
+            card: handover.card,
+            facility: signed.statement.facility.clone(),
+            not_after: handover.not_after,
+        }),
+        (HandoverState::Open, _) => None,
+        (HandoverState::Used { .. }, _) => Some(CredentialChange::HandoverUsed { card: handover.card }),
+        (HandoverState::Void(cause), _) => Some(CredentialChange::HandoverVoid { card: handover.card, cause }),
+    });
+    changes.collect()
 }
 
 fn annotations(command: Option<&Command>) -> Vec<(CredentialId, &Note)> {
@@ -225,6 +258,9 @@ fn follows(state: CredentialState, changes: &[CredentialChange]) -> bool {
         | CredentialChange::State { .. }
         | CredentialChange::Renamed { .. }
         | CredentialChange::Annotated { .. }
+        | CredentialChange::HandoverMade { .. }
+        | CredentialChange::HandoverUsed { .. }
+        | CredentialChange::HandoverVoid { .. }
         | CredentialChange::CardPending { .. }
         | CredentialChange::CardSuspended { .. }
         | CredentialChange::CardResumed { .. }

@@ -161,6 +161,12 @@ pub mod table {
     pub const CERTIFICATE_HELD: u8 = 0x51;
     /// The end and the CRL location of bound and pending cards, by digest of issuer and serial.
     pub const CARD_VALIDITY: u8 = 0x52;
+    /// The handovers of each credential.
+    pub const HANDOVERS: u8 = 0x8c;
+    /// Credentials by the latest time at which a handover was made or used.
+    pub const HANDOVER_NEWS: u8 = 0x8d;
+    /// Cards with an open handover that a CRL lists as superseded, by its series and their digest of issuer and serial.
+    pub const HANDOVER_SUPERSEDED: u8 = 0x8e;
     /// Entries of the inbox, by place.
     pub const INBOX: u8 = 0x70;
     /// Their places, by the digest of the order.

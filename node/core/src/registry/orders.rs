@@ -18,7 +18,7 @@ use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::versions::log_version;
-use super::{credentials, evidence, inbox, names, next_keys, roster, sessions, switch};
+use super::{credentials, evidence, handover, inbox, names, next_keys, roster, sessions, switch};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -145,8 +145,14 @@ pub(super) fn carry_out<S: StateStore>(
                 &BindingEvidence { binding, certificate, intermediates, card_signature },
             )
         }
+        OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover } => {
+            let evidence = BindingEvidence { binding, certificate, intermediates, card_signature };
+            handover::binding::bind(state, context, &evidence, *old_card, handover)
+        }
         OrderCommand::UnbindAuthenticator { credential, card } => bindings::unbind(state, *credential, *card),
-        OrderCommand::SuspendBinding { credential, card } => bindings::suspend(state, *credential, *card),
+        OrderCommand::SuspendBinding { credential, card } => {
+            handover::binding::suspend_or_successor(state, *credential, *card)
+        }
         OrderCommand::Destroy { credential } => credentials::destroy(state, context, *credential),
         OrderCommand::ResumeBinding { credential, card } => bindings::resume(state, *credential, *card),
         OrderCommand::Suspend { credential } => credentials::suspend(state, *credential),

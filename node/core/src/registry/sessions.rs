@@ -10,8 +10,8 @@
 use warifu_protocol::limits::{SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    CardClosing, CertificateHash, CredentialId, FeatureGate, PublicKey, Refusal, SessionClosing, SessionId,
-    SessionOpening, Statement,
+    CardClosing, CertificateHash, CredentialId, FeatureGate, Name, PublicKey, Refusal, SessionClosing, SessionId,
+    SessionOpening, Statement, TerminalId,
 };
 
 use super::bindings;
@@ -218,18 +218,24 @@ pub(super) fn check_key(key: &PublicKey, what: &str) -> Result<(), Refusal> {
     }
 }
 
-fn check_terminal<S: StateStore>(state: &S, opening: &SessionOpening) -> Result<(), ApplyAbort> {
-    let statement = &opening.statement;
-    if state.facility(&statement.facility)?.is_none() {
-        return Err(Refusal::FacilityUnknown { facility: statement.facility.clone() }.into());
+/// Returns the key of a terminal that is in use at this facility.
+pub(super) fn terminal_key<S: StateStore>(state: &S, facility: &Name, id: TerminalId) -> Result<PublicKey, ApplyAbort> {
+    if state.facility(facility)?.is_none() {
+        return Err(Refusal::FacilityUnknown { facility: facility.clone() }.into());
     }
-    let unknown = || Refusal::TerminalUnknown { terminal: statement.terminal };
-    let terminal = state.terminal(statement.terminal)?.ok_or_else(unknown)?;
-    if terminal.retired || terminal.facility != statement.facility {
+    let unknown = || Refusal::TerminalUnknown { terminal: id };
+    let terminal = state.terminal(id)?.ok_or_else(unknown)?;
+    if terminal.retired || terminal.facility != *facility {
         return Err(unknown().into());
     }
+    Ok(terminal.key)
+}
+
+fn check_terminal<S: StateStore>(state: &S, opening: &SessionOpening) -> Result<(), ApplyAbort> {
+    let statement = &opening.statement;
+    let terminal_key = terminal_key(state, &statement.facility, statement.terminal)?;
+    let session_key = &statement.session_key;
     let invalid = |signer: &str| Err(Refusal::SignatureInvalid { signer: signer.to_owned() }.into());
-    let (terminal_key, session_key) = (&terminal.key, &statement.session_key);
     if terminal_key.verify(&statement.terminal_message(), opening.terminal_signature.as_slice()).is_err() {
         return invalid("the terminal");
     }

@@ -32,6 +32,7 @@ static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("key-switched", text!("次の鍵への切り替え", "Switch to next key")),
         ("authenticator-bound", text!("カードのひも付け", "Bind card")),
         ("authenticator-pending", text!("カードのひも付け（予告付き）", "Bind card with notice")),
+        ("authenticator-handed-over", text!("カードのひも付け（引き継ぎ）", "Bind card by handover")),
         ("authenticator-unbound", text!("カードのひも付け解除", "Unbind card")),
         ("authenticator-suspended", text!("カードの一時停止", "Suspend card")),
         ("authenticator-resumed", text!("カードの再開", "Resume card")),
@@ -151,6 +152,21 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
                 "it takes effect automatically after the policy's delay; until then one operator can cancel it",
             )
             .english_only("anyone who has this card and its PIN can sign as the holder")
+            .caution(card_caution())
+        }
+        #[cfg(feature = "version-5")]
+        OrderCommand::BindByHandover { binding: Binding { credential, card, .. }, old_card, .. } => {
+            let Text { ja: japanese, en: english } = holders::card(*old_card);
+            Description::new(text!(
+                "引き継ぎコードの承認を得て、更新後のマイナンバーカードをこの加入者にひも付けます。",
+                "BIND A RENEWED CARD (My Number Card) to credential {credential} BY HANDOVER",
+            ))
+            .fact(holders::card(*card))
+            .fact(text!("ひも付けを解除する更新前の{japanese}", "the old card is unbound: {english}"))
+            .fact(text!(
+                "予告期間はありません。コードは他人も使えるため、申請者が本人であることを確認してください。",
+                "there is no notice period, and anyone can use a code: make sure that the applicant is the holder",
+            ))
             .caution(card_caution())
         }
         OrderCommand::UnbindAuthenticator { credential, card } => Description::new(text!(

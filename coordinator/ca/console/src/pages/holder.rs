@@ -208,6 +208,11 @@ fn change(page: &Page, change: &CredentialChange) -> Markup {
         Change::Unbound { card } => ("カードのひも付けを解除", "Card unbound", short(card)),
         Change::CardPending { card, .. } => ("カードのひも付けを予告", "Card bound with notice", short(card)),
         Change::CardSuspended { card } => ("カードを一時停止", "Card suspended", short(card)),
+        Change::HandoverMade { card, .. } => ("引き継ぎを作成", "Handover made", short(card)),
+        Change::HandoverUsed { card } => ("引き継ぎを使用", "Handover used", short(card)),
+        Change::HandoverVoid { cause, .. } => {
+            ("引き継ぎが無効:", "Handover void:", plain(cause.text().get(page.language)))
+        }
         Change::CardResumed { card } => ("カードを再開", "Card resumed", short(card)),
         Change::State { state } => ("状態を変更", "New state", words::state_badge(page.language, *state)),
         Change::Renamed { from, to } => ("氏名を変更", "Renamed", plain(&format!("{from} → {to}"))),

@@ -102,6 +102,11 @@ fn describe_change(change: &Open<CredentialChange>) -> String {
             format!("card pending until {effective_at}: {card}")
         }
         CredentialChange::CardSuspended { card } => format!("card SUSPENDED: {card}"),
+        CredentialChange::HandoverMade { card, facility, not_after } => {
+            format!("handover made at {facility}, valid until {not_after}: {card}")
+        }
+        CredentialChange::HandoverUsed { card } => format!("handover used: {card}"),
+        CredentialChange::HandoverVoid { card, cause } => format!("handover void, because {}: {card}", cause.text().en),
         CredentialChange::CardResumed { card } => format!("card resumed: {card}"),
         CredentialChange::CertificateListed { certificate } => {
             format!("certificate listed in its CA's CRL: {certificate}")

@@ -1,5 +1,7 @@
 //! Activation of a complete CRL: it is compared with the active one, stored, and applied to everything that it revokes.
 
+use std::collections::BTreeSet;
+
 use warifu_pki::{Certificate, Crl};
 use warifu_protocol::since::LISTED_ISSUER_SINCE;
 use warifu_protocol::wire::CredentialState;
@@ -8,6 +10,7 @@ use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 use super::issuers::{Issuer, Voucher, refused};
 use super::{holds, lookup, serials};
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::handover::voiding;
 use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
 use crate::registry::recovery::{CRL_TO_RELOAD, had_newer_crl};
@@ -75,6 +78,7 @@ fn replace_serials<S: StateStore>(
     crl: &Crl,
 ) -> Result<(), ApplyAbort> {
     let digests = crl.revoked().map(|entry| cards::serial_digest(issuer.spki_hash(), &entry.serial)).collect();
+    let mut listed_cards = BTreeSet::new();
     for digest in serials::replace(state, crl.series(), digests)? {
         match state.serial_owner(digest)? {
             Some(SerialOwner::Certificate(credential)) => {
@@ -83,12 +87,15 @@ fn replace_serials<S: StateStore>(
                     switch::note_revocation(state, context.now, digest)?;
                 }
             }
-            Some(SerialOwner::Card(credential)) => end_card(state, credential, digest)?,
+            Some(SerialOwner::Card(credential)) => {
+                listed_cards.insert(digest);
+                end_card(state, credential, digest)?;
+            }
             Some(SerialOwner::Authority(spki)) => end_authority(state, spki)?,
             None => {}
         }
     }
-    Ok(())
+    Ok(voiding::follow_crl(state, context, (issuer.spki_hash(), crl), listed_cards)?)
 }
 
 /// Suspends the credential unless it has another certificate than the revoked one by now.

@@ -1,0 +1,216 @@
+//! The printed code from which a handover's key is derived.
+//!
+//! It has 28 symbols of Crockford's base 32: 120 random bits, then their remainder modulo a prime. That finds every
+//! wrong symbol and every swap of neighbours, and misses one in a million other mistakes.
+
+use std::fmt;
+use std::str::FromStr;
+
+use ed25519_dalek::{Signer as _, SigningKey};
+use rand_core::{OsRng, RngCore as _};
+use warifu_pages::messages;
+use warifu_protocol::canonical::{TAG_HANDOVER_CODE, sha256};
+use warifu_protocol::handover::HandoverApproval;
+use warifu_protocol::{Binding, Blob, PublicKey};
+use zeroize::Zeroizing;
+
+const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+const RANDOM_SYMBOLS: usize = 24;
+const CHECK_SYMBOLS: usize = 4;
+const SYMBOLS: usize = RANDOM_SYMBOLS + CHECK_SYMBOLS;
+/// Symbols between two hyphens.
+const GROUP: usize = 4;
+/// The largest prime that the check symbols can hold.
+const CHECK_PRIME: u32 = 1_048_573;
+/// The distance from an ASCII character to its full-width form.
+const FULL_WIDTH_OFFSET: u32 = 0xfee0;
+
+messages! {
+    /// A text is no handover code. The error quotes nothing of it.
+    pub enum HandoverCodeError {
+        Character { position: usize } => "引き継ぎコードの {position} 文字目は使われない文字です。控えを見て入力し直してください。",
+            "character {position} cannot be part of a handover code; type it again from the printout";
+        Length { found: usize } => "引き継ぎコードは 28 文字ですが、{found} 文字が入力されました。控えを見て入力し直してください。",
+            "a handover code has 28 letters and digits, but this has {found}; type it again from the printout";
+        Mistyped => "引き継ぎコードに入力の誤りがあります。控えを見て入力し直してください。",
+            "the handover code has a typing mistake; type it again from the printout";
+    }
+}
+
+/// The secret of a handover. It is on the heap, so that a move leaves no copy.
+#[derive(Clone)]
+pub struct HandoverCode(Zeroizing<Vec<u8>>);
+
+impl HandoverCode {
+    /// Draws a new code.
+    #[must_use]
+    pub fn generate() -> Self {
+        let mut symbols = Zeroizing::new(vec![0_u8; SYMBOLS]);
+        let (random, check) = symbols.split_at_mut(RANDOM_SYMBOLS);
+        OsRng.fill_bytes(random);
+        random.iter_mut().for_each(|symbol| *symbol %= 32);
+        check.copy_from_slice(&check_symbols(random));
+        Self(symbols)
+    }
+
+    /// Returns the code as the holder reads it.
+    #[must_use]
+    pub fn reveal(&self) -> Zeroizing<String> {
+        let mut text = Zeroizing::new(String::with_capacity(SYMBOLS + SYMBOLS / GROUP));
+        for group in self.0.chunks(GROUP) {
+            text.extend(group.iter().map(|symbol| char::from(ALPHABET[usize::from(*symbol)])));
+            text.push('-');
+        }
+        text.pop();
+        text
+    }
+
+    /// Returns the key that the old card signs.
+    #[must_use]
+    pub fn public(&self) -> PublicKey {
+        PublicKey::Ed25519(self.key().verifying_key().to_bytes())
+    }
+
+    /// Approves the binding of a renewed card.
+    #[must_use]
+    pub fn approve(&self, binding: &Binding) -> HandoverApproval {
+        HandoverApproval {
+            key: self.public(),
+            signature: Blob(self.key().sign(&binding.message()).to_bytes().to_vec()),
+        }
+    }
+
+    fn key(&self) -> SigningKey {
+        let message = Zeroizing::new([TAG_HANDOVER_CODE.as_bytes(), b"\n", self.reveal().as_bytes()].concat());
+        SigningKey::from_bytes(&Zeroizing::new(sha256(&message)))
+    }
+}
+
+/// Ignores case, width, spaces and dashes, and reads O as 0, and I and L as 1.
+impl FromStr for HandoverCode {
+    type Err = HandoverCodeError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let typed = || text.chars().map(half_width).filter(|character| !is_separator(*character));
+        let mut symbols = Zeroizing::new(vec![0_u8; SYMBOLS]);
+        for (place, (symbol, character)) in symbols.iter_mut().zip(typed()).enumerate() {
+            *symbol = symbol_of(character).ok_or(HandoverCodeError::Character { position: place + 1 })?;
+        }
+        let found = typed().count();
+        if found != SYMBOLS {
+            return Err(HandoverCodeError::Length { found });
+        }
+        let (random, check) = symbols.split_at(RANDOM_SYMBOLS);
+        if check != check_symbols(random) {
+            return Err(HandoverCodeError::Mistyped);
+        }
+        Ok(Self(symbols))
+    }
+}
+
+impl fmt::Debug for HandoverCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<redacted>")
+    }
+}
+
+/// The remainder starts at 1, so that a row of zeros is no code.
+fn check_symbols(random: &[u8]) -> [u8; CHECK_SYMBOLS] {
+    let remainder = random.iter().fold(1, |remainder, symbol| (remainder * 32 + u32::from(*symbol)) % CHECK_PRIME);
+    [15_u32, 10, 5, 0].map(|shift| ((remainder >> shift) % 32) as u8)
+}
+
+fn half_width(character: char) -> char {
+    match character {
+        '！'..='～' => char::from_u32(u32::from(character) - FULL_WIDTH_OFFSET).unwrap_or(character),
+        _ => character,
+    }
+}
+
+/// A Japanese input method turns the hyphen into a long-vowel mark or a minus sign, and Notepad adds a byte order mark.
+const fn is_separator(character: char) -> bool {
+    character.is_whitespace() || matches!(character, '-' | '\u{2010}'..='\u{2015}' | '−' | 'ー' | 'ｰ' | '\u{feff}')
+}
+
+fn symbol_of(character: char) -> Option<u8> {
+    match character.to_ascii_uppercase() {
+        'O' => Some(0),
+        'I' | 'L' => Some(1),
+        upper => (0_u8..).zip(ALPHABET).find(|(_, letter)| char::from(**letter) == upper).map(|(symbol, _)| symbol),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    const PRINTED: &str = "7Q0M-1ZKD-94XW-B3TR-H6AE-8VNC-CH5R";
+
+    fn read(text: &str) -> Result<String, HandoverCodeError> {
+        text.parse::<HandoverCode>().map(|code| code.reveal().to_string())
+    }
+
+    #[test]
+    fn a_printed_code_keeps_its_key_and_is_never_shown_by_accident() {
+        let code: HandoverCode = PRINTED.parse().expect("a code");
+        // OpenSSL computed this key.
+        assert_eq!(
+            code.public().to_string(),
+            "ed25519:21f9b5b9b22b5253f85e8069162b0df402bc4cb647b6dbd6c44450c2681b279e"
+        );
+        assert_eq!(format!("{code:?}"), "<redacted>");
+    }
+
+    #[test]
+    fn each_of_24_symbols_takes_all_32_values() {
+        let codes = Vec::from_iter((0..2000).map(|_| HandoverCode::generate()));
+        for place in 0..24 {
+            assert_eq!(BTreeSet::from_iter(codes.iter().map(|code| code.0[place])).len(), 32);
+        }
+    }
+
+    #[test]
+    fn a_code_is_read_as_people_type_it() {
+        let wide = |text: &str| String::from_iter(text.chars().filter_map(|one| char::from_u32(one as u32 + 0xfee0)));
+        for typed in [
+            PRINTED.to_lowercase(),
+            PRINTED.replace('-', ""),
+            PRINTED.replace('0', "o").replace('1', "l"),
+            format!("\u{feff} {}\r\n", PRINTED.replace('-', "\u{3000}")),
+            wide(PRINTED),
+            wide(&PRINTED.to_lowercase()).replace('－', "ー"),
+        ] {
+            assert_eq!(read(&typed).as_deref(), Ok(PRINTED), "{typed}");
+        }
+        assert_eq!(read(&PRINTED[1..]), Err(HandoverCodeError::Length { found: 27 }));
+        assert_eq!(read(&format!("{PRINTED}0")), Err(HandoverCodeError::Length { found: 29 }));
+        assert_eq!(read("0123-あ"), Err(HandoverCodeError::Character { position: 5 }));
+        assert_eq!(read(&"0".repeat(28)), Err(HandoverCodeError::Mistyped));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn every_wrong_symbol_and_every_swap_is_found(place in 0..SYMBOLS, change in 1..32_u8) {
+            let code = HandoverCode::generate();
+            assert_eq!(read(&code.reveal()), Ok(code.reveal().to_string()));
+            let mut wrong = code.clone();
+            wrong.0[place] ^= change;
+            assert_eq!(read(&wrong.reveal()), Err(HandoverCodeError::Mistyped));
+            let mut swapped = code.clone();
+            swapped.0.swap(place, place.saturating_sub(1));
+            assert_eq!(read(&swapped.reveal()).is_ok(), *swapped.0 == *code.0);
+        }
+    }
+
+    #[test]
+    fn fuzz_handover_code() {
+        bolero::check!().for_each(|bytes: &[u8]| {
+            let text = String::from_utf8_lossy(bytes);
+            for printed in [read(&text), read(&format!("{text}{PRINTED}"))].into_iter().flatten() {
+                assert_eq!(read(&printed).as_ref(), Ok(&printed));
+            }
+        });
+    }
+}

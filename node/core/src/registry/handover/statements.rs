@@ -1,0 +1,126 @@
+//! A card's statements that make and end handovers.
+
+use warifu_pki::{Certificate, verify_card_signature};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::handover::{
+    HANDOVER_MILLIS_MAX, Handover, HandoverAction, HandoverObstacle, HandoverState, HandoverStatement, HandoverVoid,
+    SignedHandover,
+};
+use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
+use warifu_protocol::wire::{Applied, CredentialState};
+use warifu_protocol::{AuthenticatorKind, CertificateHash, PublicKey, Refusal, UnixMillis};
+
+use super::{records, voiding};
+use crate::registry::cards::{self, Evidence};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials::{existing, wrong_state};
+use crate::registry::reader::{read, table};
+use crate::registry::records::CredentialRecord;
+use crate::registry::store::{Overlay, StateStore};
+use crate::registry::{bindings, card_validity, sessions};
+
+pub(in crate::registry) fn apply<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    signed: &SignedHandover,
+) -> Result<Applied, ApplyAbort> {
+    let statement = &signed.statement;
+    if statement.cluster != context.cluster.cluster {
+        return Err(Refusal::WrongCluster { found: statement.cluster }.into());
+    }
+    check_fresh(&*state, context, statement)?;
+    let terminal = sessions::terminal_key(&*state, &statement.facility, statement.terminal)?;
+    if terminal.verify(&statement.terminal_message(), signed.terminal_signature.as_slice()).is_err() {
+        return Err(Refusal::SignatureInvalid { signer: "the terminal".to_owned() }.into());
+    }
+    let credential = existing(&*state, statement.credential)?;
+    let kind = bindings::usable(&credential, CertificateHash::new(sha256(signed.card_certificate.as_slice())))?.kind;
+    match statement.action {
+        HandoverAction::Make { .. } if kind != AuthenticatorKind::MyNumberCard => {
+            return Err(Refusal::from(HandoverObstacle::CardKind).into());
+        }
+        HandoverAction::Make { key, not_after } => make(state, context, &credential, signed, (key, not_after))?,
+        HandoverAction::End => end(state, signed)?,
+    }
+    records::edit(state, statement.credential, |all| all.stated_at = Some(statement.at))?;
+    Ok(Applied::Done)
+}
+
+/// The times of a credential's statements only rise, so that none brings back a handover that was ended or replaced.
+fn check_fresh<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    statement: &HandoverStatement,
+) -> Result<(), ApplyAbort> {
+    let skew = context.cluster.policy.clock_skew_millis_max;
+    let previous = records::handovers(state, statement.credential)?.stated_at;
+    if previous == Some(statement.at) {
+        return Err(Refusal::StatementUsed.into());
+    }
+    if previous > Some(statement.at) {
+        return Err(times("the holder has signed a later statement; check the terminal's clock, and try again"));
+    }
+    if statement.at > context.now.plus(skew) || statement.at < context.now.minus(STATEMENT_AGE_MILLIS_MAX) {
+        return Err(times("its time is not the present; check the terminal's clock, and try again"));
+    }
+    // The lost log took statements from clocks that were ahead, too.
+    let recovered: Option<UnixMillis> = read(state, &[table::RECOVERED])?;
+    if recovered.is_some_and(|at| statement.at <= at.plus(skew)) {
+        return Err(times("it may be from before the cluster was recovered; try again in five minutes"));
+    }
+    Ok(())
+}
+
+fn make<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    credential: &CredentialRecord,
+    signed: &SignedHandover,
+    (key, not_after): (PublicKey, UnixMillis),
+) -> Result<(), ApplyAbort> {
+    let statement = &signed.statement;
+    if credential.state != CredentialState::Active {
+        return Err(wrong_state(credential, "an active credential").into());
+    }
+    if not_after <= context.now || not_after > statement.at.plus(HANDOVER_MILLIS_MAX) {
+        return Err(times("a handover must end within the next 120 days"));
+    }
+    let evidence = Evidence {
+        kind: AuthenticatorKind::MyNumberCard,
+        certificate: signed.card_certificate.as_slice(),
+        intermediates: &signed.intermediates,
+        message: &statement.message(),
+        signature: signed.card_signature.as_slice(),
+    };
+    let checked = cards::check(&*state, context, &evidence)?;
+    card_validity::keep(state, context, &checked)?;
+    let made = Handover {
+        card: checked.certificate.hash(),
+        card_ends: checked.certificate.not_after(),
+        is_superseded: false,
+        key,
+        made_at: context.now,
+        not_after,
+        state: HandoverState::Open,
+    };
+    let is_bound = |card| credential.authenticators.iter().any(|bound| bound.card == card);
+    Ok(records::edit(state, statement.credential, |all| {
+        all.handovers.retain(|old| old.card != made.card && is_bound(records::successor(old).unwrap_or(old.card)));
+        all.handovers.push(made);
+    })?)
+}
+
+/// Neither an expired card nor a stale CRL keeps a holder from ending her handover.
+fn end<S: StateStore>(state: &mut Overlay<'_, S>, signed: &SignedHandover) -> Result<(), ApplyAbort> {
+    let message = signed.statement.message();
+    let is_signed = Certificate::parse(signed.card_certificate.as_slice())
+        .is_ok_and(|card| verify_card_signature(card.key(), &message, signed.card_signature.as_slice()).is_ok());
+    if !is_signed {
+        return Err(Refusal::CardSignatureInvalid.into());
+    }
+    Ok(voiding::void(state, signed.statement.credential, |_| Some(HandoverVoid::Ended))?)
+}
+
+fn times(reason: &str) -> ApplyAbort {
+    Refusal::StatementTimes { reason: reason.to_owned() }.into()
+}
