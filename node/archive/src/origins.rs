@@ -1,5 +1,6 @@
-//! Proofs of origin: one file for each key, `origins/<first two digits>/<credential>.proof`.
+//! Proofs of origin: one file for each key, `origins/<first two digits>/<handle>.proof`.
 
+use std::fs::File;
 use std::path::PathBuf;
 
 use warifu_protocol::CredentialId;
@@ -14,7 +15,7 @@ const DIRECTORY: &str = "origins";
 const PROOF_BYTES_MAX: usize = 256 * 1024;
 
 impl Archive {
-    /// Reads a credential's proof, unverified. Returns `None` if it is missing or cannot be read.
+    /// Reads the proof of the key with this handle, unverified. Returns `None` if it is missing or cannot be read.
     #[must_use]
     pub fn origin_proof(&self, credential: CredentialId) -> Option<OriginProof> {
         postcard::from_bytes(&files::read(&self.proof_path(credential), PROOF_BYTES_MAX).ok()?).ok()
@@ -27,15 +28,34 @@ impl Archive {
         files::write(&path, SHARED, &proof.encode())
     }
 
-    /// Copies the readable proofs that the backup lacks, or has only in part.
+    /// Copies the readable proofs that the backup lacks, has only in part, or has of a key that a recovery lost.
     pub(crate) fn back_up_origin_proofs(&self, backup: &Self) -> Result<(), ArchiveError> {
-        let size = |archive: &Self, credential| archive.proof_path(credential).metadata().ok().map(|file| file.len());
         for first in 0..=u8::MAX {
             let listed = files::list(&self.proof_directory(first), |name| name.strip_suffix(".proof")?.parse().ok())?;
-            let lacking = listed.into_iter().filter(|credential| size(backup, *credential) < size(self, *credential));
-            lacking
-                .filter_map(|credential| self.origin_proof(credential))
-                .try_for_each(|proof| backup.keep_origin_proof(&proof))?;
+            listed.into_iter().try_for_each(|handle| self.back_up_origin_proof(backup, handle))?;
+        }
+        Ok(())
+    }
+
+    fn back_up_origin_proof(&self, backup: &Self, handle: CredentialId) -> Result<(), ArchiveError> {
+        let stamp = |archive: &Self| {
+            archive.proof_path(handle).metadata().ok().map(|file| (file.len(), file.modified().ok())).unzip()
+        };
+        let (size, written) = stamp(self);
+        let (copied_size, copied) = stamp(backup);
+        if size <= copied_size && written <= copied {
+            return Ok(());
+        }
+        let Some(proof) = self.origin_proof(handle) else { return Ok(()) };
+        // A key that was queued at a recovery's point is generated again under its handle, on a new order.
+        let supersedes =
+            |kept: OriginProof| if kept.order == proof.order { copied_size < size } else { kept.epoch < proof.epoch };
+        if backup.origin_proof(handle).is_none_or(supersedes) {
+            return backup.keep_origin_proof(&proof);
+        }
+        if let Some(time) = written.flatten() {
+            // Where this fails, each backup compares the two files again.
+            let _ = File::open(backup.proof_path(handle)).and_then(|copy| copy.set_modified(time));
         }
         Ok(())
     }
@@ -74,6 +94,14 @@ mod tests {
             archive.keep_origin_proof(&kept)?;
             archive.back_up(&backup, cluster, &Retention::default())?;
             assert_eq!(backup.origin_proof(proof.credential).as_ref(), Some(&proof));
+        }
+        let mut again = OriginProof { epoch: warifu_protocol::Epoch(proof.epoch.0 + 1), ..proof.clone() };
+        again.order.body.id = warifu_protocol::OrderId::new([9; 16]);
+        for kept in [&again, &proof] {
+            archive.keep_origin_proof(kept)?;
+            File::open(backup.proof_path(proof.credential))?.set_modified(std::time::UNIX_EPOCH)?;
+            archive.back_up(&backup, cluster, &Retention::default())?;
+            assert_eq!(backup.origin_proof(proof.credential).as_ref(), Some(&again));
         }
         Ok(())
     }

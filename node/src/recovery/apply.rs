@@ -12,7 +12,9 @@ use warifu_archive::Archive;
 use warifu_core::recovery::{JournalEntry, JournalLine, Plan, PlanFile, store_of};
 use warifu_core::registry::Carried;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuditEntry, AuditEvent, PlanProof, Retention, RosterChain, Sha256, StopObject, StoreId};
+use warifu_protocol::{
+    AuditEntry, AuditEvent, CredentialId, PlanProof, Retention, RosterChain, Sha256, StopObject, StoreId,
+};
 
 use super::point_files::Part;
 use super::saved_keys::copy_kek;
@@ -46,6 +48,9 @@ pub(super) struct Recovered {
     state_root: Sha256,
     /// The keys of the point of which this site has its shares.
     keys: u64,
+    /// The credentials that are only suspended, in place of a stop or a switch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    suspended: Vec<CredentialId>,
     /// The old stores and keys, which the administrator erases.
     set_aside: Vec<PathBuf>,
 }
@@ -142,6 +147,10 @@ impl Site {
             .recover(Arc::clone(plan), chain.clone())
             .with_context(|| format!("cannot recover from {}", registry.display()))
             .map_err(unusable)?;
+        let suspended = Vec::from_iter(carried.iter().filter_map(|one| match one {
+            Carried::Suspended { credential, .. } => Some(*credential),
+            Carried::Applied { .. } => None,
+        }));
 
         let database = Database::open(&stores.join("local.redb"), DatabaseOptions::default())?;
         found_as(&database, node, cluster, store)?;
@@ -165,7 +174,7 @@ impl Site {
             copy_kek(directory, &stores.join("kek"), 0)?;
         }
         self.restore_archive(&warifu_core::registry::retention(&state.view()?)?)?;
-        Ok(Recovered { plan: plan.digest, store, state_root, keys, set_aside: Vec::new() })
+        Ok(Recovered { plan: plan.digest, store, state_root, keys, suspended, set_aside: Vec::new() })
     }
 
     /// Gives the node the proofs of this plan and the earlier ones. The copy beside the journal outlives the machine.

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
-use warifu_core::recovery::{Extract, OfferedPoint, PointSummary};
+use warifu_core::recovery::{Extract, OfferedPoint, PointSummary, ReadyKey, ready_keys};
 use warifu_protocol::{NodeId, Sha256};
 
 use super::point_files::{Part, PointFiles, count_matching, digest_of};
@@ -47,12 +47,12 @@ impl<'a> PointCheck<'a> {
         Ok(Self { node, scratch, load, say, borrowed, matched: HashSet::new() })
     }
 
-    /// Returns the point, and its roster in the form of a journal.
+    /// Returns the point, its next keys, and its roster in the form of a journal.
     pub(super) fn check(
         &mut self,
         stored: &StoredPoint,
         kek: &dyn KekProvider,
-    ) -> anyhow::Result<(OfferedPoint, Option<Extract>)> {
+    ) -> anyhow::Result<(OfferedPoint, Vec<ReadyKey>, Option<Extract>)> {
         durable::remove(self.scratch)?;
         let shares = stored.find(Part::Shares, self.scratch, self.say).map_err(advise_own_copy)?;
         let Loaded { state, point, is_own } = self.registry(stored)?;
@@ -63,7 +63,7 @@ impl<'a> PointCheck<'a> {
             .count_shares(&view, self.node, kek, |batch| count_matching(self.node, batch, &mut self.matched))
             .map_err(advise)?;
         // The roster becomes this site's pin, which another site must not choose.
-        Ok((OfferedPoint { point, shares, is_journalled: false }, is_own.then_some(roster)))
+        Ok((OfferedPoint { point, shares, is_journalled: false }, ready_keys(&view)?, is_own.then_some(roster)))
     }
 
     pub(super) fn finish(self) -> anyhow::Result<()> {

@@ -172,7 +172,7 @@ impl Site {
         Ok(state)
     }
 
-    /// Returns the points that open, and the newest roster among them in the form of a journal.
+    /// Returns the points that open, and their next keys and newest roster in the form of a journal.
     fn check_points(
         &self,
         scratch: &Path,
@@ -183,10 +183,12 @@ impl Site {
         let mut check = PointCheck::new(self.config.node.id, scratch, registries, &load, say)?;
         let mut points = Vec::new();
         let mut newest = None;
+        let mut next_keys = Vec::new();
         for stored in StoredPoint::list(&self.backups, say)? {
             say(format!("checking point {} in {}", stored.index, stored.describe()));
             match self.open_kek(stored.store).and_then(|kek| check.check(&stored, &*kek)) {
-                Ok((point, roster)) => {
+                Ok((point, ready, roster)) => {
+                    next_keys.push((ready, stored.index));
                     points.push(point);
                     newest = roster.or(newest);
                 }
@@ -205,7 +207,11 @@ impl Site {
                 self.backups.display()
             ));
         }
-        Ok((points, newest.unwrap_or_default()))
+        let mut known = newest.unwrap_or_default();
+        for (ready, point) in next_keys {
+            known.add_next_keys(ready, point);
+        }
+        Ok((points, known))
     }
 
     fn journals(&self, since: UnixMillis) -> anyhow::Result<Journals> {

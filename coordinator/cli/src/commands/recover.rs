@@ -92,6 +92,8 @@ struct Outline<'a> {
     sites: BTreeSet<NodeId>,
     share_holders: BTreeSet<NodeId>,
     restrictions: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    failed_switches: Vec<&'a str>,
     lost: Vec<&'a str>,
 }
 
@@ -182,6 +184,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
         sites: plan.sites(),
         share_holders: plan.share_holders(),
         restrictions: plan.restrictions.certain.iter().map(|one| &*one.summary).collect(),
+        failed_switches: plan.restrictions.failed_switches.iter().map(|(one, _)| &*one.summary).collect(),
         lost: plan.lost.iter().map(|one| &*one.summary).collect(),
     };
     console.data(&outline, || plan.summary());

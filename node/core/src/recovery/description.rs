@@ -25,8 +25,12 @@ impl Plan {
     /// Returns the result in one line.
     #[must_use]
     pub fn summary(&self) -> String {
+        let suspended = match self.restrictions.failed_switches.len() {
+            0 => String::new(),
+            count => format!("; {count} switch(es) to a new key only suspend"),
+        };
         format!(
-            "point of {}; all {} key(s) at {} sites; {} later restriction(s) hold; {} later order(s) are lost",
+            "point of {}; all {} key(s) at {} sites; {} later restriction(s) hold; {} later order(s) are lost{suspended}",
             self.point.at,
             self.point.keys,
             self.share_holders().len(),
@@ -78,6 +82,15 @@ impl Plan {
         );
         let describe = |one: &Restriction| self.describe_restriction(one);
         section("These later restrictions hold", self.restrictions.certain.iter().flat_map(describe).collect());
+        let failed = self
+            .restrictions
+            .failed_switches
+            .iter()
+            .flat_map(|(one, fault)| describe(one).into_iter().chain([format!("  {fault}")]));
+        section(
+            "These switches ONLY SUSPEND; switch each holder again before resuming her, or her FORMER key signs",
+            failed.collect(),
+        );
         let (stops, others): (Vec<_>, Vec<_>) =
             self.restrictions.doubtful.iter().partition(|one| one.order.body.command.is_stopping());
         for (orders, fate) in [(stops, "ONLY SUSPEND"), (others, "are NOT APPLIED")] {

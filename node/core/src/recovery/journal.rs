@@ -11,6 +11,7 @@ use warifu_protocol::{
 };
 
 use super::indexes::{begins_recovery, first_index, recoveries_before};
+use super::switches::ReadyKey;
 use crate::registry::{
     CrlTally, Registry as _, StateStore, StateStoreError, applied_consents, consent_rule, crl_number, crl_tally,
     crls_after, log_version,
@@ -60,7 +61,7 @@ pub enum JournalEntry {
     Crls(Vec<(CrlPlace, CrlNumber)>),
 }
 
-/// An order that takes something away, and that a recovery applies again.
+/// An order that takes something away or switches a key, and that a recovery applies again.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Restriction {
     pub order: Order,
@@ -105,6 +106,7 @@ impl JournalEntry {
     pub fn of_order<S: StateStore>(state: &S, order: Order, index: Option<u64>) -> Result<Self, StateStoreError> {
         let command = &order.body.command;
         let mut holders = Vec::from_iter(command.enrolments().iter().map(|one| one.holder.to_string()));
+        holders.extend(command.next_keys().iter().map(|one| one.holder.to_string()));
         if let Some(credential) = command.credential().filter(|_| holders.is_empty()) {
             holders.extend(state.credential(credential)?.map(|record| record.holder.to_string()));
         }
@@ -164,6 +166,10 @@ pub struct Extract {
     pub others: Vec<LostOrder>,
     /// The highest number of each series of CRLs.
     pub crls: Vec<(CrlPlace, CrlNumber)>,
+    /// The next keys of the offered points, by the point's index. Without any, the offer has the bytes that released
+    /// programs verify, so this stays the offer's last field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_keys: Vec<(u64, Vec<ReadyKey>)>,
 }
 
 impl Extract {
@@ -185,9 +191,17 @@ impl Extract {
     pub fn complete(&mut self, of_point: Self) {
         self.has_consent_rule |= of_point.has_consent_rule;
         self.others.extend(of_point.others);
+        self.next_keys.extend(of_point.next_keys);
         if of_point.roster.len() > self.roster.len() {
             self.roster = of_point.roster;
             self.consents = of_point.consents;
+        }
+    }
+
+    /// Adds the [next keys](super::ready_keys) of an offered point.
+    pub fn add_next_keys(&mut self, keys: Vec<ReadyKey>, point: u64) {
+        if !keys.is_empty() {
+            self.next_keys.push((point, keys));
         }
     }
 

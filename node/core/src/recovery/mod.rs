@@ -14,6 +14,7 @@ mod offer;
 mod plan;
 mod restrictions;
 mod signatures;
+mod switches;
 
 pub use error::RecoveryError;
 pub use finished::{PlanIgnored, count_recoveries, finished_plans, judge_plan};
@@ -23,6 +24,7 @@ pub use offer::{Offer, OfferedPoint, PointSummary};
 pub use plan::{Plan, PlanBody, recovered_node, store_of};
 pub use restrictions::Restrictions;
 pub use signatures::PlanFile;
+pub use switches::{ReadyKey, SwitchFault, is_kept_by_points, ready_keys};
 
 /// The largest offer or plan: fifteen journals with some hundred thousand orders each.
 pub const FILE_BYTES_MAX: usize = 1 << 30;

@@ -6,7 +6,8 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterId, Name, NodeEntry, NodeStatement, Sha256, UnixMillis};
 
 use super::Extract;
-use crate::registry::{Registry as _, StateStore, StateStoreError, backups, state_root};
+use super::switches::is_kept_by_points;
+use crate::registry::{KeyReads as _, Registry as _, StateStore, StateStoreError, backups, state_root};
 
 /// Credentials in one read.
 const PAGE: usize = 1000;
@@ -44,7 +45,7 @@ pub struct PointSummary {
     pub root: Sha256,
     /// The revision of the cluster record.
     pub revision: u64,
-    /// The number of keys in use.
+    /// The number of keys in use, with the next and former keys that live.
     pub keys: u64,
     /// The holders who still wait for their key, or for the binding of a card.
     pub unfinished: Vec<Name>,
@@ -56,15 +57,16 @@ impl PointSummary {
         let point =
             backups(state)?.open.ok_or_else(|| StateStoreError { reason: "it is at no backup point".to_owned() })?;
         let (mut after, mut keys, mut unfinished) = (None, 0, Vec::new());
-        while let page @ [.., (last, _)] = state.credentials(after, PAGE)?.as_slice() {
+        let cluster = state.cluster()?;
+        while let page @ [.., (last, _)] = state.key_records(after, PAGE)?.as_slice() {
             after = Some(*last);
-            for (_, record) in page {
-                keys += u64::from(record.needs_shares());
+            for (handle, record) in page {
+                keys += u64::from(is_kept_by_points(state, &cluster, *handle, record)?);
                 let waits = record.state == CredentialState::Generating || !record.pending.is_empty();
                 unfinished.extend(waits.then(|| record.holder.clone()));
             }
         }
-        let (root, revision) = (state_root::root(state)?, state.cluster()?.revision());
+        let (root, revision) = (state_root::root(state)?, cluster.revision());
         Ok(Self { index: point.index, at: point.at, root, revision, keys, unfinished })
     }
 }

@@ -172,7 +172,8 @@ impl Plan {
         let restriction = |one: &Restriction, index| {
             (self.time_of(&one.order), JournalEntry::Restriction(Restriction { index, ..one.clone() }))
         };
-        for one in &self.restrictions.certain {
+        let failed = self.restrictions.failed_switches.iter().map(|(one, _)| one);
+        for one in self.restrictions.certain.iter().chain(failed) {
             let is_unexpired = one.order.body.not_after >= self.point.at;
             entries.push(restriction(one, one.index.or_else(|| is_unexpired.then(|| self.index()))));
         }

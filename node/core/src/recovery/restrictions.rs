@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::{ClusterRecord, Order, OrderCommand, OrderId, RecoveryFate, Refusal, Sha256};
 
+use super::switches::{SwitchCheck, SwitchFault};
 use super::{PlanBody, PointSummary, RecoveryError, Restriction};
 
 /// The orders that a recovery applies again.
@@ -13,6 +14,8 @@ pub struct Restrictions {
     pub certain: Vec<Restriction>,
     /// Irreversible orders that no log would take any more, and for which too few journals vouch. They only suspend.
     pub doubtful: Vec<Restriction>,
+    /// Switches that cannot be applied to the point. They only suspend.
+    pub failed_switches: Vec<(Restriction, SwitchFault)>,
     /// Orders that no roster since the point allows.
     pub ignored: BTreeSet<OrderId>,
 }
@@ -65,7 +68,23 @@ impl Restrictions {
         for one in all.certain.iter().chain(&all.doubtful) {
             all.ignored.remove(&one.order.body.id);
         }
+        all.judge_switches(body, point, newest);
         Ok(all)
+    }
+
+    fn judge_switches(&mut self, body: &PlanBody, point: &PointSummary, cluster: &ClusterRecord) {
+        let mut switches = SwitchCheck::new(cluster, body.at.max(point.at));
+        for offer in &body.offers {
+            let of_point = offer.body.journal.next_keys.iter().filter(|(index, _)| *index == point.index);
+            of_point.flat_map(|(_, keys)| keys).for_each(|ready| switches.note_key(offer.node, ready));
+        }
+        self.certain.iter().for_each(|one| switches.note_order(&one.order.body.command));
+        for one in std::mem::take(&mut self.certain) {
+            match switches.check(&one.order.body.command) {
+                Ok(()) => self.certain.push(one),
+                Err(fault) => self.failed_switches.push((one, fault)),
+            }
+        }
     }
 
     /// Returns the valid restrictions of the journals, and notes the others as doubtful or ignored.

@@ -18,11 +18,11 @@ use warifu_protocol::{
 use super::ceremony::{ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::{
-    Changes, CredentialRecord, CrlRecord, FacilityRecord, MembershipPlan, MembershipPlans, Overlay, Registry as _,
-    SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials, decode, encode,
-    history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, table,
+    Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, Overlay,
+    Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
+    decode, encode, history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, switch, table,
 };
-use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
+use crate::recovery::{Plan, Restrictions, is_kept_by_points, recovered_node, store_of};
 
 /// Records that are changed at once, which bounds memory.
 const PAGE: usize = 1000;
@@ -62,7 +62,7 @@ pub enum Carried {
         index: u64,
         entry: Box<LogEntry>,
     },
-    /// An irreversible stop has only suspended its credential.
+    /// An irreversible stop or a switch has only suspended its credential.
     Suspended {
         at: UnixMillis,
         stop: StopId,
@@ -111,6 +111,10 @@ pub fn recover<S: StateStore>(
     let journalled = plan.agreed_orders();
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
     let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
+    let hand_over = |record: &mut CredentialRecord| {
+        record.share_nodes.clone_from(&holdings);
+        holdings.iter().for_each(|holding| record.epoch_made.give(holding.node));
+    };
     steps.each(table::CREDENTIAL, |state, key, value| {
         let (id, mut record): (CredentialId, CredentialRecord) = (decode(&key[1..])?, decode(value)?);
         if !plan.follows_version_4 {
@@ -119,8 +123,15 @@ pub fn recover<S: StateStore>(
         bindings::end_pending(state, id, &mut record, |_| true);
         (record.version, record.previous) = (version, None);
         if record.needs_shares() {
-            record.share_nodes.clone_from(&holdings);
-            holdings.iter().for_each(|holding| record.epoch_made.give(holding.node));
+            hand_over(&mut record);
+        }
+        state.put(key, encode(&record));
+        Ok(())
+    })?;
+    steps.each(table::OTHER_KEY, |state, key, value| {
+        let mut record = CredentialRecord { previous: None, ..decode(value)? };
+        if is_kept_by_points(&*state, &before, decode(&key[1..])?, &record)? {
+            hand_over(&mut record);
         }
         state.put(key, encode(&record));
         Ok(())
@@ -199,7 +210,7 @@ fn carry<S: StateStore>(
     context: &Context<'_>,
     plan: &Plan,
 ) -> Result<Vec<Carried>, StateStoreError> {
-    let Restrictions { certain, doubtful, .. } = &plan.restrictions;
+    let Restrictions { certain, doubtful, failed_switches, .. } = &plan.restrictions;
     let changes = plan.later_changes().map(|(order, _)| order).filter(|order| recovered_node(order).is_none());
     let changes = Vec::from_iter(changes);
     let first = context.index - certain.len() as u64;
@@ -220,7 +231,13 @@ fn carry<S: StateStore>(
     for (one, index) in certain.iter().zip(first..) {
         if steps.run(|state| restrict(state, &Context { index, ..*context }, plan, &one.order))? {
             carried.push(applied(&one.order, index));
+        } else {
+            // The plan cannot know the point's CRLs.
+            carried.extend(steps.run(|state| give_up_switch(state, &Context { index, ..*context }, plan, &one.order))?);
         }
+    }
+    for (one, _) in failed_switches {
+        carried.extend(steps.run(|state| give_up_switch(state, context, plan, &one.order))?);
     }
     for one in doubtful {
         carried.extend(steps.run(|state| suspend_instead(state, context, plan, &one.order))?);
@@ -242,7 +259,13 @@ fn restrict<S: StateStore>(
         return Ok(false);
     }
     let mut trial = Overlay::new(&*state);
-    match orders::carry_out(&mut trial, context, order) {
+    let is_switch = matches!(body.command, OrderCommand::SwitchKey { .. });
+    let outcome = if is_switch {
+        switch::recovered(&mut trial, context, order)
+    } else {
+        orders::carry_out(&mut trial, context, order)
+    };
+    match outcome {
         Ok(_) => {
             let at = if plan.follows_version_4 { context.now } else { plan.time_of(order) };
             let command = Command::Order(order.clone());
@@ -250,6 +273,7 @@ fn restrict<S: StateStore>(
             let changes = trial.into_changes();
             state.absorb(changes);
         }
+        Err(ApplyAbort::Refused(_)) if is_switch => return Ok(false),
         Err(ApplyAbort::Refused(_)) if matches!(body.command, OrderCommand::Retention(_)) => {
             let record = if plan.follows_version_4 { orders::remember } else { orders::lose };
             record(state, digest, FOR_EVER);
@@ -260,6 +284,25 @@ fn restrict<S: StateStore>(
     }
     orders::remember(state, digest, FOR_EVER);
     Ok(true)
+}
+
+/// Loses a switch that has not taken effect, and keeps the former key from signing. Other orders are left alone.
+fn give_up_switch<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    plan: &Plan,
+    order: &Order,
+) -> Result<Option<Carried>, ApplyAbort> {
+    let OrderCommand::SwitchKey { credential, key, .. } = order.body.command else { return Ok(None) };
+    let digest = order.body.digest();
+    if state.order_applied(digest)? {
+        return Ok(None);
+    }
+    orders::lose(state, digest, order.body.not_after);
+    if state.key_in_use(credential)? == key {
+        return Ok(None);
+    }
+    suspend_instead(state, context, plan, order)
 }
 
 /// Suspends the credential of a doubtful order, if it has one.
@@ -305,6 +348,10 @@ fn restrict_in_advance<S: StateStore>(
     }
     if let OrderCommand::SuspendBinding { card, .. } | OrderCommand::UnbindAuthenticator { card, .. } = command {
         state.put(key(table::TOMBSTONE, &[&[table::SERIAL], card.as_ref()]), Vec::new());
+    }
+    if let OrderCommand::CancelNextKey { key: handle, .. } = command {
+        state.put(key(table::TOMBSTONE, &[&[table::CREDENTIAL], handle.as_ref()]), Vec::new());
+        return Ok(());
     }
     let Some(id) = command.credential() else { return Ok(()) };
     match state.credential(id)? {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
     CrlNumbers, JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
-    RecoveryError, Restriction,
+    RecoveryError, Restriction, ready_keys,
 };
 use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
 use warifu_protocol::wire::CredentialState;
@@ -76,7 +76,8 @@ impl Disaster {
         let offer = |site| {
             let successor =
                 Some(NodeEntry { identity: self.successor(site).public_key(), ..node_entry_of(node(site), 90 + site) });
-            let journal = read(lines(if site == 1 { &[] } else { &self.journal })).into_extract();
+            let mut journal = read(lines(if site == 1 { &[] } else { &self.journal })).into_extract();
+            journal.add_next_keys(ready_keys(&self.point).unwrap(), point.index);
             let points = vec![OfferedPoint { shares: point.keys, point: point.clone(), is_journalled: true }];
             let mut offer = Offer { cluster, made_at: self.world.now, successor, points, journal };
             if site == 1 {

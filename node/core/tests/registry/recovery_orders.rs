@@ -45,7 +45,7 @@ fn legacy_and_strict() -> [Disaster; 2] {
 }
 
 /// Returns a strict cluster with one certified RSA key.
-fn with_rsa_key() -> (World, CredentialId) {
+pub(crate) fn with_rsa_key() -> (World, CredentialId) {
     let mut world = World::strict(KeyRules::default());
     world.renew_lists(1);
     let holder = enrolment(70, "dentist");
@@ -66,7 +66,7 @@ fn revocation_of(world: &mut World, credential: CredentialId) -> Order {
     world.approve(body, &["op-1", "op-2"])
 }
 
-fn state_of(store: &MemoryStore, credential: CredentialId) -> CredentialState {
+pub(crate) fn state_of(store: &MemoryStore, credential: CredentialId) -> CredentialState {
     store.credential(credential).unwrap().unwrap().state
 }
 
@@ -74,11 +74,11 @@ fn plan(disaster: &Disaster, added: &[Order]) -> Result<Plan, RecoveryError> {
     Plan::of(&disaster.world.genesis, PlanBody { added: added.to_vec(), ..disaster.body(|_| {}) })
 }
 
-fn text(disaster: &Disaster) -> String {
+pub(crate) fn text(disaster: &Disaster) -> String {
     plan(disaster, &[]).unwrap().describe().join("\n")
 }
 
-fn derive(disaster: &Disaster, (plan, file): &(Plan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
+pub(crate) fn derive(disaster: &Disaster, (plan, file): &(Plan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
     let chain = plan.signed_chain(&disaster.world.genesis, file).unwrap();
     let write = |store: &mut MemoryStore, changes: &_| {
         store.write(changes);
@@ -90,7 +90,7 @@ fn derive(disaster: &Disaster, (plan, file): &(Plan, PlanFile)) -> (MemoryStore,
 }
 
 /// Returns what the sites sign of an order.
-fn fact(store: &MemoryStore, order: &Order) -> &'static str {
+pub(crate) fn fact(store: &MemoryStore, order: &Order) -> &'static str {
     let questions = [Question::Order(order.body.digest()), Question::Lost(order.body.digest())];
     match answer_all(store, &HolderIndex::default(), &questions).unwrap().unwrap().as_slice() {
         [Answer::Order(progress), Answer::Lost(false)] if progress.is_applied => "applied",
@@ -145,11 +145,8 @@ fn log_and_plan_agree_on_who_may_give_each_kind_of_order() {
                     let may_be_added = is_allowed && !matches!(order.body.command, OrderCommand::Retention(_));
                     assert_eq!(plan(&disaster, std::slice::from_ref(&order)).is_ok(), may_be_added, "{case}");
                     disaster.note(&order, LATER);
-                    assert_eq!(
-                        plan(&disaster, &[]).unwrap().restrictions.certain.len(),
-                        usize::from(is_allowed),
-                        "{case}"
-                    );
+                    let taken = plan(&disaster, &[]).unwrap().restrictions;
+                    assert_eq!(taken.certain.len() + taken.failed_switches.len(), usize::from(is_allowed), "{case}");
                     verdicts.push(is_allowed);
                 }
                 RecoveryFate::Chained if !is_allowed || refused.is_none() => {
@@ -429,7 +426,7 @@ fn journals_after(disaster: &Disaster, body: PlanBody) -> Journals {
 }
 
 /// Returns a second plan from the same point.
-fn second_plan(disaster: &Disaster, first: PlanBody) -> (Plan, PlanFile) {
+pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (Plan, PlanFile) {
     let journal = journals_after(disaster, first).into_extract();
     let third = |site: u8| NodeIdentity::new(node(site), disaster.world.cluster(), node_key(site + 40));
     let mut body = disaster.body(|_| {});
