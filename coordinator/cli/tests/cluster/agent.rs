@@ -14,6 +14,7 @@ mod middleware;
 mod mistakes;
 mod new_ca;
 mod pharmacy;
+mod renewal;
 mod roster;
 mod sandbox;
 mod tenants;

@@ -53,6 +53,8 @@ const PATIENT_SKEW_MILLIS: u64 = 5 * 60 * 1000;
 /// The cluster's t and n: small, since these tests are about the edges and not about losses.
 const THRESHOLD: Threshold = Threshold(2);
 const NODES: u8 = 3;
+/// The holders' keys that the test kit has. Further ones are generated.
+const STORED_KEYS: usize = 14;
 /// Serializes the tests in which no document may fail. Each kills processes under load, and a small machine cannot run
 /// two such loads.
 static ALONE: Mutex<()> = Mutex::const_new(());
@@ -122,7 +124,10 @@ impl Running {
     }
 
     fn unused_key(&self) -> SecretKey {
-        trial_key(self.keys_used.fetch_add(1, Ordering::Relaxed))
+        match self.keys_used.fetch_add(1, Ordering::Relaxed) {
+            number @ ..STORED_KEYS => trial_key(number),
+            _ => SecretKey::generate(warifu_threshold::rsa::KeySize::Rsa2048, &mut rand::rngs::OsRng),
+        }
     }
 
     /// Enrols and certifies one holder.

@@ -6,7 +6,7 @@ use warifu_api::ApiClient;
 use warifu_client::cluster::user_state_directory;
 use warifu_client::error::chain;
 use warifu_client::terminal::{FollowFailure, FollowedRoster};
-use warifu_protocol::Genesis;
+use warifu_protocol::{ClusterRecord, Genesis};
 
 use crate::console::Console;
 use crate::error::CommandError;
@@ -29,4 +29,20 @@ pub(super) async fn catch_up(roster: &FollowedRoster, client: &ApiClient, consol
     if let Err(error) = roster.remember() {
         console.warn(format!("this machine cannot remember the roster: {}", chain(&error)));
     }
+}
+
+/// Returns the roster only if the nodes have signed for it just now. The remembered one may be older than that of a
+/// session's login, and must not bring a dropped CA back.
+pub(super) async fn proved(
+    genesis: Genesis,
+    file: Option<&Path>,
+    client: &ApiClient,
+    console: Console,
+) -> Result<Option<ClusterRecord>, CommandError> {
+    let remembered = open(genesis.clone(), file)?.chain().hash();
+    let fresh = FollowedRoster::open(genesis, file, None)?;
+    catch_up(&fresh, client, console).await;
+    let served = fresh.chain();
+    let is_proved = served.cluster().revision() > fresh.configured().revision();
+    Ok((is_proved && served.goes_through(remembered)).then(|| served.cluster().clone()))
 }

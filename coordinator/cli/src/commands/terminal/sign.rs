@@ -147,15 +147,12 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     }
     let draft = Draft { xml, kind, reference: args.reference.clone(), accept_unverified_prescription: is_unverified };
     let mut sent = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await;
-    if let (Err(TerminalError::Path(_)), Some(genesis)) = (&sent, &args.genesis) {
-        let roster = roster::open(load_genesis(genesis)?, args.roster.as_deref())?;
-        roster::catch_up(&roster, &client, console).await;
-        // The genesis alone may be older than the roster of the login, and must not bring a dropped CA back.
-        if !roster.chain().orders().is_empty() {
-            file.secret.follow(roster.chain().cluster())?;
-            let anchors = trust_anchors(&file.secret.anchors)?;
-            sent = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await;
-        }
+    if let (Err(TerminalError::Path(_)), Some(genesis)) = (&sent, &args.genesis)
+        && let Some(current) = roster::proved(load_genesis(genesis)?, args.roster.as_deref(), &client, console).await?
+    {
+        file.secret.follow(&current)?;
+        let anchors = trust_anchors(&file.secret.anchors)?;
+        sent = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await;
     }
     let (prepared, signed) = sent?;
     let Request { seq, signing_time, ref document_id, .. } = prepared.request.request;

@@ -148,7 +148,7 @@ async fn a_ca_beyond_an_unconsented_replacement_means_paper_before_the_pin_until
 
 /// Makes the relay's roster end with a replacement that only officers approved, as a legacy cluster allows.
 async fn show_unconsented_replacement(run: &Running, relay: &Relay) -> anyhow::Result<()> {
-    let roster = Box::pin(run.cluster.desk(READY).refreshed()).await?.trust.roster;
+    let roster = Box::pin(run.cluster.desk(READY).sites()?.applied_roster()).await?;
     let cluster = roster.cluster();
     let command = OrderCommand::ReplaceStore { node: node_entry_of(node(3), 0x55), store: StoreId::new([5; 16]) };
     let mut order = unapproved(order_body(cluster.cluster, 1, now().plus(DAY), command));

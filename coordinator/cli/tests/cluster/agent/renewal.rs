@@ -1,0 +1,275 @@
+//! Holders who sign all the time go from imported keys to generated ones, and notice nothing.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::{self, JoinHandle};
+
+use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
+use warifu_client::keys::Kdf;
+use warifu_desk::Silent;
+use warifu_desk::audit::Auditor;
+use warifu_desk::audit::evidence::{Verdict, prove_either};
+use warifu_protocol::{Blob, KeyRules, NodeId, OrderCommand, Policy};
+use warifu_testkit::{eventually, until_some};
+use warifu_threshold::rsa::KeySize;
+use warifu_trial::pki::signing_validity;
+
+use super::new_ca::{DOCTOR, under_a_new_root};
+use super::*;
+use crate::cluster::ALONE;
+use crate::cluster::commands::{Desk, until_all_applied};
+
+/// The search for a key takes a random time, and a busy machine stretches it.
+const STEP_LIMIT: Duration = Duration::from_secs(30 * 60);
+/// The pause between two documents, whoever signs them. It leaves a small machine the time to generate keys.
+const PAUSE: Duration = Duration::from_millis(500);
+
+struct Scenario {
+    /// The size of each holder's next key.
+    sizes: Vec<KeySize>,
+    /// The commit of a released agent. That needs a legacy cluster, and the CA stays.
+    released_agent: Option<&'static str>,
+    /// Each step meets a refresh, the loss of the leader's site, and an election.
+    is_disturbed: bool,
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_holder_signs_on_through_a_new_key_and_a_new_ca() -> anyhow::Result<()> {
+    Scenario { sizes: vec![KeySize::Rsa2048], released_agent: None, is_disturbed: false }.run().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
+async fn the_released_agent_signs_on_through_a_new_key_while_sites_fail() -> anyhow::Result<()> {
+    Scenario { sizes: vec![KeySize::Rsa2048], released_agent: Some("51cd4c6"), is_disturbed: true }.run().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn twenty_holders_sign_on_through_new_keys_and_a_new_ca_while_sites_fail() -> anyhow::Result<()> {
+    let sizes = [vec![KeySize::Rsa2048; 19], vec![KeySize::Rsa3072]].concat();
+    Scenario { sizes, released_agent: None, is_disturbed: true }.run().await
+}
+
+impl Scenario {
+    async fn run(&self) -> anyhow::Result<()> {
+        ensure!(self.released_agent.is_none() || Kdf::for_trials() == Kdf::Full, "unset {}", Kdf::CHEAP_VARIABLE);
+        let _alone = ALONE.lock().await;
+        let (directory, mut options) = Running::options(3, 2)?;
+        options.policy = Policy { session_signatures_max: 10_000, ceremony_millis_max: 60_000, ..Policy::default() };
+        options.key_rules = self.released_agent.is_none().then_some(KeyRules::ALLOW_ALL);
+        let cluster = LocalCluster::found(&options)?;
+        cluster.share_the_machine()?;
+        let mut run = Running::start(cluster, directory).await?;
+        let mut holders = Vec::new();
+        for place in 0..self.sizes.len() {
+            holders.push(run.holder(&name(place), DOCTOR).await?);
+        }
+        let program = match self.released_agent {
+            Some(commit) => crate::released::unpack(commit, &run.directory),
+            None => options.program,
+        };
+        let mut clinic = Clinic::open(&run, &program, &holders)?;
+        clinic.until_all_have_signed().await?;
+        let certificates = Box::pin(self.change_keys(&mut run, &holders, &mut clinic)).await?;
+        let documents = clinic.close()?;
+
+        let last_round = documents.iter().enumerate().rev().take(holders.len());
+        for (place, document) in last_round.map(|(number, document)| (number % holders.len(), document)) {
+            let der = certificates[place].as_slice();
+            ensure_contains!(String::from_utf8_lossy(document), &BASE64.encode(der), "her last document");
+            ensure_eq!(Certificate::parse(der)?.key().suite(), Some(warifu_threshold::Suite::Rsa(self.sizes[place])));
+        }
+        let log = fs::read_to_string(run.cluster.coordinator_directory(0).context("a coordinator")?.join("log"))?;
+        ensure_lacks!(log, "temporarily excluded");
+        Box::pin(all_are_proved(&run, &documents)).await
+    }
+
+    /// Returns the new certificates, once the old keys are destroyed.
+    async fn change_keys(
+        &self,
+        run: &mut Running,
+        holders: &[Holder],
+        clinic: &mut Clinic,
+    ) -> anyhow::Result<Vec<Blob>> {
+        let new_ca = if self.released_agent.is_none() { Some(under_a_new_root(run).await?) } else { None };
+
+        let lost = self.lose_the_leader(run).await?;
+        let mut orders = Vec::new();
+        for (holder, size) in holders.iter().zip(&self.sizes) {
+            orders.push(run.cluster.order_next_key(holder.credential, *size).await?);
+        }
+        bring_back(run, lost, clinic).await?;
+
+        // The sites are generating now.
+        let lost = self.lose_the_leader(run).await?;
+        bring_back(run, lost, clinic).await?;
+        for order in &orders {
+            tokio::time::timeout(STEP_LIMIT, run.cluster.await_next_key(order)).await??;
+            clinic.check()?;
+        }
+
+        let lost = self.lose_the_leader(run).await?;
+        let mut certificates = Vec::new();
+        for holder in holders {
+            // A refresh may end the epoch that the request names.
+            let csr = eventually(async || Ok(run.cluster.next_csr(holder.credential).await?)).await?;
+            let validity = signing_validity(now());
+            certificates.push(Blob(match &new_ca {
+                Some(ca) => ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], validity)?,
+                None => run.cluster.hpki.issue_signing_certificate(csr.as_slice(), &[DOCTOR], validity)?,
+            }));
+        }
+        bring_back(run, lost, clinic).await?;
+
+        let lost = self.lose_the_leader(run).await?;
+        for (holder, certificate) in holders.iter().zip(&certificates) {
+            let intermediates = new_ca.iter().map(|ca| Blob::from(ca.certificate_der())).collect();
+            run.cluster.install(holder.credential, certificate.clone(), intermediates).await?;
+        }
+        bring_back(run, lost, clinic).await?;
+
+        // The site that missed the switches must sign with the new keys, while it destroys the old ones.
+        let lost = self.lose_the_leader(run).await?;
+        bring_back(run, lost, clinic).await?;
+        let desk = run.cluster.desk(READY);
+        for Holder { credential, .. } in holders {
+            eventually(async || {
+                let receipts = desk.sites()?.key_receipts(*credential, *credential).await?;
+                ensure_eq!(receipts.len(), 3, "the receipts for her old key");
+                Ok(())
+            })
+            .await?;
+        }
+        until_all_applied(&run.cluster).await?;
+        clinic.until_all_have_signed().await?;
+        Ok(certificates)
+    }
+
+    /// Starts a refresh of every key, kills the leader, and waits for the next one.
+    async fn lose_the_leader(&self, run: &mut Running) -> anyhow::Result<Option<NodeId>> {
+        if !self.is_disturbed {
+            return Ok(None);
+        }
+        run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
+        let lost = leader(&run.cluster).await?;
+        run.cluster.kill_node(lost);
+        leader(&run.cluster).await?;
+        Ok(Some(lost))
+    }
+}
+
+async fn leader(cluster: &LocalCluster) -> anyhow::Result<NodeId> {
+    until_some("a leader", async || {
+        for id in cluster.running() {
+            if cluster.node_status(id).await.is_some_and(|status| status.leader == Some(id)) {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    })
+    .await
+}
+
+/// Starts a lost site again, after everybody has signed without it.
+async fn bring_back(run: &mut Running, lost: Option<NodeId>, clinic: &mut Clinic) -> anyhow::Result<()> {
+    clinic.until_all_have_signed().await?;
+    if let Some(id) = lost {
+        run.cluster.start_node(id)?;
+        run.cluster.wait_ready(READY).await?;
+    }
+    Ok(())
+}
+
+async fn all_are_proved(run: &Running, documents: &[Vec<u8>]) -> anyhow::Result<()> {
+    let desk = Desk { run };
+    fs::create_dir(desk.path("signed"))?;
+    for (number, document) in documents.iter().enumerate() {
+        fs::write(desk.path(&format!("signed/{number}.xml")), document)?;
+    }
+    let counts = desk.by("security-1", 0, "audit reconcile signed --officer")?.json()?["counts"].take();
+    ensure_eq!(counts, json!({ "logged": documents.len() }));
+    let trust = Trust::founded(run.cluster.genesis().clone());
+    // A new grant for each few documents never runs out.
+    for some in documents.chunks(50) {
+        let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+        let auditor = Auditor::of_officer(&trust, client, &run.cluster.officers.keys[2]).await?;
+        for document in some {
+            let verification =
+                auditor.verify_evidence(&prove_either(&auditor, document, None, &Silent).await?, document);
+            ensure!(verification.verdict == Verdict::Proved, "{verification:#?}");
+        }
+    }
+    writeln!(std::io::stderr(), "{} documents were signed and proved", documents.len())?;
+    Ok(())
+}
+
+fn name(place: usize) -> String {
+    format!("dr-{}", place + 1)
+}
+
+/// An agent that does not know the PINs, at which the holders log in once and then sign in turn.
+struct Clinic {
+    holders: usize,
+    /// The number of signed documents. The thread ends when it is the last owner.
+    count: Arc<AtomicUsize>,
+    thread: Option<JoinHandle<anyhow::Result<Vec<Vec<u8>>>>>,
+}
+
+impl Clinic {
+    fn open(run: &Running, program: &Path, holders: &[Holder]) -> anyhow::Result<Self> {
+        let config =
+            configure(run, "clinic", &run.clinic, &Vec::from_iter(holders.iter().map(|holder| (holder, false))))?;
+        let agent = Agent::start_program(program, &config, "state", None)?;
+        for (place, holder) in holders.iter().enumerate() {
+            let (status, page) = agent.type_pin(&name(place), &fs::read_to_string(&holder.pin_file)?)?;
+            ensure!(status < 400, "{page}");
+        }
+        let holders = holders.len();
+        let count = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&count);
+        let thread = thread::spawn(move || {
+            let mut documents = Vec::new();
+            while Arc::strong_count(&counted) > 1 {
+                let number = documents.len();
+                documents.push(signed(&agent.sign(&name(number % holders), &format!("visit-{number}"))?)?);
+                counted.fetch_add(1, Ordering::Relaxed);
+                thread::sleep(PAUSE);
+            }
+            let used =
+                (0..holders).map(|place| Ok(agent.next_number(&name(place))? - 1)).sum::<anyhow::Result<u64>>()?;
+            ensure_eq!(used, documents.len() as u64, "each document counts once");
+            Ok(documents)
+        });
+        Ok(Self { holders, count, thread: Some(thread) })
+    }
+
+    /// Fails if a document has.
+    fn check(&mut self) -> anyhow::Result<()> {
+        if self.thread.as_ref().is_some_and(JoinHandle::is_finished) { self.close().map(drop) } else { Ok(()) }
+    }
+
+    /// Waits until each holder has signed a document that began after this call.
+    async fn until_all_have_signed(&mut self) -> anyhow::Result<()> {
+        let before = self.count.load(Ordering::Relaxed);
+        while self.count.load(Ordering::Relaxed) <= before + self.holders {
+            self.check()?;
+            tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Stops the agent, and returns the signed documents in their order.
+    fn close(&mut self) -> anyhow::Result<Vec<Vec<u8>>> {
+        self.count = Arc::default();
+        self.thread.take().and_then(|thread| thread.join().ok()).context("the clinic has ended")?
+    }
+}
+
+impl Drop for Clinic {
+    fn drop(&mut self) {
+        let _ = self.close();
+    }
+}
