@@ -102,6 +102,7 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     refresh(trial, doctor, &key)?;
     let import = import(trial)?;
     let being_dealt = deal_keys(trial)?;
+    super::next_key::change_key(trial, doctor)?;
     super::inbox::use_inbox(trial)?;
     revise(trial)?;
     let session = open(trial, doctor, &desk, &mut card)?;

@@ -15,6 +15,7 @@ mod inbox;
 mod kinds;
 mod life;
 mod neighbours;
+mod next_key;
 mod seeds;
 mod targets;
 mod trial;

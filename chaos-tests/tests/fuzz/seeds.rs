@@ -130,6 +130,7 @@ fn sign_calls(ground: &Ground, document: &Prepared) -> Vec<Vec<u8>> {
         (SignWork::Document { request: document.request.clone(), certificate }, record.epoch),
         (SignWork::Csr { credential: imported }, Epoch(1)),
         (SignWork::CsrAt { credential: ground.life.doctor, version: record.version }, record.epoch),
+        (SignWork::NextCsr { credential: ground.life.doctor, key: imported, version: record.version }, Epoch(1)),
         (SignWork::KeyTest { credential: being_dealt }, epoch),
         (SignWork::Proof(Box::new(SignWork::KeyTest { credential: being_dealt })), epoch),
     ];

@@ -1,4 +1,4 @@
-//! A repeated, paged scan of all credentials for those that need work.
+//! A repeated, paged scan of all keys, by handle, for those that need work.
 
 use warifu_protocol::{CredentialId, UnixMillis};
 

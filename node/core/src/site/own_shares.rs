@@ -11,7 +11,7 @@ use warifu_protocol::{Command, CredentialId, Epoch, NodeId, SharesFound, SharesL
 use super::ceremonies::Cause;
 use crate::ceremony::{OpenShare, PROPOSE_RETRY_MILLIS, rests};
 use crate::identity::NodeIdentity;
-use crate::registry::{Registry as _, StateStore};
+use crate::registry::{KeyReads as _, Registry as _, StateStore};
 use crate::signer::KeyShare;
 
 /// Shares that one look opens: some milliseconds of work.
@@ -78,14 +78,14 @@ impl ShareCheck {
         self.lost.extend(local.damaged()?);
         let mut held = BTreeSet::new();
         for (credential, epoch) in std::mem::take(&mut self.lost) {
-            if state.credential(credential)?.is_some_and(|record| record.is_share_held(epoch, own, &stores)) {
+            if state.key_record(credential)?.is_some_and(|record| record.is_share_held(epoch, own, &stores)) {
                 held.insert((credential, epoch));
             }
         }
         self.lost = held;
         let mut missing = BTreeSet::new();
         for (credential, epoch) in std::mem::take(&mut self.found) {
-            if let Some(record) = state.credential(credential)?
+            if let Some(record) = state.key_record(credential)?
                 && record.epoch == epoch
                 && state.may_find_share(credential, &record, own, &stores)?
             {
@@ -97,7 +97,7 @@ impl ShareCheck {
         if findings >= CEREMONY_CREDENTIALS_MAX || rests(now, self.rest_until, self.rest_millis) {
             return Ok(());
         }
-        let page = state.credentials(self.after, PAGE)?;
+        let page = state.key_records(self.after, PAGE)?;
         let is_last = page.len() < PAGE;
         for (credential, record) in page {
             let epochs = [Some(record.epoch), record.previous.as_ref().map(|previous| previous.epoch)];

@@ -7,7 +7,7 @@
 use warifu_protocol::CredentialId;
 
 use crate::ceremony::PAGE;
-use crate::registry::{RefreshRules, Registry as _, StateStore, StateStoreError};
+use crate::registry::{KeyReads as _, RefreshRules, StateStore, StateStoreError};
 
 /// Follows those refreshes through the credentials. Losing it loses only its place.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ impl ShredWatch {
         if exposures != self.exposures {
             *self = Self { exposures, after: None };
         }
-        let page = state.credentials(self.after, PAGE)?;
+        let page = state.key_records(self.after, PAGE)?;
         for (id, record) in &page {
             if rules.has_exposed_shares(record) {
                 return Ok(None);

@@ -23,6 +23,8 @@ mod malformed;
 mod many_keys;
 mod named_holders;
 mod new_keys;
+mod next_key_sites;
+mod next_keys;
 mod nodes;
 mod notes;
 mod order_descriptions;
