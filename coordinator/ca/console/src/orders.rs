@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use warifu_client::keys::OfficerKey;
 use warifu_desk::directory::{self, HolderRow, Lookup};
 use warifu_desk::inbox::{Caveat, Inbox, Item, Submission};
-use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review};
+use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review, awaits_backup};
 use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
 use warifu_protocol::description::{Description, NoSources};
@@ -17,7 +17,7 @@ use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job};
 use crate::offers::Offer;
 use crate::page::{Page, Tab};
-use crate::widgets::{Tone, badge, banner, lines, plain, table};
+use crate::widgets::{Tone, badge, banner, lines, plain, remarks, table};
 use crate::{japanese, words};
 
 /// One order in words. All but `holder` and `review.holders` is derived on this machine from the bytes to be signed.
@@ -49,6 +49,8 @@ impl Offer {
             return Err(Failure { text, ..error.into() });
         }
         let shown = ShownOrder::of(desk, orders, &lookup);
+        let warnings = desk.agent_warnings(orders).await;
+        self = self.details(move |page| remarks(Tone::Warning, page.language, &warnings));
         if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
             self = self.details(suspension_notice);
         }
@@ -172,6 +174,7 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
                 }
             }
             @if page.language == Language::Japanese { div.summary { (lines(&japanese.description)) } }
+            (words::key_notes(page.language, &review.keys))
             @if !changes.is_empty() {
                 (banner(Tone::Info, &html! { strong { (page.t("変更点", "Changes")) } (lines(changes)) }))
             }
@@ -302,6 +305,7 @@ pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
         InboxState::Submitting => (Tone::Info, text!("適用中", "Being applied")),
         InboxState::NeedsFiles => (Tone::Info, text!("ファイル待ち", "Needs its files")),
         InboxState::Dealing { .. } => (Tone::Info, text!("鍵の配布待ち", "Keys to deal")),
+        _ if awaits_backup(state) => (Tone::Info, text!("バックアップ待ち", "Waiting for a backup")),
         InboxState::Blocked { .. } => (Tone::Bad, text!("適用できません", "Blocked")),
         InboxState::Outdated { .. } => (Tone::Warning, text!("対象が変更済み", "Outdated")),
         InboxState::Done { .. } => (Tone::Good, text!("完了", "Done")),

@@ -4,13 +4,14 @@ use maud::{Markup, html};
 use warifu_application::Licence;
 use warifu_core::officer_reserve::Shortage;
 use warifu_desk::directory::{CardState, CardStatus};
+use warifu_desk::renewal::KeyNote;
 pub(crate) use warifu_pages::glossary::{card, kind, kinds, needs, role, state};
 use warifu_pages::{Language, Localize as _, Text};
 use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::wire::CredentialState;
 
-use crate::widgets::{Tone, badge, day, joined};
+use crate::widgets::{Tone, badge, banner, day, joined, plain};
 
 /// Names the roles of a holder's certificate.
 pub(crate) fn licences(language: Language, certificate: &Certificate) -> String {
@@ -59,5 +60,14 @@ pub(crate) fn card_validity(language: Language, status: Option<&CardStatus>, now
     html! {
         (badge(tone, &state.localize(language)))
         @if let Some(ends) = status.and_then(|status| status.ends) { div.quiet { (language.pick("期限 ", "until ")) (day(ends)) } }
+    }
+}
+
+pub(crate) fn key_notes(language: Language, notes: &[KeyNote]) -> Markup {
+    html! {
+        @for note in notes {
+            @let text = plain(&note.localize(language));
+            @if note.is_warning() { (banner(Tone::Warning, &text)) } @else { p { (text) } }
+        }
     }
 }

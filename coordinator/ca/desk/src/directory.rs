@@ -1,9 +1,42 @@
 //! Searches and lists, with their columns for tables and CSV files.
 
+use warifu_api::ApiClient;
 pub use warifu_facts::directory::*;
-use warifu_protocol::{AuthenticatorKind, UnixMillis};
+use warifu_protocol::key_directory::{KeyFilter, KeysPage};
+use warifu_protocol::{AuthenticatorKind, Blob, UnixMillis};
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
+
+/// As [`find`], with conditions on the keys. Without any, an older cluster answers too.
+pub async fn find_filtered(
+    client: &ApiClient,
+    search: &Search,
+    filter: &KeyFilter,
+    after: Option<Blob>,
+    limit: u16,
+) -> Result<HolderPage, DirectoryError> {
+    if *filter == KeyFilter::default() {
+        return find(client, search, after, limit).await;
+    }
+    find_keys(client, search, filter, after, limit).await.map(holders_of)
+}
+
+/// As [`find_all`], with the conditions of [`find_filtered`].
+pub async fn find_all_filtered(
+    client: &ApiClient,
+    search: &Search,
+    filter: &KeyFilter,
+    limit: usize,
+) -> Result<HolderPage, DirectoryError> {
+    if *filter == KeyFilter::default() {
+        return find_all(client, search, limit).await;
+    }
+    find_all_keys(client, search, filter, limit).await.map(holders_of)
+}
+
+fn holders_of(KeysPage { rows, total, next }: KeysPage) -> HolderPage {
+    HolderPage { holders: rows.into_iter().map(|row| row.holder).collect(), total, next }
+}
 
 /// A row of a list.
 pub trait Tabular {

@@ -40,6 +40,7 @@ pub mod orders;
 mod progress;
 pub mod receipts;
 mod remedy;
+pub mod renewal;
 pub mod roster;
 pub mod rsa_keys;
 #[cfg(test)]

@@ -65,6 +65,16 @@ impl BatchArgs {
         order: &OrderArgs,
         console: Console,
     ) -> Result<(), CommandError> {
+        self.run_for_lines(request, order, console).await.map(drop)
+    }
+
+    /// As [`Self::run`], and returns the lines.
+    pub(crate) async fn run_for_lines(
+        &self,
+        request: BatchRequest,
+        order: &OrderArgs,
+        console: Console,
+    ) -> Result<Vec<Line>, CommandError> {
         self.check_report_file()?;
         let local = order.desk()?;
         let inbox =
@@ -74,8 +84,9 @@ impl BatchArgs {
         if let Some(reading) = batch.reading.as_ref().filter(|_| batch.lines.iter().any(|line| line.line.is_some())) {
             console.print(format!("the list was read as {reading}"));
         }
+        desk.agent_warnings(batch.plan.orders()).await.iter().for_each(|text| console.warn(&text.en));
         if self.ends_with_plan(&batch.lines) {
-            return self.conclude_plan(batch.lines, console);
+            return self.conclude_plan(batch.lines.clone(), console).map(|()| batch.lines);
         }
         batch.descriptions().iter().for_each(|line| console.print(line));
         let planned = Report::of(batch.lines.clone());
@@ -84,7 +95,7 @@ impl BatchArgs {
             batch.check_approvals(desk)?;
             order.write(desk, batch.plan.orders(), console)?;
             self.write_report(&planned)?;
-            return verdict(&planned);
+            return verdict(&planned).map(|()| planned.lines);
         }
         let receipts = order.stop.receipts.as_deref().map(|path| ReceiptsPlace::prepare(path, &planned)).transpose()?;
         announce_suspension(desk, batch.plan.orders(), console);
@@ -104,7 +115,7 @@ impl BatchArgs {
         let report = batch.run(desk, order.stop.wait(), &console).await?;
         let concluded = self.conclude(&report, console);
         receipts.map_or(Ok(()), |place| place.write(&report.receipts, console))?;
-        concluded
+        concluded.map(|()| report.lines)
     }
 
     /// Returns true if nothing is to be done after planning.
@@ -129,6 +140,10 @@ impl BatchArgs {
         console.data(report, || rows_table(report.lines.iter(), &report.summary()));
         if report.count(Status::InInbox) > 0 {
             console.print("next, the other officers run: warifu officer inbox approve --key KEY");
+        }
+        if report.count(Status::AwaitsBackup) > 0 {
+            console
+                .print("the present keys sign until then; run the same command after the sites' next backup to check");
         }
         self.write_report(report)?;
         verdict(report)

@@ -6,6 +6,7 @@ use serde::Serialize;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKey;
 use warifu_desk::inbox::{Caveat, Inbox, InboxState, Item, Reference, is_shown_in_full};
+use warifu_desk::orders::awaits_backup;
 use warifu_desk::{Plan, StopWait};
 use warifu_protocol::{OfficerEntry, printable};
 
@@ -72,6 +73,7 @@ pub(crate) async fn conclude(
     let has_failed = |item: &&Item| {
         use InboxState::{Blocked, Declined, Expired, Outdated};
         matches!(item.state, Blocked { .. } | Outdated { .. } | Declined { .. } | Expired)
+            && !awaits_backup(&item.state)
     };
     match items.iter().filter(has_failed).count() {
         0 => Caveat::worst(items.iter().filter_map(|item| item.caveat.as_ref())).map_or(Ok(()), |one| Err(one.into())),

@@ -9,6 +9,7 @@ use warifu_client::files;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
+use warifu_desk::renewal::KeyNote;
 use warifu_desk::{Desk, Outcome, Plan, Request};
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
@@ -266,11 +267,12 @@ impl OrderArgs {
 
     /// Shows the orders of a plan, and the holders that they affect.
     pub(crate) async fn show(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
-        for Review { description, holders, departures, .. } in
+        for Review { description, holders, departures, keys, .. } in
             reviews(desk, plan.orders(), &[], !self.submits()).await?
         {
             description.iter().chain(&holders).for_each(|line| console.print(line));
             departures.iter().for_each(|text| console.warn(&text.en));
+            print_key_notes(&keys, console);
         }
         Ok(())
     }
@@ -336,6 +338,7 @@ pub(crate) async fn reviews(
     may_be_offline: bool,
 ) -> Result<Vec<Review>, CommandError> {
     let mut lookup = HolderLookup::ask(desk, orders, about).await?;
+    desk.agent_warnings(orders).await.iter().for_each(|text| Console::new(false).warn(&text.en));
     match lookup.take_failure() {
         Some(error) if !(may_be_offline && error.is_offline()) => Err(error.into()),
         Some(_) | None => Ok(orders.iter().map(|order| desk.review(order, &lookup)).collect()),
@@ -360,7 +363,7 @@ pub(crate) fn warn_unstopped(desk: &Desk, orders: &[OrderFile], console: Console
 
 /// Shows everything that an officer reads before the key is used.
 pub(crate) fn print_review(
-    Review { description, changes, warnings, departures, holders, digest, references: _ }: Review,
+    Review { description, changes, warnings, departures, holders, keys, digest, references: _ }: Review,
     console: Console,
 ) {
     description.iter().for_each(|line| console.print(line));
@@ -370,7 +373,14 @@ pub(crate) fn print_review(
     }
     warnings.iter().chain(departures.iter().map(|text| &text.en)).for_each(|warning| console.warn(warning));
     holders.iter().for_each(|line| console.print(line));
+    print_key_notes(&keys, console);
     console.print(format!("SHA-256 of the order: {digest}"));
+}
+
+fn print_key_notes(notes: &[KeyNote], console: Console) {
+    for note in notes {
+        if note.is_warning() { console.warn(note.to_string()) } else { console.print(note.to_string()) }
+    }
 }
 
 /// Prints the outcomes of orders. Names that accompany an enrolment are left out of the JSON, whose form must not

@@ -10,9 +10,11 @@ use warifu_client::error::chain;
 use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::facts::{Assessment, Sites};
 use warifu_desk::generation::QueueNote;
+use warifu_desk::renewal::{CountNote, counts_to_show};
 use warifu_protocol::ConsentRule;
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
+use warifu_protocol::key_directory::KeyCounts;
 use warifu_protocol::recovery_light::RecoveryLight;
 
 use crate::args::{ConnectionArgs, TrustArgs};
@@ -39,6 +41,9 @@ struct Output<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     roster_refused: Option<&'a str>,
     recovery: &'a RecoveryLight,
+    /// Absent if the cluster does not tell this client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keys: Option<&'a KeyCounts>,
 }
 
 /// Prints the status that a coordinator reports. Returns true if signing is possible.
@@ -78,6 +83,8 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
         Some(sites) => sites.assess(status.cluster).await,
         None => Assessment::default(),
     };
+    let keys = counts_to_show(client).await;
+    let counts: String = keys.iter().flat_map(CountNote::all_of).map(|note| count_line(&note)).collect();
     let output = Output {
         status: &status,
         consent_rule,
@@ -85,8 +92,9 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
         strict: roster.is_strict,
         roster_refused: roster.refusal.as_deref(),
         recovery: &roster.recovery,
+        keys: keys.as_ref(),
     };
-    console.data(&output, || text(&status, consent_rule, &roster) + &queue);
+    console.data(&output, || text(&status, consent_rule, &roster) + &counts + &queue);
     roster.coordinators.and_then(coordinator_reserve::warning).iter().for_each(|warning| console.warn(warning));
     Ok(can_sign(&status, &roster))
 }
@@ -148,6 +156,14 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) 
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
     lines.extend(status.refresh.iter().flat_map(refresh));
     lines.join("\n")
+}
+
+fn count_line(note: &CountNote) -> String {
+    match note {
+        CountNote::Past2030 { .. } => format!("\nWARNING: {note}; see `warifu credential find --past-2030`"),
+        CountNote::Revocations { .. } => format!("\nWARNING: {note}; see `warifu credential revocations`"),
+        CountNote::Suites { .. } | CountNote::Next { .. } => format!("\n{note}"),
+    }
 }
 
 fn consent_rule(rule: Option<&ConsentRule>, status: &StatusAnswer) -> String {

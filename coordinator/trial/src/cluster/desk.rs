@@ -79,10 +79,14 @@ impl LocalCluster {
     }
 
     /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
-    async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
+    pub(super) async fn carry_out(
+        &self,
+        request: Request,
+        timeout: Duration,
+    ) -> Result<OrderAnswer, LocalClusterError> {
         let mut desk = self.desk(timeout);
-        // The nodes refuse a key that was dealt under an earlier roster.
-        if matches!(request, Request::ImportRsa { .. }) {
+        // The nodes refuse a key that was ordered under an earlier roster.
+        if matches!(request, Request::ImportRsa { .. } | Request::NextKeys { .. }) {
             desk = Box::pin(desk.refreshed()).await.map_err(OrderError::from)?;
         }
         let mut plan = desk.plan(request, &Silent).await?;
@@ -251,7 +255,7 @@ impl LocalCluster {
 /// An order of the trial desk is submitted at once.
 const ORDER_LIFE_MILLIS: u64 = 10 * 60 * 1000;
 /// Long enough for an election in between.
-const ORDER_DEADLINE: Duration = Duration::from_secs(15);
+pub(super) const ORDER_DEADLINE: Duration = Duration::from_secs(15);
 /// Longer than a coordinator waits for a dealt key.
 const DEALING_DEADLINE: Duration = Duration::from_secs(40);
 /// Longer than the genesis gives a ceremony before it is restarted, so that one restart is survived.

@@ -13,6 +13,7 @@ mod holder;
 mod load;
 mod load_generator;
 mod local;
+mod next_key;
 mod officers;
 mod ports;
 mod process;

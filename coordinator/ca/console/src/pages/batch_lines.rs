@@ -65,6 +65,10 @@ pub(super) fn finished(all: Vec<Line>) -> Done {
             "完了しなかった行があります。原因を取り除いて同じファイルをもう一度送ると、残りだけを処理します。",
             "Some lines did not complete. Remove the cause and send the same files again: only the rest is repeated.",
         ),
+        Tone::Info if all.iter().all(|line| line.status != Status::InInbox) => text!(
+            "署名しました。拠点が次の鍵をバックアップすると、自動的に切り替わります。それまでは現在の鍵で署名します。",
+            "You have signed. The nodes switch once the sites have backed the next key up; the present key signs until then.",
+        ),
         Tone::Info => text!(
             "署名しました。承認箱で残りの承認を待っています。",
             "You have signed. The orders wait in the inbox for the remaining approvals.",
@@ -142,6 +146,7 @@ const fn status(status: Status) -> (Tone, &'static str, &'static str) {
         Status::AlreadyDone => (Tone::Neutral, "処理不要", "Already done"),
         Status::Invalid => (Tone::Bad, "誤り", "Invalid"),
         Status::Done => (Tone::Good, "完了", "Done"),
+        Status::AwaitsBackup => (Tone::Info, "バックアップ待ち", "Waiting for a backup"),
         Status::InInbox => (Tone::Info, "承認待ち", "In the inbox"),
         Status::Suspended => (Tone::Warning, "一時停止中・未失効", "Suspended, not revoked"),
         Status::Failed => (Tone::Bad, "失敗", "Failed"),

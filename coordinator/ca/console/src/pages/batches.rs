@@ -20,7 +20,7 @@ use warifu_threshold::rsa::KeySize;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use super::{batch_lines, jobs};
+use super::{batch_lines, jobs, keys};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job};
@@ -43,7 +43,7 @@ pub(super) struct Kind {
     columns: Option<&'static str>,
 }
 
-pub(super) const KINDS: [Kind; 9] = [
+pub(super) const KINDS: [Kind; 12] = [
     Kind {
         key: "enrol",
         title: ["加入者の登録", "Enrol holders"],
@@ -67,6 +67,33 @@ pub(super) const KINDS: [Kind; 9] = [
             "Install what the CA has issued. Each certificate finds its holder by its key.",
         ],
         columns: None,
+    },
+    Kind {
+        key: "next-keys",
+        title: ["次の鍵の生成", "Order next keys"],
+        help: [
+            "署名を止めずに、証明書の更新や鍵の変更を始めます。CSV か、現在の鍵の条件で加入者を選びます。",
+            "Begin a renewal or a change of key, while signing goes on. Choose the holders by a list, or by their present keys.",
+        ],
+        columns: Some("holder"),
+    },
+    Kind {
+        key: "next-requests",
+        title: ["次の鍵の CSR の書き出し", "Export requests of next keys"],
+        help: [
+            "CSV を選ばなければ、生成済みの次の鍵すべてが対象です。発行された証明書を登録すると、鍵が切り替わります。",
+            "Without a list, every generated next key is included. Installing the issued certificates switches the keys.",
+        ],
+        columns: Some("holder"),
+    },
+    Kind {
+        key: "cancel-next-keys",
+        title: ["次の鍵の取り消し", "Cancel next keys"],
+        help: [
+            "CSV の全員の次の鍵を廃棄します。現在の鍵は引き続き使えます。",
+            "Destroy the next keys of a list. The present keys stay in use.",
+        ],
+        columns: Some("holder"),
     },
     Kind {
         key: "bindings",
@@ -149,13 +176,14 @@ async fn ask(State(app): State<Arc<App>>, page: Page, Path(key): Path<String>) -
 }
 
 pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup {
+    let is_export = ["requests", "next-requests"].contains(&kind.key);
     html! {
         p { (page.t(kind.help[0], kind.help[1])) }
         form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
             (page.token())
             label.field {
                 @if kind.columns.is_some() { (page.t("CSV ファイル", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
-                input type="file" name="files" multiple[kind.columns.is_none()] required[kind.key != "requests"] autofocus;
+                input type="file" name="files" multiple[kind.columns.is_none()] required[!is_export && kind.key != "next-keys"] autofocus;
             }
             @if let Some(columns) = kind.columns {
                 p.quiet {
@@ -164,13 +192,14 @@ pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup 
                 }
             }
             @if kind.key == "enrol" { (key_fields(page, cluster)) }
+            @if kind.key == "next-keys" { (keys::condition_fields(page)) (keys::size_field(page)) }
             @if ["suspend", "revoke"].contains(&kind.key) {
                 label.field { (page.t("理由（CSV に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
             }
             @if kind.columns.is_some() {
                 p { label { input type="checkbox" name="as-written"; " " (page.t("表計算ソフトが変えたように見える値も、そのまま受け付ける", "Accept values that a spreadsheet seems to have damaged")) } }
             }
-            button { @if kind.key == "requests" { (page.t("書き出す", "Export")) } @else { (page.t("内容を確認", "Review")) } }
+            button { @if is_export { (page.t("書き出す", "Export")) } @else { (page.t("内容を確認", "Review")) } }
         }
     }
 }
@@ -221,8 +250,25 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
         "requests" => {
             let uncertified = Search { states: vec![CredentialState::Generated], ..Search::default() };
             let holders = if form.files.is_empty() { Holders::Found(uncertified) } else { Holders::List(list()?) };
-            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, job));
+            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, false, job));
         }
+        "next-requests" => {
+            let holders = if form.files.is_empty() { Holders::with_next_key(None) } else { Holders::List(list()?) };
+            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, true, job));
+        }
+        "next-keys" => {
+            let holders = match (keys::selection(&form)?, form.files.is_empty()) {
+                (Some(holders), true) => holders,
+                (None, false) => Holders::List(list()?),
+                _ => {
+                    let text =
+                        text!("CSV か条件の、どちらか一方を指定してください。", "Choose either a list or conditions.");
+                    return Err(Failure::input(text));
+                }
+            };
+            BatchRequest::NextKeys { holders, size: keys::size(&form)? }
+        }
+        "cancel-next-keys" => BatchRequest::CancelNextKeys(Holders::List(list()?)),
         "certificates" => BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() },
         "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
         "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: note(&form, "reason")? },
@@ -336,8 +382,12 @@ fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Offer {
     })
 }
 
-async fn export_requests(app: Arc<App>, holders: Holders, job: Job) -> Result<Done, Failure> {
-    let planned = batch::plan_csrs(&app.sites, holders, &[]).await?;
+async fn export_requests(app: Arc<App>, holders: Holders, of_next_keys: bool, job: Job) -> Result<Done, Failure> {
+    let planned = if of_next_keys {
+        batch::plan_next_csrs(&app.sites, holders, &[]).await?
+    } else {
+        batch::plan_csrs(&app.sites, holders, &[]).await?
+    };
     if let Some(result) = batch_lines::obstacle(&planned) {
         return Ok(result);
     }
@@ -346,7 +396,11 @@ async fn export_requests(app: Arc<App>, holders: Holders, job: Job) -> Result<Do
         files.lock().push(file);
         Ok(())
     };
-    let report = batch::fetch_csrs(&app.sites, planned, &save, &job).await?;
+    let report = if of_next_keys {
+        batch::fetch_next_csrs(&app.sites, planned, &save, &job).await?
+    } else {
+        batch::fetch_csrs(&app.sites, planned, &save, &job).await?
+    };
     let is_empty = report.count(Status::Done) == 0;
     let mut done = batch_lines::finished(report.lines);
     if !is_empty {

@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use warifu_api::{CredentialEvent, CredentialView, Open};
 use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
 use warifu_desk::generation::OriginNote;
+use warifu_desk::renewal::KeySummary;
 use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
@@ -29,6 +30,7 @@ pub(super) struct Holder {
     pub(super) row: HolderRow,
     pub(super) credential: CredentialView,
     pub(super) origin: Option<OriginNote>,
+    pub(super) keys: KeySummary,
     pub(super) validity: Vec<CardStatus>,
     pub(super) history: Vec<CredentialEvent>,
     pub(super) sessions: Vec<OpenSession>,
@@ -39,7 +41,8 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     let reference: CredentialRef = holder.parse().map_err(|_| Failure::not_found())?;
     let row = reference.row(&app.client).await?;
     let (client, id) = (&app.client, row.credential);
-    let (validity, credential, history, sessions, signatures) = tokio::join!(
+    let (keys, validity, credential, history, sessions, signatures) = tokio::join!(
+        KeySummary::ask(&app.sites, id),
         app.sites.cards_to_show(id),
         client.credential(id),
         client.history(id),
@@ -48,13 +51,13 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     );
     let credential = credential?;
     let origin = OriginNote::of(&credential, || Ok::<_, Failure>(app.sites.clone())).await?;
-    let holder = Holder { row, credential, origin, validity, history: history?, sessions: sessions?, signatures };
+    let holder = Holder { row, credential, origin, keys, validity, history: history?, sessions: sessions?, signatures };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
 pub(super) fn view(
     page: &Page,
-    Holder { row, credential, origin, validity, history, sessions, signatures }: &Holder,
+    Holder { row, credential, origin, keys, validity, history, sessions, signatures }: &Holder,
 ) -> Markup {
     html! {
         @if let Some(at) = credential.destroy_at {
@@ -63,9 +66,10 @@ pub(super) fn view(
         div.columns {
             section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, row, credential, origin.as_ref())) }
             @if page.officer.role != OfficerRole::Auditor {
-                section.card { h2 { (page.t("操作", "Actions")) } (holder_actions::view(page, row)) }
+                section.card { h2 { (page.t("操作", "Actions")) } (holder_actions::view(page, row, keys)) }
             }
         }
+        (super::keys::summary(page, keys))
         h2 #cards { (page.t("カード", "Cards")) }
         (cards(page, row, credential, validity))
         h2 { (page.t("セッション", "Open sessions")) }

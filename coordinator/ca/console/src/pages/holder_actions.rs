@@ -8,12 +8,13 @@ use axum::routing::post;
 use maud::{Markup, html};
 use warifu_desk::batch::{BatchRequest, Holders};
 use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_desk::renewal::{KeySummary, RenewalFault};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
 
 use super::batches::{inputs, note, prepare, prepare_for};
 use super::jobs::download;
-use super::{person, runbooks};
+use super::{keys, person, runbooks};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
@@ -56,6 +57,13 @@ async fn act(
             let (holder, bytes) = (&row.holder, app.sites.csr(&row).await?.pem.into());
             return Ok(download(Download { name: format!("{holder}.csr"), bytes }));
         }
+        "next-key" => return batch("next-keys-ordered", BatchRequest::NextKeys { holders, size: keys::size(&form)? }),
+        "cancel-next-key" => return batch("next-key-cancelled", BatchRequest::CancelNextKeys(holders)),
+        "next-csr" => {
+            let row = app.sites.keys_of(credential).await?.ok_or(RenewalFault::Unsupported)?;
+            let bytes = app.sites.next_csr(&row).await?.pem.into();
+            return Ok(download(Download { name: format!("{}.csr", row.holder.holder), bytes }));
+        }
         "rename" => return person::rename(&app, credential, &form).await,
         "resume" => OrderCommand::Resume { credential },
         "note" => OrderCommand::Annotate { credential, note: form.text("note").parse()? },
@@ -72,7 +80,7 @@ async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {
 }
 
 /// Renders the actions that the holder's state allows.
-pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
+pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup {
     let is_alive =
         !matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed);
     let to = |action: &str| address((row.credential, &row.holder), action);
@@ -82,6 +90,18 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
                 (page.token())
                 label.field.wide { (label) input name=(field) required[is_required] autocomplete="off"; }
                 button.secondary.danger[action == "revoke"] { (page.t("内容を確認", "Review")) }
+            }
+        }
+    };
+    let certify = |request: &str| {
+        html! {
+            form.actions.spaced method="post" action=(to(request)) {
+                (page.token()) button.secondary { (page.t("1. 発行要求（CSR）を保存", "1. Save the request (CSR)")) }
+            }
+            form.actions method="post" action=(to("certificate")) enctype="multipart/form-data" {
+                (page.token())
+                label.field.wide { (page.t("2. 認証局が発行した証明書", "2. The certificate that the CA issued")) input type="file" name="files" required; }
+                button.secondary { (page.t("内容を確認", "Review")) }
             }
         }
     };
@@ -115,19 +135,29 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
                     (page.token()) (person::names(page, Some(row))) button.secondary { (page.t("内容を確認", "Review")) }
                 }
             }
+            @if let Some(next) = summary.next {
+                @if next.generated.is_some() {
+                    details { summary { (page.t("次の鍵に切り替える", "Switch to the next key")) } (certify("next-csr")) }
+                }
+                details {
+                    summary { (page.t("次の鍵を取り消す", "Cancel the next key")) }
+                    form method="post" action=(to("cancel-next-key")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
+                }
+            } @else if summary.is_known && row.certificate.is_some() {
+                details {
+                    summary { (page.t("次の鍵で更新する", "Renew with a next key")) }
+                    p { (page.t("次の鍵の証明書を登録するまでは、現在の鍵で署名します。鍵が漏えいした場合は、先に一時停止してください。", "The present key signs until the next key's certificate is installed. If it has leaked, suspend the holder first.")) }
+                    form.actions method="post" action=(to("next-key")) {
+                        (page.token()) (keys::size_field(page)) button.secondary { (page.t("内容を確認", "Review")) }
+                    }
+                }
+            }
             details {
                 summary {
-                    @if row.certificate.is_some() { (page.t("証明書を更新する", "Renew the certificate")) }
+                    @if row.certificate.is_some() { (page.t("現在の鍵のまま証明書を更新する", "Renew the certificate of the present key")) }
                     @else { (page.t("証明書を登録する", "Install a certificate")) }
                 }
-                form.actions.spaced method="post" action=(to("csr")) {
-                    (page.token()) button.secondary { (page.t("1. 発行要求（CSR）を保存", "1. Save the request (CSR)")) }
-                }
-                form.actions method="post" action=(to("certificate")) enctype="multipart/form-data" {
-                    (page.token())
-                    label.field.wide { (page.t("2. 認証局が発行した証明書", "2. The certificate that the CA issued")) input type="file" name="files" required; }
-                    button.secondary { (page.t("内容を確認", "Review")) }
-                }
+                (certify("csr"))
             }
         }
         @if is_alive || row.state == CredentialState::Generating {

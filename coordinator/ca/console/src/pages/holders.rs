@@ -12,12 +12,13 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, OfficerRole};
 
 use super::jobs::download;
+use super::keys;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
 use crate::jobs::Download;
 use crate::page::{Page, Tab};
-use crate::widgets::{Tone, badge, day, empty, input, plain, select, table, whole};
+use crate::widgets::{Tone, badge, day, empty, plain, select, table, whole};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -28,14 +29,22 @@ async fn find(State(app): State<Arc<App>>, page: Page) -> Reply {
     let found = async {
         let after = hex::decode(page.query.text("after")).map_err(Failure::other)?;
         let after = (!after.is_empty()).then_some(Blob(after));
-        Ok(directory::find(&app.client, &search(&page.query)?, after, ROWS_PER_PAGE).await?)
+        Ok(directory::find_filtered(
+            &app.client,
+            &search(&page.query)?,
+            &keys::filter(&page.query)?,
+            after,
+            ROWS_PER_PAGE,
+        )
+        .await?)
     };
     let content = view(&page, &found.await);
     Ok(page.show(Tab::Holders, page.t("加入者", "Holders"), &content))
 }
 
 async fn export(State(app): State<Arc<App>>, query: Fields) -> Reply {
-    let found = directory::find_all(&app.client, &search(&query)?, EXPORTED_MAX).await?;
+    let found =
+        directory::find_all_filtered(&app.client, &search(&query)?, &keys::filter(&query)?, EXPORTED_MAX).await?;
     if found.next.is_some() {
         return Err(Failure::input(text!(
             "一度に保存できるのは {EXPORTED_MAX} 件までです。条件を絞ってください。",
@@ -58,16 +67,14 @@ fn search(query: &Fields) -> Result<Search, Failure> {
 pub(super) fn view(page: &Page, found: &Result<HolderPage, Failure>) -> Markup {
     let (query, any) = (&page.query, (String::new(), page.t("すべて", "Any")));
     let states = STATES.map(|state| (state.to_string(), words::state(page.language, state)));
-    let suites = [("rsa".to_owned(), "RSA"), ("ed25519".to_owned(), "Ed25519")];
     html! {
         form.card.actions role="search" action="/holders" {
             label.field.wide {
                 (page.t("氏名、ID、登録番号", "Name, identifier or number"))
                 input type="search" name="q" placeholder="髙橋 / たかはし / Takahashi" value=(query.text("q")) autofocus[query.text("after").is_empty()];
             }
-            (select(page.t("状態", "State"), "state", query, [any.clone()].into_iter().chain(states)))
-            (select(page.t("鍵の種類", "Suite"), "suite", query, [any].into_iter().chain(suites)))
-            (input(page.t("期限がこの日より前", "Ends before"), "date", "ends", query))
+            (select(page.t("状態", "State"), "state", query, [any].into_iter().chain(states)))
+            (keys::search_fields(page))
             label.check {
                 input type="checkbox" name="without-card" checked[!query.text("without-card").is_empty()];
                 " " (page.t("カードなし", "Without a card"))

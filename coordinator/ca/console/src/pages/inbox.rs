@@ -437,7 +437,9 @@ fn people(batch: &[Item]) -> usize {
         .iter()
         .filter_map(|item| item.order.as_ref())
         .map(|order| order.0.body.command.ordered_keys().map_or(0, <[_]>::len));
-    enrolled.sum::<usize>() + batch.iter().filter_map(|item| item.credential).collect::<BTreeSet<_>>().len()
+    let renewed = batch.iter().filter_map(Item::command).map(|command| command.next_keys().len());
+    enrolled.chain(renewed).sum::<usize>()
+        + batch.iter().filter_map(|item| item.credential).collect::<BTreeSet<_>>().len()
 }
 
 fn is_declinable(item: &Item, inbox: &Inbox, officer: &OfficerEntry) -> bool {

@@ -11,6 +11,7 @@ mod holder_actions;
 mod holders;
 mod inbox;
 mod jobs;
+mod keys;
 mod lists;
 mod officers;
 mod overview;

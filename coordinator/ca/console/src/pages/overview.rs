@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use warifu_api::{ApiError, StatusAnswer, SuiteReport};
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::QueueNote;
+use warifu_desk::renewal::{CountNote, counts_to_show};
 use warifu_pages::{Explain as _, Language, text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
 use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
@@ -33,6 +34,7 @@ pub(super) struct Overview {
     pub(super) crls: Result<Vec<CrlAge>, Failure>,
     pub(super) waiting: Option<usize>,
     pub(super) generation: Vec<QueueNote>,
+    pub(super) keys: Vec<CountNote>,
     pub(super) signatures: Markup,
 }
 
@@ -41,12 +43,13 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
         let status = app.client.status().await?;
         Ok::<_, ApiError>((app.sites.assess(status.cluster).await, status))
     };
-    let (status, rule, crls, waiting, generation, signatures) = tokio::join!(
+    let (status, rule, crls, waiting, generation, keys, signatures) = tokio::join!(
         assessed,
         app.client.consent_rule(),
         app.client.crls(),
         app.recount_waiting(),
         app.client.generation(),
+        counts_to_show(&app.client),
         audit::plot(&app, &page)
     );
     let (cluster, page) = (app.known_desk().cluster, Page { waiting: app.waiting(), ..page });
@@ -54,7 +57,8 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
         Ok((roster, status)) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
             let generation = generation.ok().flatten().as_ref().map(QueueNote::all_of).unwrap_or_default();
-            let overview = Overview { cluster, status, crls, waiting: waiting.ok(), generation, signatures };
+            let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
+            let overview = Overview { cluster, status, crls, waiting: waiting.ok(), generation, keys, signatures };
             html! { (roster_view(&page, &roster, rule.ok().flatten().as_ref())) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
         }
         Err(error) => {
@@ -105,7 +109,7 @@ pub(super) fn recovery_view(page: &Page, light: &RecoveryLight) -> Markup {
 
 pub(super) fn view(
     page: &Page,
-    Overview { cluster, status, crls, waiting, generation, signatures }: &Overview,
+    Overview { cluster, status, crls, waiting, generation, keys, signatures }: &Overview,
 ) -> Markup {
     let problems = problems(cluster, status, crls.as_deref().unwrap_or_default(), page.now);
     let (urgent, advice): (Vec<_>, Vec<_>) = problems.iter().partition(|problem| problem.tone <= Tone::Warning);
@@ -141,6 +145,7 @@ pub(super) fn view(
             Ok(crls) => { (crls_table(page, crls)) }
             Err(failure) => { (page.failure(failure)) }
         }
+        (super::keys::counts(page, keys))
         @if !generation.is_empty() {
             h2 { (page.t("鍵の生成", "Key generation")) }
             div.card { @for note in generation.iter().filter(|note| !note.is_warning()) { p { (page.say(&note.text())) } } }

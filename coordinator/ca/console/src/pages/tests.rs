@@ -18,6 +18,7 @@ use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Per
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
+use warifu_desk::renewal::{CountNote, KeySummary};
 use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::backup::BackupFault;
@@ -153,6 +154,7 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
         status,
         crls,
         waiting: Some(rows),
+        keys: vec![CountNote::Past2030 { count: rows }, CountNote::Revocations { count: rows }],
         generation: vec![
             QueueNote::Counts { generated: rows, queued: rows },
             QueueNote::Away { nodes: "4".to_owned() },
@@ -198,6 +200,7 @@ fn holder_of(rows: usize) -> Holder {
     };
     Holder {
         validity: Vec::new(),
+        keys: KeySummary { is_known: true, ..KeySummary::default() },
         origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
         row,
         credential,

@@ -8,6 +8,7 @@ use warifu_client::files::parse_certificates;
 use warifu_pages::{Detail, Explain as _, Text, text};
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::directory::{HolderRow, Lookup};
+use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AnchorKind, Blob, CertificateHash, CredentialId, OrderCommand, Sha256};
 use warifu_report::japan_time;
@@ -17,7 +18,9 @@ use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
 use super::reason::{Mention, Reason};
+use super::selection::signed_keys;
 use crate::facts::{Sites, key_id};
+use crate::renewal::{KeyNote, installation};
 
 /// The CAs that a certificate may chain to.
 pub(super) struct Issuers {
@@ -58,7 +61,13 @@ pub(super) async fn plan(
 
     let ids: Vec<Option<Sha256>> = found.iter().map(|(_, one)| key_id(one.as_ref().ok()?.key())).collect();
     let keys: Vec<Lookup> = ids.iter().flatten().copied().map(Lookup::Key).collect();
-    let mut rows = sites.look_up(&keys).await?.into_iter();
+    let rows = sites.look_up(&keys).await?;
+    let renewing = rows.iter().zip(ids.iter().flatten()).filter_map(|(rows, id)| {
+        rows.last().filter(|row| row.key.is_some_and(|in_use| in_use != *id)).map(|row| row.credential)
+    });
+    let renewing = Vec::from_iter(renewing);
+    let other_keys = signed_keys(sites, &renewing).await?;
+    let mut rows = rows.into_iter();
     let mut first: BTreeMap<CredentialId, (Mention, CertificateHash)> = BTreeMap::new();
     for ((mut line, certificate), id) in found.into_iter().zip(ids) {
         let row = id.and_then(|_| rows.next()?.pop());
@@ -68,9 +77,22 @@ pub(super) async fn plan(
             line.name = certificate.subject().common_name().unwrap_or_default().to_owned();
             let row = row.ok_or(Reason::KeyUnknown)?;
             line.identify(&row);
-            let changes = changes(draft, &certificate, &row, &issuers)?;
-            if changes.order.is_none() {
-                return Ok(changes);
+            let changes = if row.key.is_none() || row.key == id {
+                changes(draft, &certificate, &row, &issuers)?
+            } else {
+                let keys = other_keys.get(&row.credential).ok_or(Reason::KeyUnknown)?;
+                let changes = switch(draft, &certificate, keys, &issuers)?;
+                line.action = text!(
+                    "次の鍵に切り替え（証明書は {ends} まで有効）",
+                    "SWITCH to the next key, certified until {ends} JST"
+                );
+                changes
+            };
+            let Some(order) = &changes.order else { return Ok(changes) };
+            for note in KeyNote::of_order(&order.0.body.command, &other_keys) {
+                if note.is_warning() || note == KeyNote::NotBackedUp {
+                    line.warn(&note);
+                }
             }
             match first.get(&row.credential) {
                 Some((earlier, hash)) if *hash == certificate.hash() => {
@@ -105,6 +127,27 @@ pub(super) fn changes(
     if let Some(ends) = row.certificate_ends.filter(|ends| *ends > certificate.not_after()) {
         return Err(Reason::EndsSooner { ends: japan_time(ends) });
     }
+    let command = OrderCommand::InstallCertificate {
+        credential: row.credential,
+        certificate: certificate.der().into(),
+        intermediates: check_path(certificate, row, issuers)?,
+    };
+    Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
+}
+
+/// As [`changes`], for a certificate that is not for the key in use.
+fn switch(draft: &Draft<'_>, certificate: &Certificate, keys: &KeysRow, issuers: &Issuers) -> Result<Changes, Reason> {
+    let row = &keys.holder;
+    if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) {
+        return Err(Reason::State { state: row.state });
+    }
+    let intermediates = check_path(certificate, row, issuers)?;
+    let command = installation(keys, certificate, intermediates).map_err(|fault| Reason::Renewal { fault })?;
+    Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
+}
+
+/// Checks a certificate as the nodes do, and returns the intermediate CAs of its path.
+fn check_path(certificate: &Certificate, row: &HolderRow, issuers: &Issuers) -> Result<Vec<Blob>, Reason> {
     let is_issuer = |authority: &&Certificate| authority.subject() == certificate.issuer();
     let candidates: Vec<Certificate> = issuers.intermediates.iter().filter(is_issuer).cloned().collect();
     let checked =
@@ -118,12 +161,7 @@ pub(super) fn changes(
         } => Reason::IssuerUnknown { issuer },
         error => Reason::Certificate { reason: Text::new(japanese(&error), chain(&error)) },
     })?;
-    let command = OrderCommand::InstallCertificate {
-        credential: row.credential,
-        certificate: certificate.der().into(),
-        intermediates: checked.path.intermediate().map(|authority| Blob::from(authority.der())).into_iter().collect(),
-    };
-    Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
+    Ok(checked.path.intermediate().map(|authority| Blob::from(authority.der())).into_iter().collect())
 }
 
 const fn japanese(error: &SigningCertificateError) -> &'static str {

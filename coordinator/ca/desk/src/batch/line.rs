@@ -44,6 +44,8 @@ pub enum Status {
     Done,
     /// No change is needed.
     AlreadyDone,
+    /// An approved switch waits in the inbox until its key is backed up.
+    AwaitsBackup,
     /// The change waits in the inbox for further approvals.
     InInbox,
     /// A revocation waits in the inbox, and its credential is suspended meanwhile.
@@ -135,6 +137,7 @@ impl fmt::Display for Status {
             Self::Planned => "planned",
             Self::Done => "done",
             Self::AlreadyDone => "already done",
+            Self::AwaitsBackup => "waiting for a backup",
             Self::InInbox => "in the inbox",
             Self::Suspended => "suspended, not revoked",
             Self::NotSent => "NOT SENT",

@@ -4,6 +4,8 @@ use warifu_pages::{Detail, Text, messages};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name};
 
+use crate::renewal::RenewalFault;
+
 messages! {
     /// A line, as the message of another names it.
     pub enum Mention {
@@ -151,6 +153,25 @@ messages! {
         KeyNotReady =>
             "鍵を生成中です。数分後にもう一度実行してください。",
             "the key is not ready yet: try again in a few minutes";
+        Renewal { fault: RenewalFault } => "{fault}", "{fault}";
+        NoNextKey =>
+            "この加入者に次の鍵はありません。",
+            "the holder has no next key";
+        OtherNextKey { bits: usize } =>
+            "この加入者には、すでに次の鍵（rsa-{bits}）があります。その証明書を登録するか、先に取り消してください。",
+            "the holder already has a next key (rsa-{bits}): install its certificate, or cancel it first";
+        SwitchedLately { at: String } =>
+            "{at} に次の鍵へ切り替え済みです。さらに新しい鍵が必要なら、この加入者を個別に指定してください。",
+            "the holder switched to her next key at {at} JST; name her alone if she needs yet another";
+        NotAsSearched =>
+            "拠点の署名によると、この加入者は条件に合いません。やり直し、続く場合は別のコーディネーターを使ってください。",
+            "the sites sign that the holder does not meet the conditions: try again, and then use another coordinator";
+        OtherSize { suite: String } =>
+            "この加入者の鍵は {suite} で、指定と異なります。長さを変えるには、次の鍵を生成してください。",
+            "the holder's generated key is {suite}: for another size, order a next key with `warifu credential next-key`";
+        SizeUnknown =>
+            "新しい鍵を生成中で、その長さはまだ確認できません。生成後にもう一度実行してください。",
+            "its new key is being generated, and the sites do not show its size yet: check again afterwards";
         AlreadyGenerated =>
             "鍵は拠点で生成済みです。",
             "the sites have generated its key";

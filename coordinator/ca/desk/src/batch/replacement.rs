@@ -11,6 +11,7 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::generation::QUEUE_KEYS_MAX;
+use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, ObjectVersion, OrderCommand, OrderId};
 use warifu_threshold::Suite;
@@ -48,6 +49,9 @@ pub(super) async fn plan(
     let destroyed = Vec::from_iter(rows.iter().filter(|row| row.state == CredentialState::Destroyed));
     let found = sites.look_up(&Vec::from_iter(destroyed.iter().map(|row| Lookup::Holder(row.holder.clone())))).await?;
     let mut same_holder = BTreeMap::from_iter(destroyed.iter().map(|row| row.credential).zip(found));
+    let asked = Vec::from_iter(rows.iter().chain(taken.values()).map(|row| row.credential));
+    let keys = sites.keys(&asked).await?.unwrap_or_default();
+    let keys_of = |credential: CredentialId| keys.get(&credential).map(|row| &**row);
     let mut planned = 0;
     for Selected { mut line, row, is_by_holder, .. } in selected {
         let Some(row) = row else {
@@ -56,10 +60,14 @@ pub(super) async fn plan(
         };
         let provenance = origins.remove(&row.credential).map(|checked| checked.map(|key| key.provenance));
         let holders_rows = same_holder.remove(&row.credential).unwrap_or_default();
-        let current = holders_rows.iter().find(|row| row.state != CredentialState::Destroyed).map(|row| row.credential);
+        let current = holders_rows.iter().find(|row| row.state != CredentialState::Destroyed);
         match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
-            (CredentialState::Generating, ..) => line.skip(&Reason::KeyQueued),
-            _ if current == Some(successor(row.credential)) => line.skip(&Reason::HasNewCredential),
+            (CredentialState::Generating, ..) => {
+                skip_at_size(&mut line, &row, keys_of(row.credential), size, &Reason::KeyQueued)
+            }
+            _ if let Some(new) = current.filter(|new| new.credential == successor(row.credential)) => {
+                skip_at_size(&mut line, new, keys_of(new.credential), size, &Reason::HasNewCredential);
+            }
             // That key may be dealt too, so the line is not done.
             _ if current.is_some() => line.refuse(&Reason::HasNewCredential),
             _ if is_by_holder && holders_rows.len() > 1 => line.refuse(&Reason::SeveralDestroyed),
@@ -75,7 +83,13 @@ pub(super) async fn plan(
                 line.refuse(&Reason::State { state });
             }
             (_, _, Some(Err(error))) => line.refuse(&error),
-            (_, _, Some(Ok(Provenance::Generated(_)))) => line.skip(&Reason::AlreadyGenerated),
+            (_, _, Some(Ok(Provenance::Generated(_)))) => {
+                skip_at_size(&mut line, &row, None, size, &Reason::AlreadyGenerated)
+            }
+            // The destruction would take the next key too.
+            _ if let Some(next) = keys_of(row.credential).and_then(|row| row.keys.next) => {
+                line.refuse(&Reason::OtherNextKey { bits: next.bits.into() });
+            }
             (_, Some(Suite::Rsa(old)), Some(Ok(Provenance::OnceWhole))) => {
                 planned += 1;
                 replace(draft, line, &row, size.unwrap_or(old))?;
@@ -86,6 +100,16 @@ pub(super) async fn plan(
         draft.add_settled(line);
     }
     check_queue(sites, planned).await
+}
+
+/// Calls a line done only if its holder's new key is known to have the size that was asked for.
+fn skip_at_size(line: &mut Line, row: &HolderRow, keys: Option<&KeysRow>, size: Option<KeySize>, reason: &Reason) {
+    let queued = keys.and_then(|keys| keys.queued_bits).map(|bits| format!("rsa-{bits}"));
+    match (size, row.suite.clone().or(queued)) {
+        (Some(size), Some(suite)) if suite != Suite::Rsa(size).to_string() => line.refuse(&Reason::OtherSize { suite }),
+        (Some(_), None) => (line.status, line.detail) = (Status::Unknown, Reason::SizeUnknown.text()),
+        _ => line.skip(reason),
+    }
 }
 
 /// Derives the new credential, so that a second run finds the orders of an interrupted one.

@@ -12,7 +12,7 @@ use super::input::{Input, LINES_MAX, List};
 use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
-use super::{bindings, certificates, names, places, replacement, waiting};
+use super::{bindings, certificates, names, next_keys, places, replacement, waiting};
 use crate::orders::Attachment;
 use crate::progress::Activity;
 use crate::{Desk, Plan, Progress};
@@ -37,6 +37,10 @@ pub enum BatchRequest {
     /// Destroys dealt or imported RSA keys, and orders generated ones, by default of the same size. With
     /// `also_destroyed`, holders whose old key is destroyed already get a new one too.
     ReplaceKeys { holders: Holders, size: Option<KeySize>, also_destroyed: bool },
+    /// Orders a next key for each holder, by default of the size of her present one.
+    NextKeys { holders: Holders, size: Option<KeySize> },
+    /// Cancels next keys.
+    CancelNextKeys(Holders),
     /// Ends a facility.
     EndFacility(Name),
 }
@@ -75,6 +79,8 @@ impl Desk {
             BatchRequest::ReplaceKeys { holders, size, also_destroyed } => {
                 replacement::plan(&mut draft, sites, &holders, size, also_destroyed).await?
             }
+            BatchRequest::NextKeys { holders, size } => next_keys::plan(&mut draft, sites, &holders, size).await?,
+            BatchRequest::CancelNextKeys(holders) => next_keys::plan_cancellation(&mut draft, sites, &holders).await?,
             BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, sites, facility).await?,
         }
         let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));

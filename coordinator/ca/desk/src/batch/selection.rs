@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_pages::Explain as _;
 use warifu_protocol::directory::{HolderRow, Lookup, Search};
+use warifu_protocol::key_directory::{KeyFilter, KeysRow};
 use warifu_protocol::{CredentialId, Name};
 use warifu_sheet::Column;
 
@@ -13,8 +14,10 @@ use super::identity::{compare, is_confirmed};
 use super::input::{LINES_MAX, List};
 use super::line::{Line, Status};
 use super::reason::{Mention, Reason};
-use crate::directory::{CredentialRef, DirectoryError, find_all, look_up, look_up_to_stop};
+use crate::directory::{CredentialRef, DirectoryError, find_all, find_all_keys, look_up, look_up_to_stop};
 use crate::facts::{Fact, Sites};
+use crate::orders::OrderError;
+use crate::renewal::RenewalFault;
 
 /// The holders of a batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -24,6 +27,8 @@ pub enum Holders {
     Named(Vec<CredentialRef>),
     /// All matches of a search.
     Found(Search),
+    /// All matches of a search whose keys meet further conditions.
+    WithKeys(Search, KeyFilter),
 }
 
 /// A line with its credential, unless it is invalid or a repetition.
@@ -67,6 +72,14 @@ impl Holders {
                 }
                 selected.extend(page.holders.iter().map(|row| bare(row.credential.to_string())));
                 keys.extend(page.holders.iter().map(|row| Lookup::Credential(row.credential)).enumerate());
+            }
+            Self::WithKeys(search, filter) => {
+                let page = find_all_keys(sites.client(), search, filter, LINES_MAX).await?;
+                if page.next.is_some() {
+                    return Err(BatchError::TooLong { max: LINES_MAX });
+                }
+                selected.extend(page.rows.iter().map(|row| bare(row.holder.credential.to_string())));
+                keys.extend(page.rows.iter().map(|row| Lookup::Credential(row.holder.credential)).enumerate());
             }
             Self::Named(named) => {
                 selected.extend(named.iter().map(|one| bare(one.to_string())));
@@ -113,6 +126,34 @@ impl Holders {
         settle(&mut selected);
         Ok((selected, reading))
     }
+
+    /// As [`Self::select`], with the keys that the sites sign for. A line without them is settled.
+    pub(super) async fn select_keys(&self, sites: &Sites) -> Result<(Vec<LineWithKeys>, Option<String>), BatchError> {
+        let (selected, reading) = self.select(sites, Source::Facts, ONLY_HOLDER).await?;
+        let credentials = Vec::from_iter(selected.iter().filter_map(|one| Some(one.row.as_ref()?.credential)));
+        let mut rows = signed_keys(sites, &credentials).await?;
+        let with_keys = |Selected { mut line, row, .. }: Selected<1>| {
+            let keys = row.and_then(|row| rows.remove(&row.credential));
+            if keys.is_none() && line.status == Status::Planned {
+                line.refuse(&DirectoryError::Unknown { id: line.id.clone() });
+            }
+            (line, keys)
+        };
+        Ok((selected.into_iter().map(with_keys).collect(), reading))
+    }
+}
+
+type LineWithKeys = (Line, Option<Fact<KeysRow>>);
+
+/// Returns the keys of these credentials, or fails in a cluster that has no next keys.
+pub(super) async fn signed_keys(
+    sites: &Sites,
+    credentials: &[CredentialId],
+) -> Result<BTreeMap<CredentialId, Fact<KeysRow>>, OrderError> {
+    if credentials.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    Ok(sites.keys(credentials).await?.ok_or(RenewalFault::Unsupported)?)
 }
 
 /// Refuses the lines that may mean another holder than their identifier finds. `stated` has their further columns.

@@ -1,28 +1,29 @@
 //! The orders of a batch that wait in the inbox for further approvals.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
+use warifu_protocol::{CredentialId, OrderBody, OrderCommand, OrderId, Sha256, UnixMillis};
 
 use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
 use super::replacement::{Successors, is_new_key};
 use super::run::Batch;
+use super::selection::signed_keys;
 use crate::inbox::{Caveat, Inbox, InboxState, Item, Reference, Scope};
-use crate::orders::{Attachment, OrderError, OrderFile};
+use crate::orders::{Attachment, OrderError, OrderFile, awaits_backup};
 use crate::{Desk, Plan, Progress, StopWait};
 
 /// The time for which stops wait to learn of equal orders. After it they are posted anew.
 const STOPS_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Batch {
-    /// Posts the orders that lack approvals or follow a destruction to the inbox, in the name of an officer who has
-    /// approved the batch. [`Self::run`] then sends the others, and reports on all.
+    /// Posts the orders that lack approvals, follow a destruction or need a backup to the inbox, in the name of an officer
+    /// who has approved the batch. [`Self::run`] then sends the others, and reports on all.
     pub async fn post_incomplete(
         &mut self,
         inbox: &Inbox,
@@ -34,8 +35,9 @@ impl Batch {
             return;
         }
         self.suspend_ended(inbox, officer).await;
-        let successors = Successors::of(&self.lines, self.plan.orders()).ids();
-        let must_wait = |order: &&OrderFile| !inbox.is_complete(order) || successors.contains(&order.0.body.id);
+        let mut early = Successors::of(&self.lines, self.plan.orders()).ids();
+        early.extend(self.switches_before_backup(inbox).await);
+        let must_wait = |order: &&OrderFile| !inbox.is_complete(order) || early.contains(&order.0.body.id);
         let orders: Vec<OrderFile> = self.plan.orders().iter().filter(must_wait).cloned().collect();
         if orders.is_empty() {
             return;
@@ -48,6 +50,7 @@ impl Batch {
                     let status = match item.state {
                         InboxState::Done { .. } => return (id, (Status::Done, Text::default())),
                         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
+                        _ if awaits_backup(&item.state) => Status::AwaitsBackup,
                         _ if awaits_destruction(&item) => Status::InInbox,
                         _ => Status::Failed,
                     };
@@ -67,6 +70,17 @@ impl Batch {
                 self.results.extend(orders.iter().map(|order| (order.0.body.id, (status, error.text()))));
             }
         }
+    }
+
+    /// Returns the switches whose key is in no backup point yet. Without facts it returns none, and the nodes refuse
+    /// those that come too early.
+    async fn switches_before_backup(&self, inbox: &Inbox) -> BTreeSet<OrderId> {
+        let credentials = Vec::from_iter(self.plan.orders().iter().filter_map(switched));
+        let rows = signed_keys(inbox.sites(), &credentials).await.unwrap_or_default();
+        let is_early = |order: &&OrderFile| {
+            switched(order).and_then(|id| rows.get(&id)).is_some_and(|row| row.is_next_backed_up == Some(false))
+        };
+        self.plan.orders().iter().filter(is_early).map(|order| order.0.body.id).collect()
     }
 
     /// One officer cannot repeat a revocation. If the sites sign that its credential has ended, a suspension takes its
@@ -109,7 +123,7 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
         let rules = desk.cluster.policy.rules_for(order.0.body.command.class());
         rules.iter().map(|rule| usize::from(rule.count)).sum::<usize>() > 1
     };
-    if !orders.iter().any(needs_several) {
+    if !orders.iter().any(|order| needs_several(order) || switched(order).is_some()) {
         return Ok(());
     }
     let items = if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
@@ -125,7 +139,8 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
     let until = now().plus(REMAINING_MILLIS_MIN);
     let waiting = items
         .into_iter()
-        .filter(|item| (item.state == InboxState::Waiting || awaits_destruction(item)) && item.not_after > until);
+        .filter(|item| item.state == InboxState::Waiting || awaits_destruction(item) || awaits_backup(&item.state))
+        .filter(|item| item.not_after > until);
     let waiting = waiting.filter_map(|item| item.order);
     let waiting = waiting
         .filter(|order| order.0.body.dealing_roster().is_none_or(|roster| roster == desk.cluster.roster_version));
@@ -157,7 +172,15 @@ fn awaits_destruction(item: &Item) -> bool {
     matches!(item.state, InboxState::Blocked { .. }) && item.order.as_ref().is_some_and(is_new_key)
 }
 
-/// The hash of an order without its identifier and expiry.
+const fn switched(order: &OrderFile) -> Option<CredentialId> {
+    if let OrderCommand::SwitchKey { credential, .. } = order.0.body.command { Some(credential) } else { None }
+}
+
+/// The hash of an order without its identifier, its expiry and the random handles of its next keys.
 fn content(OrderFile(order, _): &OrderFile) -> Sha256 {
-    OrderBody { id: OrderId::new([0; OrderId::LEN]), not_after: UnixMillis(0), ..order.body.clone() }.digest()
+    let mut body = OrderBody { id: OrderId::new([0; OrderId::LEN]), not_after: UnixMillis(0), ..order.body.clone() };
+    if let OrderCommand::GenerateNextKeys { keys, .. } = &mut body.command {
+        keys.iter_mut().for_each(|one| one.key = one.credential);
+    }
+    body.digest()
 }

@@ -61,7 +61,7 @@ pub async fn find_enrolled(
     let mut found = BTreeMap::new();
     let rows = match sites.signed_rows(&keys).await? {
         Some(rows) => Some(rows.into_iter().flatten().map(Fact::into_inner).collect()),
-        None => unsigned_rows(sites.client(), &keys).await?,
+        None => unsigned_rows(sites.client(), &keys).await?.map(|found| found.concat()),
     };
     if let Some(rows) = rows {
         for HolderRow { holder, credential, subject, state, key, .. } in rows {
@@ -86,10 +86,10 @@ pub async fn find_enrolled(
 pub(super) async fn unsigned_rows(
     client: &ApiClient,
     keys: &[Lookup],
-) -> Result<Option<Vec<HolderRow>>, DirectoryError> {
+) -> Result<Option<Vec<Vec<HolderRow>>>, DirectoryError> {
     match look_up(client, keys).await {
         Err(error) if lacks_directory(&error) => Ok(None),
-        found => Ok(Some(found?.concat())),
+        found => Ok(Some(found?)),
     }
 }
 

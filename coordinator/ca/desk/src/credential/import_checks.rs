@@ -41,10 +41,16 @@ impl Known {
         let (lookups, mut known) =
             (Vec::from_iter(own.chain(others.iter().copied().map(Lookup::Key))), Self::default());
         if let Some(rows) = unsigned_rows(client, &lookups).await? {
-            for row in rows {
+            let found =
+                lookups.iter().zip(rows).flat_map(|(lookup, rows)| rows.into_iter().map(move |row| (lookup, row)));
+            for (lookup, row) in found {
                 let credential =
                     KnownCredential { credential: row.credential, state: Open::Known(row.state), holder: row.holder };
                 let (is_pending, has_certificate) = (row.key.is_none(), row.certificate.is_some());
+                // The row of a former key has the key in use.
+                if let (Lookup::Key(key), false) = (lookup, is_pending) {
+                    known.by_key.insert(*key, credential.clone());
+                }
                 known.add(Held { credential, is_pending, key: row.key, has_certificate });
             }
             return Ok(known);
@@ -71,9 +77,10 @@ impl Known {
         self.by_holder.get(&key.holder).is_some_and(|held| held.is_pending)
     }
 
-    /// Returns true if the holder's credential has this key already.
+    /// Returns true if the holder's credential has this key already, or had it before a switch.
     pub(super) fn has(&self, key: &KeyToImport) -> bool {
-        self.by_holder.get(&key.holder).is_some_and(|held| held.key == Some(key.id()))
+        let owner = self.by_key.get(&key.id()).map(|owner| owner.credential);
+        self.by_holder.get(&key.holder).is_some_and(|held| owner == Some(held.credential.credential))
     }
 
     /// Returns true if the holder's credential has this key, and a certificate for it.

@@ -1,5 +1,6 @@
 //! The report at the end of an import: the key files that are safe to destroy, as the sites have signed.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -8,7 +9,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{KeyToDeal, Name, Sha256};
 
 use super::enrol::{Enrolled, find_enrolled};
-use crate::facts::FactsError;
+use crate::facts::{FactsError, Sites};
 use crate::orders::Desk;
 use crate::rsa_keys::{KeyStore, KeyToImport};
 
@@ -24,12 +25,16 @@ pub struct ImportedFile {
 /// The state of an imported key in the cluster.
 #[derive(PartialEq, Eq, Debug)]
 pub enum Standing {
-    /// Only in this state is the file safe to destroy. A cluster without journals waits for no backup point.
+    /// The file is safe to destroy. A cluster without journals waits for no backup point.
     InUse {
         is_backed_up: bool,
     },
     /// No backup point that counts has the key.
     NotBackedUp,
+    /// The holder has switched to another key. The cluster destroys this one once no recovery would bring it back.
+    Former {
+        is_destroyed: bool,
+    },
     NotHeld,
     Uncertified,
     /// Fewer than t nodes have a share on their present store.
@@ -75,7 +80,8 @@ pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) ->
     let (sites, until) = (desk.sites()?, Instant::now() + CATCH_UP);
     let (known, mut standings) = loop {
         let known = find_enrolled(sites, files.iter().map(|file| &file.holder)).await?;
-        let standings: Vec<Standing> = files.iter().map(|file| file.standing(known.get(&file.holder))).collect();
+        let mut standings: Vec<Standing> = files.iter().map(|file| file.standing(known.get(&file.holder))).collect();
+        mark_former(sites, files, &known, &mut standings).await?;
         if !were_dealt || !standings.contains(&Standing::NotHeld) || Instant::now() >= until {
             break (known, standings);
         }
@@ -94,6 +100,30 @@ pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) ->
         };
     }
     Ok(standings)
+}
+
+/// Finds the former keys among those that are not in use.
+async fn mark_former(
+    sites: &Sites,
+    files: &[ImportedFile],
+    known: &BTreeMap<Name, Enrolled>,
+    standings: &mut [Standing],
+) -> Result<(), FactsError> {
+    let credential = |file: &ImportedFile| {
+        known.get(&file.holder).filter(|one| one.key.is_some_and(|key| key != file.key)).map(|one| one.credential)
+    };
+    let credentials = Vec::from_iter(files.iter().filter_map(credential));
+    if credentials.is_empty() {
+        return Ok(());
+    }
+    let rows = sites.keys(&credentials).await?.unwrap_or_default();
+    for (standing, file) in standings.iter_mut().zip(files) {
+        let row = credential(file).and_then(|credential| rows.get(&credential));
+        if let Some(former) = row.and_then(|row| row.keys.former.iter().find(|former| former.key == file.key)) {
+            *standing = Standing::Former { is_destroyed: former.destroyed_at.is_some() };
+        }
+    }
+    Ok(())
 }
 
 /// The nodes that serve a read may lag briefly behind the node that applied the dealing.

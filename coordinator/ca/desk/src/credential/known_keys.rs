@@ -15,11 +15,13 @@ use warifu_api::{ApiClient, CredentialView, Open};
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_pages::Text;
+use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyFilter};
 use warifu_protocol::{CredentialId, Origin, Sha256};
 
 use super::enrol::{each_credential, lacks_directory, rsa_key_of};
-use crate::directory::{DirectoryError, Lookup, Search, find, find_all, look_up};
+use crate::directory::{DirectoryError, Lookup, Search, find, find_all, find_keys, look_up};
 use crate::progress::Progress;
 use crate::rsa_keys::KeyToImport;
 
@@ -113,7 +115,12 @@ impl KnownKeys {
         let rows = find_all(client, &rsa, usize::MAX).await?.holders;
         let present: BTreeMap<KeyId, CredentialId> =
             rows.iter().filter_map(|row| Some((*row.key?.as_bytes(), row.credential))).collect();
-        self.keys.retain(|key, _| present.contains_key(key));
+        let former = former_imports(client, rows.len()).await?;
+        self.keys.retain(|key, _| present.contains_key(key) || former.contains_key(key));
+        for (key, modulus) in former {
+            let primes = self.expected.remove(&key);
+            self.keys.entry(key).or_insert_with(|| primes.map_or(Comparison::Modulus(modulus), Comparison::Primes));
+        }
         let unknown = Vec::from_iter(present.iter().filter(|(key, _)| !self.keys.contains_key(*key)));
         if unknown.len() * LISTED_PER_CALL > rows.len() {
             each_credential(client, |view| self.add(&view)).await?;
@@ -195,6 +202,37 @@ impl KnownKeys {
             }
         }
     }
+}
+
+/// Returns the moduli of imported keys that their holders have switched from. They stay public, so they still reveal a key
+/// that shares a prime with them. The number of `credentials` bounds the pages.
+async fn former_imports(client: &ApiClient, credentials: usize) -> Result<BTreeMap<KeyId, Vec<u8>>, DirectoryError> {
+    let filter = KeyFilter { has_former: true, ..KeyFilter::default() };
+    let mut moduli = BTreeMap::new();
+    let mut after = None;
+    for number in 0..=credentials {
+        let page = match find_keys(client, &Search::default(), &filter, after, KEY_ROWS_MAX).await {
+            Err(error) if number == 0 && is_too_old(&error) => return Ok(moduli),
+            page => page?,
+        };
+        for former in page.rows.iter().flat_map(|row| &row.keys.former) {
+            if matches!(former.origin, Origin::Imported { .. }) {
+                let certificate =
+                    Certificate::parse(former.certificate.as_slice()).map_err(|_| DirectoryError::Unexpected)?;
+                moduli.extend(certificate.key().rsa_modulus().map(|modulus| (*former.key.as_bytes(), modulus)));
+            }
+        }
+        after = page.next;
+        if after.is_none() {
+            return Ok(moduli);
+        }
+    }
+    Err(DirectoryError::Unexpected)
+}
+
+/// Returns true if the cluster knows no former keys.
+fn is_too_old(error: &DirectoryError) -> bool {
+    lacks_directory(error) && !matches!(error, DirectoryError::Indexing)
 }
 
 async fn count(client: &ApiClient, search: &Search) -> Result<u64, DirectoryError> {

@@ -19,7 +19,7 @@ use super::item::Item;
 use super::reads::{Inbox, unsupported};
 use super::suspensions::Suspensions;
 use crate::facts::Claim;
-use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait};
+use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait, awaits_backup};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -59,6 +59,11 @@ impl Expected {
             (InboxState::Expired, Arrival::Ended) if body.is_some_and(|body| body.not_after < now()) => Vec::new(),
             (_, Arrival::Ended) => vec![Claim::Declined(order)],
             (InboxState::Dealing { .. }, _) => vec![Claim::Applied(order)],
+            // Nobody looks at it again, so it must rest there with every approval that it had here.
+            (state, _) if awaits_backup(state) => {
+                let approvals = self.order.iter().flat_map(|order| &order.0.approvals);
+                vec![Claim::Posted { order, approved_by: approvals.map(|one| one.officer.clone()).collect() }]
+            }
             (InboxState::Waiting | InboxState::Submitting | InboxState::NeedsFiles, arrival) => {
                 let mut approved_by = item.approved_by.clone();
                 if let Arrival::ApprovedBy(officer) = arrival

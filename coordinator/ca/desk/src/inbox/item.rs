@@ -12,7 +12,7 @@ use warifu_protocol::{
 };
 
 use super::Caveat;
-use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus};
+use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus, awaits_backup};
 
 /// An order in the inbox.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -93,6 +93,10 @@ impl Item {
             if !matches!(item.state, InboxState::Dealing { .. }) {
                 (item.missing, item.consents_missing) =
                     (cluster.approvals_missing(&order), cluster.consents_missing(&order));
+            }
+            let is_switch = matches!(order.body.command, OrderCommand::SwitchKey { .. });
+            if awaits_backup(&item.state) && !(is_switch && item.missing.is_empty()) {
+                item.state = InboxState::Waiting;
             }
             if let Some(rule) = cluster.key_rules().forbidding(&order.body.command) {
                 item.block(OrderError::KeyRuleForbids { rule }.text());

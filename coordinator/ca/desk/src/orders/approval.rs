@@ -1,19 +1,24 @@
 //! The second step of an order: an officer reads it and approves it.
 
+use std::time::Duration;
+
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_core::{describe, officer_reserve};
 use warifu_pages::Text;
-use warifu_protocol::{Approval, ClusterRecord, OfficerRole, Refusal, Sha256};
+use warifu_pki::Certificate;
+use warifu_protocol::{Approval, Blob, ClusterRecord, OfficerRole, OrderCommand, Refusal, Sha256};
 
 use super::conversion;
 use super::departures::departures;
 use super::desk::Desk;
 use super::error::OrderError;
 use super::file::OrderFile;
-use super::holder_lookup::HolderLookup;
+use super::holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 use super::plan::Plan;
 use crate::Progress;
+use crate::new_ca::before_installing;
+use crate::renewal::KeyNote;
 
 /// The text that an officer reads before approving an order, line by line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -30,6 +35,8 @@ pub struct Review {
     pub departures: Vec<Text>,
     /// The holders that it affects, with the source of each statement.
     pub holders: Vec<String>,
+    /// The holders' keys that it changes, and the consequences.
+    pub keys: Vec<KeyNote>,
     /// The hash that an approval signs.
     pub digest: Sha256,
 }
@@ -47,8 +54,29 @@ impl Desk {
             warnings: officer_reserve::warnings_after(&self.cluster, &body.command),
             departures: departures(lookup.nodes.as_ref(), &self.cluster, &body.command),
             holders: lookup.describe(&self.cluster, order),
+            keys: KeyNote::of_order(&body.command, &lookup.keys),
             digest: body.digest(),
         }
+    }
+
+    /// Returns each warning once about the agents that could not sign under the certificates that these orders install.
+    pub async fn agent_warnings(&self, orders: &[OrderFile]) -> Vec<Text> {
+        let mut warnings = Vec::new();
+        if !orders.iter().any(|order| installed(order).is_some()) {
+            return warnings;
+        }
+        // A legacy desk's own roster may be the genesis.
+        let served = async { self.sites().ok()?.served_roster().await.ok() };
+        let served = tokio::time::timeout(Duration::from_secs(LOOKUP_SECONDS), Box::pin(served)).await.ok().flatten();
+        let roster = served.as_ref().unwrap_or(&self.trust.roster);
+        for (certificate, intermediates) in orders.iter().filter_map(installed) {
+            for text in before_installing(&self.trust.genesis, roster, &certificate, &intermediates, now()) {
+                if !warnings.contains(&text) {
+                    warnings.push(text);
+                }
+            }
+        }
+        warnings
     }
 
     /// Checks an order's approvals. Without the current roster, those of a stop are only counted.
@@ -101,6 +129,18 @@ impl Desk {
     }
 }
 
+/// Returns the certificate that an order installs, with its intermediate CAs.
+fn installed(order: &OrderFile) -> Option<(Certificate, Vec<Certificate>)> {
+    let parse = |der: &Blob| Certificate::parse(der.as_slice()).ok();
+    match &order.0.body.command {
+        OrderCommand::InstallCertificate { certificate, intermediates, .. }
+        | OrderCommand::SwitchKey { certificate, intermediates, .. } => {
+            Some((parse(certificate)?, intermediates.iter().filter_map(parse).collect()))
+        }
+        _ => None,
+    }
+}
+
 /// Refuses an officer who is not in the roster or has the wrong role. Every node would refuse an order with such an
 /// approval.
 fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -> Result<(), OrderError> {
@@ -138,13 +178,11 @@ pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use warifu_client::cluster::Trust;
     use warifu_client::connection::Connection;
     use warifu_client::keys::{OfficerKeyFile, Passphrase};
     use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-    use warifu_protocol::{ClusterId, CredentialId, Enrolment, ObjectVersion, OrderCommand, SubjectFields};
+    use warifu_protocol::{ClusterId, CredentialId, Enrolment, ObjectVersion, SubjectFields};
     use warifu_testkit::{Officers, name};
 
     use super::*;

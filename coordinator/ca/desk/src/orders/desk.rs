@@ -12,6 +12,7 @@ use warifu_core::recovery::count_recoveries;
 use warifu_pages::{Text, text};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
+use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{
     ClusterRecord, CredentialId, Enrolment, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, NamedHolder,
@@ -70,6 +71,8 @@ pub enum Request {
     NewRsaKeys { enrolments: Vec<Enrolment>, size: KeySize, dealer: Name },
     /// RSA keys that the nodes generate together. The order is for the desk's roster, which must be the current one.
     RsaAtSites { enrolments: Vec<Enrolment>, size: KeySize },
+    /// Next keys, which the nodes generate as for [`Self::RsaAtSites`].
+    NextKeys { keys: Vec<NextKeyOrder>, size: KeySize },
     /// RSA keys that exist already.
     ImportRsa { keys: Vec<KeyToDeal>, source: RsaKeys },
 }
@@ -289,6 +292,14 @@ impl Desk {
                     OrderFile::draft_generation(&self.cluster, part.to_vec(), size.bits() as u16, now(), life)
                 };
                 Plan::new(enrolments.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
+            }
+            Request::NextKeys { keys, size } => {
+                let order = |part: &[NextKeyOrder]| {
+                    let order =
+                        OrderFile::draft_next_keys(&self.cluster, part.to_vec(), size.bits() as u16, now(), life);
+                    if keys.len() == 1 { order.map(OrderFile::single) } else { order }
+                };
+                Plan::new(keys.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
             }
             Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
         })

@@ -16,6 +16,7 @@ use super::faults::{CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKey
 use super::status::OrderStatus;
 use crate::facts::FactsError;
 use crate::generation::QueueNote;
+use crate::renewal::RenewalFault;
 use crate::rsa_keys::RsaKeyError;
 
 /// An error in planning, approving or submitting an order.
@@ -174,6 +175,8 @@ pub enum OrderError {
     KeyRuleForbids { rule: KeyRule },
     #[error(transparent)]
     Conversion(#[from] ConversionFault),
+    #[error(transparent)]
+    Renewal(#[from] RenewalFault),
     /// A revocation lacks approvals, and may not be in the inbox.
     #[error("{caveat}; ask for the revocation again, because it may not have reached the inbox")]
     RevocationNotPosted { caveat: super::Caveat, source: Box<Self> },

@@ -5,6 +5,7 @@ use std::path::Path;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::directory::HolderRow;
+use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     ClusterId, ClusterRecord, Enrolment, KeyToDeal, NamedHolder, ObjectVersion, Order, OrderBody, OrderCommand,
@@ -92,6 +93,19 @@ impl OrderFile {
     #[must_use]
     pub fn keys_to_deal(&self) -> &[KeyToDeal] {
         if let OrderCommand::DealKeys { keys } = &self.0.body.command { keys } else { &[] }
+    }
+
+    /// Drafts an order for next keys that this roster's nodes generate.
+    pub(crate) fn draft_next_keys(
+        cluster: &ClusterRecord,
+        keys: Vec<NextKeyOrder>,
+        bits: u16,
+        now: UnixMillis,
+        life_millis: u64,
+    ) -> Result<Self, Unsupported> {
+        let mut order = Self::draft_generation(cluster, Vec::new(), bits, now, life_millis)?;
+        order.0.body.command = OrderCommand::GenerateNextKeys { keys, bits };
+        Ok(order)
     }
 
     /// Refuses an order for another cluster.

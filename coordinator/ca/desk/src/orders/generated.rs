@@ -4,14 +4,16 @@ use std::time::{Duration, Instant};
 
 use warifu_client::error::ErrorKind;
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::Enrolment;
 use warifu_protocol::facts::QUESTIONS_MAX;
+use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CredentialId, Enrolment, Name};
 
 use super::error::OrderError;
 use crate::facts::{FactsError, Sites};
 use crate::generation::QueueNote;
 use crate::progress::{Activity, Progress};
+use crate::renewal::RenewalFault;
 
 /// The time for which a wait outlasts an obstacle: longer than a restart and the pause after one void attempt.
 const OBSTACLE_DEADLINE: Duration = Duration::from_secs(90);
@@ -26,20 +28,51 @@ pub async fn await_generated(
     enrolments: &[Enrolment],
     progress: &dyn Progress,
 ) -> Result<(), OrderError> {
+    let keys = Vec::from_iter(enrolments.iter().map(|one| (one.credential, &one.holder)));
+    await_keys(sites, &keys, Ordered::First, progress).await
+}
+
+/// As [`await_generated`], for next keys. One that has left the queue is a [`RenewalFault::Ended`].
+pub async fn await_next_keys(sites: &Sites, next: &[NextKeyOrder], progress: &dyn Progress) -> Result<(), OrderError> {
+    let keys = Vec::from_iter(next.iter().map(|one| (one.credential, &one.holder)));
+    match await_keys(sites, &keys, Ordered::Next(next), progress).await {
+        Err(OrderError::KeysAbandoned { holder, count }) => Err(RenewalFault::Ended { holder, count }.into()),
+        other => other,
+    }
+}
+
+/// The keys of the credentials that are waited for.
+#[derive(Clone, Copy)]
+enum Ordered<'a> {
+    First,
+    Next(&'a [NextKeyOrder]),
+}
+
+async fn await_keys(
+    sites: &Sites,
+    holders: &[(CredentialId, &Name)],
+    ordered: Ordered<'_>,
+    progress: &dyn Progress,
+) -> Result<(), OrderError> {
     let (activity, total) = (
         Activity::start(progress, &text!("拠点が鍵を生成しています", "the sites are generating the keys")),
-        enrolments.len(),
+        holders.len(),
     );
     let (mut done, mut abandoned, mut advanced) = (0, Vec::new(), Instant::now());
     let mut reported = Text::default();
     loop {
         // The queue keeps the order, so only the first keys can have changed.
-        let next = &enrolments[done..total.min(done + QUESTIONS_MAX)];
-        match ended(sites, next).await {
+        let next = &holders[done..total.min(done + QUESTIONS_MAX)];
+        let credentials = Vec::from_iter(next.iter().map(|(credential, _)| *credential));
+        let found = match ordered {
+            Ordered::First => ended(sites, &credentials).await,
+            Ordered::Next(keys) => next_ended(sites, &keys[done..done + next.len()]).await,
+        };
+        match found {
             Ok(have_keys) => {
                 done += have_keys.len();
                 abandoned
-                    .extend(next.iter().zip(have_keys).filter(|(_, has_key)| !has_key).map(|(one, _)| &one.holder));
+                    .extend(next.iter().zip(have_keys).filter(|(_, has_key)| !has_key).map(|((_, holder), _)| *holder));
             }
             Err(error @ FactsError::OriginMissing { .. }) => return Err(error.into()),
             Err(error) if error.kind() == ErrorKind::Unknown && advanced.elapsed() < OBSTACLE_DEADLINE => {
@@ -80,14 +113,34 @@ pub async fn await_generated(
     }
 }
 
-/// Returns for each enrolment, up to the first that is still queued, whether it has a key with a verified proof.
-async fn ended(sites: &Sites, enrolments: &[Enrolment]) -> Result<Vec<bool>, FactsError> {
-    let mut rows = sites.by_id(&Vec::from_iter(enrolments.iter().map(|one| one.credential))).await?;
-    let rows = enrolments.iter().map(|one| rows.remove(&one.credential));
+/// Returns for each credential, up to the first that is still queued, whether it has a key with a verified proof.
+async fn ended(sites: &Sites, credentials: &[CredentialId]) -> Result<Vec<bool>, FactsError> {
+    let mut rows = sites.by_id(credentials).await?;
+    let rows = credentials.iter().map(|credential| rows.remove(credential));
     let rows = rows.take_while(|row| row.as_ref().is_none_or(|row| row.state != CredentialState::Generating));
     let keys = Vec::from_iter(rows.map(|row| row.filter(|row| row.key.is_some())));
     for checked in sites.check_origins(&Vec::from_iter(keys.iter().flatten().cloned())).await? {
         checked?.require_generated()?;
     }
     Ok(keys.iter().map(Option::is_some).collect())
+}
+
+/// As [`ended`], for next keys. Another officer may have switched to one meanwhile.
+async fn next_ended(sites: &Sites, keys: &[NextKeyOrder]) -> Result<Vec<bool>, FactsError> {
+    let credentials = Vec::from_iter(keys.iter().map(|one| one.credential));
+    let rows = sites.keys(&credentials).await?.ok_or(crate::directory::DirectoryError::Unsupported)?;
+    let mut have_keys = Vec::new();
+    for NextKeyOrder { credential, key, .. } in keys {
+        let row = rows.get(credential);
+        let next = row.and_then(|row| row.keys.next).filter(|next| next.handle == *key);
+        have_keys.push(match (row, next) {
+            (_, Some(next)) if next.generated.is_none() => break,
+            (Some(row), Some(_)) => sites.check_next_origin(row).await.map(|_| true)?,
+            (Some(row), None) if row.keys.in_use == *key => {
+                sites.check_origin(&row.holder_row()).await?.require_generated().map(|_| true)?
+            }
+            _ => false,
+        });
+    }
+    Ok(have_keys)
 }

@@ -15,8 +15,9 @@ use warifu_api::{ApiClient, ApiError};
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_protocol::directory::{HolderRow, Lookup};
+use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::SessionView;
-use warifu_protocol::{ClusterRecord, CredentialId, SessionId, Statement};
+use warifu_protocol::{ClusterRecord, CredentialId, NamedHolder, SessionId, Statement};
 
 use super::departures::{NodesNow, concerns_nodes};
 use super::desk::Desk;
@@ -26,12 +27,15 @@ use super::holder_sources::{
 };
 use crate::directory::{DirectoryError, look_up};
 use crate::facts::{Fact, FactsError, Sites};
+use crate::renewal::KeyNote;
 
 /// What the sources say about the holders of some orders.
 #[derive(Default)]
 pub struct HolderLookup {
     source_files: Vec<(PathBuf, SourceFile)>,
     signed: BTreeMap<CredentialId, Fact<HolderRow>>,
+    /// The keys of the credentials whose keys the orders change.
+    pub(super) keys: BTreeMap<CredentialId, Fact<KeysRow>>,
     /// The statements of the coordinator at `url`, with their rows if it has a directory.
     unsigned: BTreeMap<CredentialId, (Identification, Option<HolderRow>)>,
     url: String,
@@ -105,6 +109,13 @@ impl HolderLookup {
             Ok(rows) => self.signed.extend(rows),
             Err(error) => (self.reason, self.failure) = (Some(chain(&error)), Some(error)),
         }
+        let renewed = Vec::from_iter(orders.iter().flat_map(|order| KeyNote::credentials_of(&order.0.body.command)));
+        if !renewed.is_empty() && self.failure.is_none() {
+            match sites.keys(&renewed).await {
+                Ok(rows) => self.keys = rows.unwrap_or_default(),
+                Err(error) => self.failure = Some(error),
+            }
+        }
         stopped.retain(|id| !self.signed.contains_key(id));
         let unsigned = if sites.is_unverified() { [stopped, changed].concat() } else { stopped };
         self.ask_coordinator(sites.client(), &unsigned).await;
@@ -147,7 +158,10 @@ impl HolderLookup {
             return Vec::new();
         }
         let (mut lines, credential) = (vec!["AFFECTED HOLDERS:".to_owned()], body.command.credential());
-        let own = Vec::from_iter(credential.zip(holder.clone()).map(|(id, holder)| holder_claim(id, holder)));
+        let mut own = Vec::from_iter(credential.zip(holder.clone()).map(|(id, holder)| holder_claim(id, holder)));
+        for one in body.command.next_keys() {
+            own.push(holder_claim(one.credential, NamedHolder { holder: one.holder.clone(), subject: None }));
+        }
         let mut claims =
             push_claims("signed with the order; nodes from version 0.4.0 refuse it if this is false", own, &mut lines);
         for (path, file) in &self.source_files {

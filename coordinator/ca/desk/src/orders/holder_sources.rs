@@ -122,6 +122,9 @@ pub(super) fn named(command: &OrderCommand) -> Vec<Named> {
         OrderCommand::CloseSession { session } => vec![Named::Session(*session)],
         OrderCommand::RetireTerminal { terminal } => vec![Named::Terminal(*terminal)],
         OrderCommand::Import { .. } => Vec::new(),
+        OrderCommand::GenerateNextKeys { keys, .. } => {
+            keys.iter().map(|one| Named::Credential(one.credential)).collect()
+        }
         other => other.credential().map(Named::Credential).into_iter().collect(),
     }
 }

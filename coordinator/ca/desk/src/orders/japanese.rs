@@ -14,6 +14,7 @@ impl Explain for OrderError {
             Self::Key(error) => error.japanese(),
             Self::Connection(error) => error.japanese(),
             Self::Conversion(fault) => fault.japanese(),
+            Self::Renewal(fault) => fault.japanese(),
             Self::KeyRuleForbids { rule } => format!(
                 "鍵の規則「{rule}」により、この指示は禁止されています。全拠点が共同で生成する RSA 鍵を選ぶか、\
                  セキュリティ責任者に規則の変更を依頼してください。"

@@ -27,7 +27,10 @@ impl Desk {
                 Err(RequestFault::Administrator { officer: dealer.clone() }.into())
             }
             Request::GenerateRsa { .. } | Request::NewRsaKeys { .. } => self.check_key_rule(KeyRule::Dealers),
-            Request::StopOfHolder { .. } | Request::Crls { .. } | Request::RsaAtSites { .. } => Ok(()),
+            Request::StopOfHolder { .. }
+            | Request::Crls { .. }
+            | Request::RsaAtSites { .. }
+            | Request::NextKeys { .. } => Ok(()),
         }
     }
 }

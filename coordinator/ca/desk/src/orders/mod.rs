@@ -35,11 +35,11 @@ pub use faults::{
     CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault, RosterEntry,
 };
 pub use file::OrderFile;
-pub use generated::await_generated;
+pub use generated::{await_generated, await_next_keys};
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub(crate) use journals::report_journals;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
-pub use status::OrderStatus;
+pub use status::{OrderStatus, awaits_backup};
 pub(crate) use stop::SentStop;
 pub use stop::{StopWait, stop_report, stop_text};

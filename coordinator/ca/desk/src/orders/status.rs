@@ -3,7 +3,7 @@
 use std::fmt;
 
 use warifu_pages::{Explain as _, Language, Text, glossary, notes};
-use warifu_protocol::{ApprovalRule, InboxState};
+use warifu_protocol::{ApprovalRule, InboxState, Refusal};
 
 use super::Caveat;
 
@@ -23,6 +23,9 @@ impl OrderStatus {
     pub fn text(&self) -> Text {
         let needs = glossary::needs(Language::Japanese, &self.missing, self.consents_missing);
         let japanese = match &self.state {
+            state if awaits_backup(state) => {
+                "承認がそろいました。拠点が次の鍵をバックアップすると、自動的に切り替わります。".to_owned()
+            }
             InboxState::Waiting if needs.is_empty() => {
                 "現在のポリシーでは承認がそろっています。担当者がコマンドで送信してください。".to_owned()
             }
@@ -50,6 +53,9 @@ impl OrderStatus {
 impl fmt::Display for OrderStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match &self.state {
+            state if awaits_backup(state) => {
+                "approved: the nodes switch once the sites have backed the next key up".to_owned()
+            }
             InboxState::Waiting => {
                 let approvals =
                     self.missing.iter().map(|rule| format!("{} approval(s) (role: {})", rule.count, rule.role));
@@ -81,6 +87,13 @@ impl fmt::Display for OrderStatus {
         }
         f.write_str(&text)
     }
+}
+
+/// Returns true for a switch that the nodes apply by themselves after their next backup. The inbox has only the text of
+/// a refusal.
+#[must_use]
+pub fn awaits_backup(state: &InboxState) -> bool {
+    matches!(state, InboxState::Blocked { reason } if *reason == Refusal::NextKeyNotBackedUp.to_string())
 }
 
 const BLOCKED: &str = "拠点は、この指示を現在は適用できません。対象の状態と CRL を確認し、不要なら却下してください。";

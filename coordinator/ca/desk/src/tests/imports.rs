@@ -85,7 +85,7 @@ impl Office {
 #[tokio::test]
 async fn shared_primes_are_found_without_reading_a_known_key_again() {
     let mut office = Office::open();
-    assert_eq!(office.finds_prime_of(1).await, (3, 1));
+    assert_eq!(office.finds_prime_of(1).await, (4, 1));
     assert_eq!(office.finds_prime_of(1).await, (2, 0), "a count and a lookup");
 
     assert_eq!(office.examine([2, 0], ClusterCheck::DryRun).await, "");
@@ -96,7 +96,7 @@ async fn shared_primes_are_found_without_reading_a_known_key_again() {
     assert_eq!(office.finds_prime_of(2).await, (3, 0), "one more lookup, for the expected key");
 
     office.import(3);
-    assert_eq!(office.finds_prime_of(3).await, (3, 1), "another desk's key");
+    assert_eq!(office.finds_prime_of(3).await, (4, 1), "another desk's key");
     assert_eq!(office.coordinator.calls(paths::CREDENTIALS), 0);
 
     let path = Memory(office.directory.path().to_owned()).keys_file(office.world.cluster());
@@ -106,7 +106,7 @@ async fn shared_primes_are_found_without_reading_a_known_key_again() {
     let damaged = place(key(3).modulus).expect("its modulus");
     kept[damaged] ^= 1;
     fs::write(&path, kept).expect("writes");
-    assert_eq!(office.finds_prime_of(3).await, (3, 1));
+    assert_eq!(office.finds_prime_of(3).await, (4, 1));
 }
 
 #[tokio::test]

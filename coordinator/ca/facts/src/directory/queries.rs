@@ -138,6 +138,16 @@ pub struct Listing<T> {
 }
 
 impl<T> Listing<T> {
+    /// A list that `query` reads from a position on. `page` takes the rows and the next position out of an answer.
+    #[must_use]
+    pub fn new(
+        query: fn(Option<Blob>) -> DirectoryQuery,
+        page: fn(DirectoryAnswer) -> Page<T>,
+        order: fn(&T, &T) -> Ordering,
+    ) -> Self {
+        Self { query: Box::new(query), page, order }
+    }
+
     /// Returns all rows, sorted.
     pub async fn all(&self, client: &ApiClient) -> Result<Vec<T>, DirectoryError> {
         let mut rows = list(client, &self.query, self.page).await?;

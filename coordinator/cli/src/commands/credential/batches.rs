@@ -7,15 +7,18 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, plan_csrs, read_inputs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, fetch_next_csrs, plan_csrs,
+    plan_next_csrs, read_inputs,
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
 use warifu_desk::inbox::{Caveat, Inbox};
 use warifu_desk::orders::OrderError;
+use warifu_desk::renewal::{KeyNote, installation};
 use warifu_protocol::{Blob, CommandClass, CredentialId, Name, Note, OrderCommand};
 use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
 
 use crate::args::{BatchArgs, ListArgs, OrderArgs};
 use crate::console::Console;
@@ -81,15 +84,21 @@ pub(crate) struct ReplaceKeyArgs {
     order: OrderArgs,
 }
 
+/// Reads `--suite` for keys that the sites generate.
+pub(super) fn rsa_size(suite: Option<Suite>) -> Result<Option<KeySize>, CommandError> {
+    match suite {
+        None => Ok(None),
+        Some(Suite::Rsa(size)) => Ok(Some(size)),
+        Some(Suite::Ed25519) => Err(CommandError::Usage("--suite must be rsa-2048 or rsa-3072".to_owned())),
+    }
+}
+
 pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Result<(), CommandError> {
-    let size = match args.suite {
-        None => None,
-        Some(Suite::Rsa(size)) => Some(size),
-        Some(Suite::Ed25519) => return Err(CommandError::Usage("--suite must be rsa-2048 or rsa-3072".to_owned())),
-    };
+    let size = rsa_size(args.suite)?;
     let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
     console
         .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
+    console.warn("prefer `warifu credential next-key`, with which she signs throughout");
     console.warn("afterwards, have the CA revoke the old certificates: until then, a copy of an old key still signs");
     args.batch
         .run(BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, &args.order, console)
@@ -102,13 +111,31 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
         let files = read_inputs(&args.from, CERTIFICATE_EXTENSIONS)?;
         return args.batch.run(BatchRequest::Certificates { files, intermediates }, &args.order, console).await;
     };
-    let certificate = Blob::from(files::read_holders_certificate(certificate)?.der());
-    let command = |credential| OrderCommand::InstallCertificate {
-        credential,
-        certificate: certificate.clone(),
-        intermediates: intermediates.clone(),
+    let name = certificate.display().to_string();
+    let certificate = files::read_holders_certificate(certificate)?;
+    let desk = args.order.current_desk().await?;
+    let credential = desk.credential(credential).await?;
+    let keys = match async { desk.sites()?.keys(&[credential]).await }.await {
+        Ok(rows) => rows.and_then(|mut rows| rows.remove(&credential)),
+        Err(error) if args.order.object_version.is_some() => {
+            console.warn(format!("the order is for the present key, because a next one is unknown: {}", chain(&error)));
+            None
+        }
+        Err(error) => return Err(OrderError::from(error).into()),
     };
-    args.order.order_for(credential, command, console).await
+    if let Some(row) = keys.filter(|row| row.keys.handles().count() > 1) {
+        let command = installation(&row, &certificate, Vec::new()).map_err(OrderError::from)?;
+        // A batch lets a switch wait for its backup, and knows one that was made before.
+        if matches!(command, OrderCommand::SwitchKey { .. }) || row.holder.certificate == Some(certificate.hash()) {
+            let files = vec![Input { name, bytes: certificate.der().to_vec() }];
+            return args.batch.run(BatchRequest::Certificates { files, intermediates }, &args.order, console).await;
+        }
+        if row.keys.next.is_some() {
+            console.warn(KeyNote::KeepsPresentKey.to_string());
+        }
+    }
+    let command = OrderCommand::InstallCertificate { credential, certificate: certificate.der().into(), intermediates };
+    args.order.run(&desk, args.order.request(command), console).await
 }
 
 pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
@@ -192,6 +219,7 @@ impl StopCredentialsArgs {
 pub(super) async fn write_csrs(
     sites: &Sites,
     holders: Holders,
+    of_next_keys: bool,
     directory: &Path,
     batch: &BatchArgs,
     console: Console,
@@ -201,7 +229,11 @@ pub(super) async fn write_csrs(
         None | Some(Err(BatchError::Empty { .. })) => Vec::new(),
         Some(existing) => existing?,
     };
-    let lines = plan_csrs(sites, holders, &existing).await?;
+    let lines = if of_next_keys {
+        plan_next_csrs(sites, holders, &existing).await?
+    } else {
+        plan_csrs(sites, holders, &existing).await?
+    };
     if batch.ends_with_plan(&lines) {
         return batch.conclude_plan(lines, console);
     }
@@ -209,7 +241,12 @@ pub(super) async fn write_csrs(
     let save = |csr: Input| {
         files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PUBLIC).map_err(|error| chain(&error))
     };
-    batch.conclude(&fetch_csrs(sites, lines, &save, &console).await?, console)
+    let report = if of_next_keys {
+        fetch_next_csrs(sites, lines, &save, &console).await?
+    } else {
+        fetch_csrs(sites, lines, &save, &console).await?
+    };
+    batch.conclude(&report, console)
 }
 
 /// Reads CA certificates. A file may contain several.

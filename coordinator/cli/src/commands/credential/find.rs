@@ -2,8 +2,9 @@
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde::Serialize;
-use warifu_desk::directory::{HolderRow, Search, find_all};
+use warifu_desk::directory::{HolderRow, Search, find_all_filtered};
 use warifu_protocol::UnixMillis;
+use warifu_protocol::key_directory::{KeyFilter, NextKeyStage, OriginKind};
 use warifu_protocol::wire::CredentialState;
 
 use crate::args::{ConnectionArgs, RowsArgs, start_time};
@@ -19,8 +20,17 @@ pub(crate) struct FindArgs {
     #[arg(long = "state", value_name = "STATE", value_delimiter = ',', value_parser = PossibleValuesParser::new(STATES).try_map(state))]
     states: Vec<CredentialState>,
     /// Show only keys of this type
-    #[arg(long, value_parser = ["rsa", "rsa-2048", "rsa-3072", "rsa-4096", "ed25519"])]
+    #[arg(long, value_parser = SUITES)]
     suite: Option<String>,
+    /// Show only keys of this origin
+    #[arg(long, value_enum)]
+    origin: Option<KeyOrigin>,
+    /// Show only credentials whose next key is at this stage
+    #[arg(long, value_name = "STAGE", value_enum)]
+    next_key: Option<Stage>,
+    /// Show only RSA-2048 certificates that run past 2030
+    #[arg(long)]
+    past_2030: bool,
     /// Show only certificates that end before this day in Japan (2027-04-01) or within this many days (30d)
     #[arg(long, value_name = "DATE", value_parser = start_time)]
     ends_before: Option<UnixMillis>,
@@ -36,6 +46,30 @@ pub(crate) struct FindArgs {
     connection: ConnectionArgs,
 }
 
+#[derive(clap::ValueEnum, Clone, Copy, Debug)]
+pub(super) enum KeyOrigin {
+    Generated,
+    Imported,
+    Dealt,
+}
+
+impl From<KeyOrigin> for OriginKind {
+    fn from(origin: KeyOrigin) -> Self {
+        match origin {
+            KeyOrigin::Generated => Self::Generated,
+            KeyOrigin::Imported => Self::Imported,
+            KeyOrigin::Dealt => Self::Dealt,
+        }
+    }
+}
+
+#[derive(clap::ValueEnum, Clone, Copy, Debug)]
+enum Stage {
+    Absent,
+    Queued,
+    Generated,
+}
+
 /// The JSON output.
 #[derive(Serialize)]
 struct Found<'a> {
@@ -44,10 +78,29 @@ struct Found<'a> {
 }
 
 pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), CommandError> {
-    let FindArgs { words, states, suite, ends_before, without_card, limit, rows, connection } = args;
+    let FindArgs {
+        words,
+        states,
+        suite,
+        origin,
+        next_key,
+        past_2030,
+        ends_before,
+        without_card,
+        limit,
+        rows,
+        connection,
+    } = args;
     let search = Search { text: words.join(" "), states, suite, ends_before, without_card };
     let default = if rows.csv || console.is_json() { usize::MAX } else { TABLE_ROWS };
-    let page = find_all(&connection.client()?, &search, limit.map_or(default, |limit| limit as usize)).await?;
+    let limit = limit.map_or(default, |limit| limit as usize);
+    let next = next_key.map(|stage| match stage {
+        Stage::Absent => NextKeyStage::Absent,
+        Stage::Queued => NextKeyStage::Queued,
+        Stage::Generated => NextKeyStage::Generated,
+    });
+    let filter = KeyFilter { origin: origin.map(Into::into), next, past_2030, ..KeyFilter::default() };
+    let page = find_all_filtered(&connection.client()?, &search, &filter, limit).await?;
     let footer = match page.next {
         Some(_) => format!(
             "{} of {} found are shown: narrow the search, or pass --limit or --csv",
@@ -64,4 +117,5 @@ fn state(name: String) -> Result<CredentialState, serde_json::Error> {
 }
 
 const STATES: [&str; 7] = ["generating", "generated", "certified", "active", "suspended", "revoked", "destroyed"];
+pub(super) const SUITES: [&str; 5] = ["rsa", "rsa-2048", "rsa-3072", "rsa-4096", "ed25519"];
 const TABLE_ROWS: usize = 100;

@@ -53,6 +53,7 @@ pub(crate) async fn report_import(
         show_light(&desk.sites()?.recovery_light().await, console);
     }
     let waiting = standings.iter().filter(|standing| **standing == Standing::NotBackedUp).count();
+    let has_former = standings.contains(&Standing::Former { is_destroyed: true });
     let (mut safe, mut failed) = (0, 0);
     for (file, standing) in files.iter().zip(standings) {
         let (place, holder) = (format!("`{}`", file.path.display()), &file.holder);
@@ -72,6 +73,12 @@ pub(crate) async fn report_import(
                 "KEEP {place}: the key is in use, but not backed up yet; import it again after the sites' next backup"
             ),
             Standing::InUse { .. } => format!("safe to destroy: {place} (holder {holder})"),
+            Standing::Former { is_destroyed: true } => {
+                format!("safe to destroy: {place} (holder {holder} has switched to another key)")
+            }
+            Standing::Former { is_destroyed: false } => {
+                format!("KEEP {place}: holder {holder} has switched to another key, but that is not backed up yet")
+            }
             Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
             Standing::Uncertified => format!(
                 "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential \
@@ -81,7 +88,7 @@ pub(crate) async fn report_import(
         });
     }
     skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
-    let advice = if safe > 0 {
+    let advice = if safe > 0 || has_former {
         "; destroy every copy of the files not marked KEEP, because anyone who has one can sign as the holder"
     } else {
         ""

@@ -6,6 +6,7 @@ mod find;
 mod import;
 mod import_report;
 mod import_rsa;
+mod next_key;
 mod renewal;
 mod view;
 
@@ -18,6 +19,7 @@ use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command
 use warifu_desk::directory::{CredentialRef, ending_cards, pending_bindings};
 use warifu_desk::generation::OriginNote;
 use warifu_desk::orders::OrderFile;
+use warifu_desk::renewal::KeySummary;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand, UnixMillis};
 
@@ -54,7 +56,37 @@ pub(crate) enum CredentialCommand {
         warifu credential enrol --suite ed25519 --csv holders.csv --genesis genesis.toml \\\n    \
         --approve-with op-1.key")]
     Enrol(Box<EnrolArgs>),
-    /// Destroy imported or dealt RSA keys, and have the sites generate new ones
+    /// Have the sites generate a holder's next key, while her present key goes on signing
+    #[command(
+        after_help = "Needs two security officers. This is the way to a renewed certificate, to a larger key, and \
+        off an imported one. Afterwards, run `csr --next`, and `install` the certificate, which switches the key. \
+        Cards and sessions are not affected. If the present key has leaked, `suspend` first.\n\n\
+        A holder must meet all conditions of a selection. A repeated list skips those who have a next key, or have \
+        switched within 90 days.\n\n\
+        Examples:\n  \
+        warifu credential next-key dr-1 --suite rsa-3072 --wait --approve-with so-1.key so-2.key\n  \
+        warifu credential next-key --origin imported --dry-run\n  \
+        warifu credential next-key --present-suite rsa-2048 --ends-before 90d --suite rsa-3072 \\\n    \
+        --approve-with so-1.key"
+    )]
+    NextKey(Box<next_key::NextKeyArgs>),
+    /// Cancel a next key; the present key stays in use
+    #[command(after_help = "Needs two security officers.\n\n\
+        Example:\n  \
+        warifu credential cancel-next-key dr-1 --approve-with so-1.key so-2.key")]
+    CancelNextKey(Box<next_key::CancelArgs>),
+    /// List the certificates of former keys that the CA must still revoke
+    #[command(after_help = "These keys were imported or dealt, or their holders were suspended at the switch. A \
+        certificate leaves the list when a loaded CRL revokes it, or when it ends.\n\n\
+        Example:\n  \
+        warifu credential revocations --csv > revoke.csv")]
+    Revocations {
+        #[command(flatten)]
+        rows: RowsArgs,
+        #[command(flatten)]
+        connection: ConnectionArgs,
+    },
+    /// Destroy imported or dealt RSA keys, and enrol their holders again (prefer `next-key`)
     #[command(after_help = "Needs both security officers in one run, and every site. The old key is destroyed at \
         once. Its holder CANNOT SIGN until the new key is generated, the CA has certified it, and her card is bound \
         again.\n\n\
@@ -80,13 +112,14 @@ pub(crate) enum CredentialCommand {
         warifu officer submit --order import.json --packets import.packets")]
     Import(Box<ImportArgs>),
     /// Create a certificate signing request (CSR) for a first or renewed certificate
-    #[command(after_help = "The cluster signs the CSR with the credential's key, which does not change. The current \
+    #[command(after_help = "The cluster signs the CSR with the present key, or with the next one. The current \
         certificate stays in use until `install` replaces it.\n\n\
         Examples:\n  \
         warifu credential csr dr-1 --out dr-1.csr\n  \
+        warifu credential csr dr-1 --next --out dr-1-next.csr\n  \
         # Write requests/<holder>.csr for each holder in the column `holder`\n  \
         warifu credential csr --list holders.csv --out requests\n  \
-        warifu credential csr --ends-before 60d --out renewals")]
+        warifu credential csr --next --out renewals")]
     Csr(Box<CsrArgs>),
     /// Change a holder's name, organization or other subject fields
     #[command(after_help = "Needs two operators. Fields that you omit keep their values. The key, cards and open \
@@ -131,6 +164,8 @@ pub(crate) enum CredentialCommand {
     /// Install the certificates that the CA issued
     #[command(after_help = "With --from, the names of the files do not matter, and they may include the certificates \
         of intermediate CAs. Certificates that are already installed are skipped.\n\n\
+        The certificate of a next key switches the holder to that key, and is always reported as a batch. Until the \
+        sites have backed that key up, the switch waits in the inbox.\n\n\
         Examples:\n  \
         warifu credential install dr-1 --certificate dr-1.pem --genesis genesis.toml \\\n    \
         --order-out install.json\n  \
@@ -315,7 +350,7 @@ pub(crate) enum CredentialCommand {
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// Show a credential's state, certificate, cards and history
+    /// Show a credential's state, keys, certificate, cards and history
     Show {
         /// Credential ID or holder ID
         credential: CredentialRef,
@@ -347,6 +382,9 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                 .order_for(&credential, |credential| OrderCommand::Annotate { credential, note: note.clone() }, console)
                 .await
         }
+        CredentialCommand::NextKey(args) => Box::pin(next_key::order(&args, console)).await,
+        CredentialCommand::CancelNextKey(args) => Box::pin(next_key::cancel(&args, console)).await,
+        CredentialCommand::Revocations { rows, connection } => next_key::revocations(rows, &connection, console).await,
         CredentialCommand::ReplaceKey(args) => batches::replace_key(&args, console).await,
         CredentialCommand::Install(args) => install(&args, console).await,
         CredentialCommand::BindCollected { from, batch, order } => {
@@ -453,7 +491,11 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                     Some(Ok(sites)) => sites.cards_to_show(credential.credential).await,
                     Some(Err(_)) | None => Vec::new(),
                 };
-            let details = view::Details { credential, history, origin };
+            let keys = match trust.sites(&connection) {
+                Ok(sites) => KeySummary::ask(&sites, credential.credential).await,
+                Err(_) => KeySummary::default(),
+            };
+            let details = view::Details { credential, history, origin, keys };
             console.data(&details, || view::details(&details, &cards));
             Ok(())
         }

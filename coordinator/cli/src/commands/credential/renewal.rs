@@ -7,6 +7,8 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::batch::Holders;
 use warifu_desk::directory::{CredentialRef, Search};
+use warifu_desk::orders::OrderError;
+use warifu_desk::renewal::RenewalFault;
 use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
 
 use super::batches::write_csrs;
@@ -17,8 +19,11 @@ use crate::error::CommandError;
 #[derive(clap::Args, Debug)]
 pub(crate) struct CsrArgs {
     /// One or more credential IDs or holder IDs
-    #[arg(value_name = "CREDENTIAL", required_unless_present_any = ["list", "ends_before"], conflicts_with_all = ["list", "ends_before"])]
+    #[arg(value_name = "CREDENTIAL", required_unless_present_any = ["list", "ends_before", "next"], conflicts_with_all = ["list", "ends_before"])]
     credentials: Vec<CredentialRef>,
+    /// Request the CSR of the next key; without holders, of every next key that is generated
+    #[arg(long)]
+    next: bool,
     /// Request a CSR for every certificate that ends before this day in Japan (2027-04-01) or within this many days (60d)
     #[arg(long, value_name = "DATE", value_parser = start_time, conflicts_with = "list")]
     ends_before: Option<UnixMillis>,
@@ -64,7 +69,8 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
     let is_one = args.credentials.len() == 1;
     if let Some(holders) = args.holders()? {
         let usage = || CommandError::Usage("pass the directory for the CSRs with --out".to_owned());
-        return write_csrs(&sites, holders, args.out.as_deref().ok_or_else(usage)?, &args.batch, console).await;
+        return write_csrs(&sites, holders, args.next, args.out.as_deref().ok_or_else(usage)?, &args.batch, console)
+            .await;
     }
     let (mut answers, mut failed) = (Vec::new(), None);
     for named in &args.credentials {
@@ -75,7 +81,12 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
         let signed = async {
             // Checked first, so that no signature is wasted.
             let path = args.out.as_deref().map(|out| place(out, *credential, is_one)).transpose()?;
-            let answer = sites.csr_of(*credential).await?;
+            let answer = if args.next {
+                let row = sites.keys_of(*credential).await?.ok_or(OrderError::Renewal(RenewalFault::Unsupported))?;
+                sites.next_csr(&row).await?
+            } else {
+                sites.csr_of(*credential).await?
+            };
             if let Some(path) = &path {
                 files::write_new(path, answer.pem.as_bytes(), MODE_PUBLIC)?;
             }
@@ -112,6 +123,9 @@ impl CsrArgs {
     fn holders(&self) -> Result<Option<Holders>, CommandError> {
         if let Some(list) = self.list.read()? {
             return Ok(Some(Holders::List(list)));
+        }
+        if self.next && self.credentials.is_empty() {
+            return Ok(Some(Holders::with_next_key(self.ends_before)));
         }
         if self.ends_before.is_some() {
             return Ok(Some(Holders::Found(Search { ends_before: self.ends_before, ..Search::default() })));

@@ -5,6 +5,7 @@ use warifu_api::{CredentialEvent, CredentialView, Open, PendingView};
 use warifu_client::clock::now;
 use warifu_desk::directory::{CardState, CardStatus};
 use warifu_desk::generation::OriginNote;
+use warifu_desk::renewal::KeySummary;
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, Name, NodeId, Origin};
@@ -42,6 +43,7 @@ pub(super) struct Details {
     /// In JSON, only a generated RSA key has it.
     #[serde(rename = "origin_proved", serialize_with = "as_proved", skip_serializing_if = "has_no_proof")]
     pub(super) origin: Option<OriginNote>,
+    pub(super) keys: KeySummary,
 }
 
 const fn has_no_proof(note: &Option<OriginNote>) -> bool {
@@ -59,7 +61,7 @@ pub(super) fn details(details: &Details, cards: &[CardStatus]) -> String {
     });
     format!(
         "{}\n\n{}",
-        summary(&details.credential, details.origin.as_ref(), cards),
+        summary(&details.credential, details.origin.as_ref(), &details.keys, cards),
         table(["time", "log index", "event", "approved by", "order"], rows)
     )
 }
@@ -141,7 +143,7 @@ fn key(origin: &Open<Origin>) -> String {
     }
 }
 
-fn summary(view: &CredentialView, origin: Option<&OriginNote>, cards: &[CardStatus]) -> String {
+fn summary(view: &CredentialView, origin: Option<&OriginNote>, keys: &KeySummary, cards: &[CardStatus]) -> String {
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => "none".to_owned(),
         Some(Err(error)) => format!("UNREADABLE: {error}"),
@@ -166,6 +168,14 @@ fn summary(view: &CredentialView, origin: Option<&OriginNote>, cards: &[CardStat
         ["key".to_owned(), origin.map_or_else(|| key(&view.origin), ToString::to_string)],
         ["certificate".to_owned(), certificate],
     ];
+    for note in &keys.notes {
+        rows.push([if note.is_warning() { "WARNING" } else { "next key" }.to_owned(), note.to_string()]);
+    }
+    for former in keys.former.iter().rev() {
+        rows.extend(
+            ["former key", "", ""].into_iter().zip(former.lines()).map(|(name, line)| [name.to_owned(), line.en]),
+        );
+    }
     rows.extend(
         view.destroy_at
             .map(|at| ["AUTOMATIC DESTRUCTION".to_owned(), format!("at {at}, by policy, because it is revoked")]),
@@ -219,7 +229,7 @@ mod tests {
             holders: [2, 6].into_iter().filter_map(NodeId::new).collect(),
             origin: Origin::Generated.into(),
         };
-        let shown = summary(&view, None, &[]);
+        let shown = summary(&view, None, &KeySummary::default(), &[]);
         assert!(shown.lines().any(|row| row.contains("shares on nodes") && row.contains("┆ 2 6 ")), "{shown}");
         let text = list(&[view]);
         let last_two =

@@ -1,0 +1,13 @@
+//! A holder's next key: which key a certificate is for, and what officers are told about her keys.
+
+mod counts;
+mod installation;
+mod notes;
+mod revocations;
+mod summary;
+
+pub use counts::{CountNote, counts_to_show};
+pub use installation::{RenewalFault, installation};
+pub use notes::KeyNote;
+pub use revocations::OwedRevocation;
+pub use summary::{FormerSummary, KeySummary};

@@ -1,0 +1,159 @@
+//! What an officer reads about a holder's keys, before an approval and on the holder's page.
+
+use std::collections::BTreeMap;
+
+use warifu_pages::{Explain as _, Text, messages, text};
+use warifu_pki::Certificate;
+use warifu_protocol::key_directory::{KeysRow, runs_past_2030};
+use warifu_protocol::renewal::NextKeyOrder;
+use warifu_protocol::{CredentialId, Name, OrderCommand, Origin};
+
+use super::installation::installation;
+use crate::facts::Fact;
+
+messages! {
+    /// A statement about a holder's keys.
+    pub enum KeyNote {
+        Present { holder: Name, name: String, suite: String, origin: Text } =>
+            "加入者 {holder}（{name}）の現在の鍵：{suite}（{origin}）",
+            "the present key of holder {holder} ({name}) is {suite}, {origin}";
+        Ordered { suite: String } =>
+            "次の鍵（{suite}）は生成待ちです。",
+            "the next key ({suite}) is in the queue";
+        Generated { suite: String } =>
+            "次の鍵（{suite}）は生成済みで、証明書の登録を待っています。",
+            "the next key ({suite}) is generated, and waits for its certificate";
+        NotBackedUp =>
+            "次の鍵はまだバックアップされていません。切り替えは、拠点のバックアップを待ちます。",
+            "the next key is not backed up yet, and a switch waits for that";
+        Unchecked { credential: CredentialId } =>
+            "クレデンシャル {credential} の鍵は、拠点の署名で確認できていません。",
+            "NOT CHECKED: the sites have not signed which keys credential {credential} has";
+        OtherHolder { named: Name, holder: Name } =>
+            "指示は {named} を指名していますが、鍵は {holder} のものです。承認しないでください。",
+            "DO NOT APPROVE: the order names holder {named}, but the credential is that of holder {holder}";
+        NotTheNextKey { holder: Name } =>
+            "指示の鍵は、加入者 {holder} の次の鍵ではありません。承認しないでください。",
+            "DO NOT APPROVE: the order's key is not the next key of holder {holder}";
+        WrongCertificate { reason: Text } =>
+            "承認しないでください。{reason}",
+            "DO NOT APPROVE: {reason}";
+        KeepsPresentKey =>
+            "この加入者には次の鍵がありますが、この操作の対象は現在の鍵です。",
+            "this is for the present key, although the holder has a next key";
+        StaysSuspended =>
+            "切り替えの後も、再開するまでは一時停止のままです。",
+            "the credential stays suspended until officers resume it";
+        WillOweRevocation =>
+            "切り替えの後、認証局で古い証明書を失効させてください。理由は、鍵が漏えいした場合を除き superseded です。",
+            "after the switch, the CA must revoke the old certificate: as superseded, unless its key has leaked";
+        OwesRevocation =>
+            "認証局で以前の鍵の証明書を失効させてください。理由は、鍵が漏えいした場合を除き superseded です。\
+             keyCompromise では、未調剤の処方箋も無効になります。",
+            "the CA must revoke the former key's certificate: as superseded, unless the key has leaked, because \
+             keyCompromise voids the holder's open prescriptions";
+        Past2030 =>
+            "この RSA-2048 の証明書は、CRYPTREC が署名の期限とする 2030 年末より後まで有効です。\
+             それまでに RSA-3072 の次の鍵へ切り替えてください。",
+            "this RSA-2048 certificate runs past 2030, when CRYPTREC ends such signatures: switch to a next key of \
+             rsa-3072 before then";
+    }
+}
+
+impl KeyNote {
+    /// Returns true if a person should look into it.
+    #[must_use]
+    pub const fn is_warning(&self) -> bool {
+        !matches!(self, Self::Present { .. } | Self::Ordered { .. } | Self::Generated { .. } | Self::NotBackedUp)
+    }
+
+    /// Describes the next key, if there is one.
+    #[must_use]
+    pub fn of_next_key(row: &KeysRow) -> Option<Self> {
+        let next = row.keys.next?;
+        let suite = suite_name(Some(next.bits));
+        Some(if next.generated.is_some() { Self::Generated { suite } } else { Self::Ordered { suite } })
+    }
+
+    /// Returns the credentials whose keys an order changes.
+    pub(crate) fn credentials_of(command: &OrderCommand) -> Vec<CredentialId> {
+        match command {
+            OrderCommand::SwitchKey { credential, .. } | OrderCommand::CancelNextKey { credential, .. } => {
+                vec![*credential]
+            }
+            other => other.next_keys().iter().map(|one| one.credential).collect(),
+        }
+    }
+
+    /// Compares an order with the keys that the sites have signed for, and names its consequences.
+    pub(crate) fn of_order(command: &OrderCommand, rows: &BTreeMap<CredentialId, Fact<KeysRow>>) -> Vec<Self> {
+        let certificate = match command {
+            OrderCommand::SwitchKey { certificate, .. } | OrderCommand::InstallCertificate { certificate, .. } => {
+                Certificate::parse(certificate.as_slice()).ok()
+            }
+            _ => None,
+        };
+        let mut notes = Vec::new();
+        for credential in Self::credentials_of(command) {
+            match rows.get(&credential) {
+                Some(row) => notes.extend(Self::of_change(command, certificate.as_ref(), row)),
+                None => notes.push(Self::Unchecked { credential }),
+            }
+        }
+        let is_too_long = |certificate: &Certificate| {
+            let bits = certificate.key().rsa_modulus().and_then(|modulus| u16::try_from(8 * modulus.len()).ok());
+            runs_past_2030(&suite_name(bits), certificate.not_after())
+        };
+        notes.extend(certificate.filter(is_too_long).map(|_| Self::Past2030));
+        notes
+    }
+
+    fn of_change(command: &OrderCommand, certificate: Option<&Certificate>, row: &KeysRow) -> Vec<Self> {
+        let holder = &row.holder.holder;
+        let mut notes = vec![Self::Present {
+            holder: holder.clone(),
+            name: format!("{}, {}", row.holder.subject.common_name(), row.holder.subject.serial_number()),
+            suite: row.holder.suite.clone().unwrap_or_else(|| "-".to_owned()),
+            origin: origin_name(&row.origin),
+        }];
+        notes.extend(Self::of_next_key(row));
+        let is_next = |key: &CredentialId| row.keys.next.is_some_and(|next| next.handle == *key);
+        match command {
+            // The inbox also shows orders that were applied.
+            OrderCommand::SwitchKey { key, .. } if *key == row.keys.in_use => {}
+            OrderCommand::CancelNextKey { key, .. } if row.keys.cancelled.iter().any(|one| one.handle == *key) => {}
+            OrderCommand::SwitchKey { key, .. } | OrderCommand::CancelNextKey { key, .. } if !is_next(key) => {
+                notes.push(Self::NotTheNextKey { holder: holder.clone() });
+            }
+            OrderCommand::SwitchKey { .. } => match certificate.map(|one| installation(row, one, Vec::new())) {
+                Some(Ok(OrderCommand::SwitchKey { .. })) => {
+                    let is_suspended = row.holder.suspended_by_order;
+                    notes.extend((row.is_next_backed_up == Some(false)).then_some(Self::NotBackedUp));
+                    notes.extend(is_suspended.then_some(Self::StaysSuspended));
+                    notes.extend((is_suspended || row.origin != Origin::Generated).then_some(Self::WillOweRevocation));
+                }
+                Some(Err(fault)) => notes.push(Self::WrongCertificate { reason: fault.text() }),
+                Some(Ok(_)) | None => notes.push(Self::NotTheNextKey { holder: holder.clone() }),
+            },
+            other => {
+                let is_false = |one: &&NextKeyOrder| one.credential == row.holder.credential && one.holder != *holder;
+                let named = other.next_keys().iter().filter(is_false).map(|one| one.holder.clone());
+                notes.extend(named.map(|named| Self::OtherHolder { named, holder: holder.clone() }));
+            }
+        }
+        notes
+    }
+}
+
+/// Names the suite of an RSA key of this length, or else of an Ed25519 key.
+pub(super) fn suite_name(bits: Option<u16>) -> String {
+    bits.map_or_else(|| "ed25519".to_owned(), |bits| format!("rsa-{bits}"))
+}
+
+pub(super) fn origin_name(origin: &Origin) -> Text {
+    match origin {
+        Origin::Generated => text!("拠点で生成", "generated"),
+        Origin::Imported { .. } => text!("インポート", "imported"),
+        Origin::Dealt { .. } => text!("配布", "dealt"),
+    }
+}
