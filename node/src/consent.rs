@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{GenerationReads as _, Registry as _, StateStore};
-use warifu_core::{describe, officer_reserve, registry};
+use warifu_core::{describe, officer_reserve, origin, registry};
 use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::{
     AuditEntry, AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
@@ -90,7 +90,9 @@ impl ConsentService {
         let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         let runs =
             |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
-        let departures = view.cluster()?.departure_warnings(&order.body.command, view.generation()?.queued, runs);
+        let queue = (view.generation()?.queued + view.waiting_keys()?.count, view.is_queue_lasting()?);
+        let mut departures = view.cluster()?.departure_warnings(&order.body.command, queue, runs);
+        departures.extend(origin::warning_after(&view.cluster()?, &order.body.command));
         warnings.extend(departures.iter().map(|warning| warning.describe("consent")));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         if order.body.command.conversion().is_some() {

@@ -275,7 +275,13 @@ impl Node {
             kek,
         );
         let origins = Arc::new(OriginProofs::new(context.clone()));
-        let key_generation = GenerationService::new(context.clone(), Arc::clone(&orders), Arc::clone(&origins), pace);
+        let key_generation = GenerationService::new(
+            context.clone(),
+            Arc::clone(&genesis),
+            Arc::clone(&orders),
+            Arc::clone(&origins),
+            pace,
+        );
         let key_generation = Arc::new(key_generation.context("the thread for key generation")?);
         let plans = Arc::new(PlanService::new(context.clone(), Arc::clone(&genesis), &data));
         let rpc = NodeRpc {

@@ -128,6 +128,8 @@ pub struct NodeMetrics {
     /// These three, as they were set.
     rsa_refresh: Arc<Mutex<RsaRefreshProgress>>,
     rsa_generation_queued: IntGauge,
+    /// Ordered RSA keys that wait for a new approval.
+    pub rsa_generation_unapproved: IntGauge,
     rsa_generation_keys: IntGauge,
     rsa_generation_void_attempts: IntGauge,
     rsa_generation_key_failures: IntGauge,
@@ -419,6 +421,10 @@ impl NodeMetrics {
             ),
             rsa_refresh: Arc::default(),
             rsa_generation_queued: gauge("rsa_generation_queued", "RSA keys that the nodes still have to generate"),
+            rsa_generation_unapproved: gauge(
+                "rsa_generation_unapproved",
+                "Ordered RSA keys that wait for a new approval after a change of the nodes",
+            ),
             rsa_generation_keys: gauge(
                 "rsa_generation_keys",
                 "RSA keys that the nodes have generated in the cluster's life",

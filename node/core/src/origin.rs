@@ -5,7 +5,9 @@
 
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::{ClusterRecord, CredentialId, Epoch, Name, NodeId, Order, OrderBody, Sha256};
+use warifu_protocol::{
+    ClusterRecord, CredentialId, DepartureWarning, Epoch, Name, NodeId, Order, OrderBody, OrderCommand, Sha256,
+};
 use warifu_threshold::rsa::generate::{Parameters, Unsupported};
 use warifu_threshold::rsa::{KeyOrder, KeySize, Members};
 
@@ -20,6 +22,22 @@ pub fn parameters(cluster: &ClusterRecord, bits: u16) -> Result<Parameters, Unsu
     Parameters::new(members, size)
 }
 
+/// Returns true if these nodes can generate RSA keys.
+#[must_use]
+pub fn can_generate(threshold: u8, nodes: &[NodeId]) -> bool {
+    Members::new(threshold, site_set(nodes)).is_ok_and(|members| Parameters::new(members, KeySize::Rsa2048).is_ok())
+}
+
+/// Returns a warning if the order adds or removes a node, and leaves a roster that cannot generate.
+#[must_use]
+pub fn warning_after(cluster: &ClusterRecord, command: &OrderCommand) -> Option<DepartureWarning> {
+    let OrderCommand::UpdateRoster { nodes, .. } = command else { return None };
+    let threshold = cluster.threshold.0;
+    let ids = Vec::from_iter(nodes.iter().map(|node| node.id));
+    let is_unable = ids.len() != cluster.nodes.len() && !can_generate(threshold, &ids);
+    is_unable.then_some(DepartureWarning::CannotGenerate { threshold, nodes: ids.len() })
+}
+
 /// One key that an order asks of a roster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct OrderedKey {
@@ -32,20 +50,20 @@ pub(crate) struct OrderedKey {
 }
 
 impl OrderedKey {
-    /// Returns `None` unless the order asks this roster for the key with this handle. Approvals are not checked.
+    /// Returns `None` unless the order asks for the key with this handle. Its roster and approvals are not checked.
     pub(crate) fn of(cluster: &ClusterRecord, order: &OrderBody, key: KeyHandle, epoch: Epoch) -> Option<Self> {
         let bits = order.command.generated_bits()?;
-        if order.cluster != cluster.cluster || order.dealing_roster() != Some(cluster.roster_version) {
-            return None;
-        }
         let (credential, holder) = order.command.generated_for(key)?;
         let (parameters, digest) = (parameters(cluster, bits).ok()?, order.digest());
         let context = parameters.context(cluster.cluster.as_bytes(), digest.as_bytes(), key.as_bytes(), epoch.0);
         Some(Self { parameters, context: Sha256::new(context), credential, holder: holder.clone(), bits })
     }
 
-    /// As [`Self::of`], if the order has the approvals that this cluster requires.
+    /// As [`Self::of`], if the order was written for this revision, and has the approvals that it requires.
     pub(crate) fn approved(cluster: &ClusterRecord, order: &Order, key: KeyHandle, epoch: Epoch) -> Option<Self> {
+        if order.body.cluster != cluster.cluster || order.body.dealing_roster() != Some(cluster.roster_version) {
+            return None;
+        }
         let ordered = Self::of(cluster, &order.body, key, epoch)?;
         cluster.check_approvals(order, order.body.command.class()).is_ok().then_some(ordered)
     }

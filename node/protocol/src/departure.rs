@@ -22,6 +22,17 @@ impl ClusterRecord {
         self.node_ids().into_iter().find(|id| nodes.iter().all(|node| node.id != *id))
     }
 
+    /// Returns true if no node has come, gone or got a new store between these revisions. Addresses do not count.
+    #[must_use]
+    pub fn has_nodes_of(&self, other: &Self) -> bool {
+        self.node_ids() == other.node_ids() && self.retired == other.retired
+    }
+
+    fn changes_nodes(&self, command: &OrderCommand) -> bool {
+        self.leaving(command).is_some()
+            || matches!(command, OrderCommand::UpdateRoster { nodes, .. } if nodes.len() != self.nodes.len())
+    }
+
     fn abandons_queue(&self, command: &OrderCommand) -> bool {
         if let OrderCommand::UpdatePolicy { policy } = command {
             policy.rules_for(CommandClass::Import) != self.policy.rules_for(CommandClass::Import)
@@ -30,11 +41,12 @@ impl ClusterRecord {
         }
     }
 
-    /// Returns the warnings for an order, while `queued` keys wait. `runs` gives `None` for a node that could not be asked.
+    /// Returns the warnings for an order, while `queued` keys wait in a queue that may be
+    /// [lasting](crate::since::LASTING_QUEUE_SINCE). `runs` gives `None` for a node that could not be asked.
     pub fn departure_warnings(
         &self,
         command: &OrderCommand,
-        queued: u32,
+        (queued, is_lasting): (u32, bool),
         runs: impl Fn(NodeId) -> Option<bool>,
     ) -> Vec<DepartureWarning> {
         let mut warnings = Vec::from_iter(self.leaving(command).and_then(|id| match runs(id) {
@@ -54,7 +66,10 @@ impl ClusterRecord {
             }
             warnings.push(DepartureWarning::NewStore(new.id));
         }
-        if queued > 0 && self.abandons_queue(command) {
+        if queued > 0 && is_lasting && self.changes_nodes(command) {
+            warnings.push(DepartureWarning::QueueWaits(queued));
+        }
+        if queued > 0 && !is_lasting && self.abandons_queue(command) {
             warnings.push(DepartureWarning::AbandonsQueue(queued));
         }
         warnings
@@ -74,6 +89,10 @@ pub enum DepartureWarning {
     NewStore(NodeId),
     /// This many queued keys are abandoned.
     AbandonsQueue(u32),
+    /// This many queued keys need a new approval.
+    QueueWaits(u32),
+    /// The new roster cannot generate RSA keys.
+    CannotGenerate { threshold: u8, nodes: usize },
 }
 
 impl DepartureWarning {
@@ -89,6 +108,13 @@ impl DepartureWarning {
             Self::NewStore(id) => {
                 format!("the new store gets a share of every key: compare its keys with the administrator of site {id}")
             }
+            Self::QueueWaits(queued) => {
+                format!("the {queued} RSA key(s) in the queue then wait for one new approval, which the inbox asks for")
+            }
+            Self::CannotGenerate { threshold, nodes } => format!(
+                "{threshold} of {nodes} nodes CANNOT GENERATE RSA KEYS, so this roster gives nobody a first or next key \
+                 that way; if a site has lost its disk, give it a new store instead of removing it"
+            ),
             Self::AbandonsQueue(queued) => format!(
                 "this change abandons the {queued} RSA key(s) that wait to be generated, and deletes their credentials: \
                  let the queue empty first, or save the list of credentials in the state `generating`"

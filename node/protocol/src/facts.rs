@@ -82,13 +82,12 @@ pub enum Question {
     /// Whose handovers were made or used after this position? Since version 5.
     #[cfg(feature = "version-5")]
     HandoverNews(crate::handover::HandoverNews),
-}
-
-#[cfg(feature = "version-5")]
-impl Question {
-    pub(crate) const fn is_about_handovers(&self) -> bool {
-        matches!(self, Self::Handovers(_) | Self::HandoverNews(_))
-    }
+    /// Which ordered keys wait for a new approval? Since version 5.
+    #[cfg(feature = "version-5")]
+    WaitingKeys,
+    /// Did the sites write the order with this digest, for such keys? Since version 5.
+    #[cfg(feature = "version-5")]
+    Redrafted(Sha256),
 }
 
 /// A node's answer to a question.
@@ -140,6 +139,12 @@ pub enum Answer {
     /// At most 128, ascending by time and credential.
     #[cfg(feature = "version-5")]
     HandoverNews(Vec<crate::handover::HandoverNews>),
+    /// Absent while the log is below version 5, where a change of the roster abandons the queue.
+    #[cfg(feature = "version-5")]
+    WaitingKeys(Option<crate::generation::WaitingKeys>),
+    /// True if they did, and the inbox still has it.
+    #[cfg(feature = "version-5")]
+    Redrafted(bool),
 }
 
 /// How far a cluster is on its way to being strict.

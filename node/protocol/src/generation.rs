@@ -4,16 +4,62 @@
 use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_RSA_GENERATION, sha256};
-use crate::{Blob, CredentialId, Epoch, NodeId, NodeSigned, NodeStatement, Order, Sha256, UnixMillis};
+use crate::{
+    Blob, CredentialId, Epoch, NodeId, NodeSigned, NodeStatement, Order, OrderBody, OrderCommand, OrderId, Sha256,
+    UnixMillis,
+};
 
 /// Keys in one order. Each proof of origin contains its order, so a longer list becomes several orders.
 pub const ORDER_KEYS_MAX: usize = 16;
 /// Keys in the queue: days of work for idle sites. Further orders are refused, or wait in the inbox.
 pub const QUEUE_KEYS_MAX: u32 = 10_000;
+/// Further room for [single orders](OrderBody::is_single), so that lists cannot lock them out.
+pub const SINGLE_KEYS_RESERVE: u32 = 1_000;
 /// Counted attempts for one key, after which its credential is deleted. Each lets liars choose among more keys.
 pub const ATTEMPTS_MAX: u8 = 8;
 /// Proofs in one request. So many of the largest fit a frame.
 pub const PROOFS_ASKED_MAX: usize = 100;
+
+/// Ends the identifier of a single order. A random identifier has it once in 2^24.
+const SINGLE: [u8; 3] = *b"one";
+
+impl OrderBody {
+    /// Marks an order for one generated key as no part of a list, and leaves any other order as it is. The number of keys
+    /// cannot tell that, because a list becomes several orders.
+    #[must_use]
+    pub fn single(self) -> Self {
+        if self.generated_keys().len() != 1 {
+            return self;
+        }
+        let mut id = *self.id.as_bytes();
+        id[OrderId::LEN - SINGLE.len()..].copy_from_slice(&SINGLE);
+        Self { id: OrderId::new(id), ..self }
+    }
+
+    /// Returns true if its key is generated before those of lists.
+    #[must_use]
+    pub fn is_single(&self) -> bool {
+        self.id.as_bytes().ends_with(&SINGLE) && self.generated_keys().len() == 1
+    }
+
+    /// Returns the handles of the RSA keys, first or next, that it asks the sites to generate.
+    #[must_use]
+    pub fn generated_keys(&self) -> Vec<CredentialId> {
+        if let OrderCommand::GenerateRsaKeys { enrolments, .. } = &self.command {
+            return enrolments.iter().map(|one| one.credential).collect();
+        }
+        self.command.next_keys().iter().map(|one| one.key).collect()
+    }
+}
+
+/// The keys that were in the queue when the nodes changed, and wait for a new approval.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct WaitingKeys {
+    pub count: u32,
+    /// The batch of their orders in the inbox; absent while the roster cannot generate keys.
+    pub batch: Option<Sha256>,
+}
 
 /// A node's log entry about one attempt.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

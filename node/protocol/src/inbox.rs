@@ -115,7 +115,8 @@ pub struct InboxEntry {
     pub not_after: UnixMillis,
     /// As in the posting.
     pub batch: Sha256,
-    /// The signature of the posting; absent for an order for new keys that was submitted from a file.
+    /// The signature of the posting; absent for an order for new keys that was submitted from a file, or that the sites
+    /// wrote.
     pub posted_by: Option<OfficerSignature>,
     pub posted_at: UnixMillis,
     /// The time of the latest change.

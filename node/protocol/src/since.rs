@@ -7,6 +7,7 @@
 //! later ones. The matches name every kind, so that whoever adds one must say since when there is one. A stored type
 //! does not grow: what is new gets records and tables of its own.
 
+use crate::facts::Question;
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::{OrderCall, OrderReply, Read, SignAnswer, SignCall, SignItem, SignReply, SignWork, View};
 use crate::{Blob, Command, CredentialChange, InboxCommand, InboxPage, StopCommand};
@@ -63,6 +64,10 @@ pub const INTERMEDIATES_SINCE: u16 = 5;
 
 /// Version of log entries from whose use on the log marks each day's first complete backup point.
 pub const DAILY_POINTS_SINCE: u16 = 5;
+
+/// Version of log entries from whose use on the queue of RSA keys outlasts changes of the cluster, and lets single orders
+/// pass.
+pub const LASTING_QUEUE_SINCE: u16 = 5;
 
 /// Version of log entries from whose use on nodes refuse a [void binding](crate::Binding::void_note). It goes by the version
 /// in use.
@@ -229,30 +234,31 @@ impl OrderCall {
     }
 }
 
+impl Question {
+    /// The version of frames since which it can be asked.
+    const fn since(&self) -> u8 {
+        match self {
+            #[cfg(feature = "version-5")]
+            Self::Conversion | Self::Lost(_) | Self::RecoveryLight | Self::Keys(_) | Self::Handovers(_) | Self::HandoverNews(_) | Self::WaitingKeys | Self::Redrafted(_) => 5,
+            Self::Credentials(_) | Self::Shares(_) | Self::Note(_) | Self::Facility(_) | Self::Terminal(_) | Self::Version(_) | Self::Order(_) | Self::Crls(_) | Self::Origin(_) | Self::BackedUp(_) | Self::Journalled(_) | Self::Cards(_) | Self::CardOwner(_) => 4,
+        }
+    }
+}
+
 impl Read {
     /// The version of frames since which it can be asked.
     #[must_use]
     pub fn since(&self) -> u8 {
         match self {
-            #[cfg(feature = "version-5")]
-            Self::Facts(query) if query.questions.contains(&crate::facts::Question::Conversion) => 5,
-            #[cfg(feature = "version-5")]
-            Self::Facts(query) if query.questions.iter().any(|one| matches!(one, crate::facts::Question::Lost(_))) => 5,
-            #[cfg(feature = "version-5")]
-            Self::Facts(query) if query.questions.contains(&crate::facts::Question::RecoveryLight) => 5,
-            #[cfg(feature = "version-5")]
-            Self::Facts(query) if query.questions.iter().any(crate::facts::Question::is_about_handovers) => 5,
             Self::RecoveryLight => 5,
             Self::Intermediates(_) => 5,
-            #[cfg(feature = "version-5")]
-            Self::Facts(query) if query.questions.iter().any(|one| matches!(one, crate::facts::Question::Keys(_))) => 5,
             #[cfg(feature = "version-5")]
             Self::Directory(
                 crate::directory::DirectoryQuery::Keys { .. } | crate::directory::DirectoryQuery::KeyCounts,
             ) => 5,
             Self::NextKey(_) | Self::KeyReceipt(_) => 5,
-            Self::Facts(_)
-            | Self::RosterConsents { .. }
+            Self::Facts(query) => query.questions.iter().map(Question::since).fold(4, u8::max),
+            Self::RosterConsents { .. }
             | Self::ConsentRule
             | Self::Backups
             | Self::SignerRevocations(_)

@@ -7,11 +7,12 @@ use rand_core::OsRng;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use warifu_core::ceremony::{GenerationEffect, GenerationInputs, RsaGenerations, SystemKeys};
+use warifu_core::registry::GenerationReads as _;
 use warifu_core::site::DELIVERY_MILLIS;
 use warifu_protocol::generation::RoundMessage;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply, Verdict};
-use warifu_protocol::{Command, Epoch, NodeId};
+use warifu_protocol::{Command, Epoch, Genesis, NodeId};
 
 use super::context::NodeContext;
 use super::in_flight::InFlight;
@@ -56,12 +57,13 @@ impl GenerationService {
     /// Starts the thread.
     pub fn new(
         context: NodeContext,
+        genesis: Arc<Genesis>,
         orders: Arc<OrderService>,
         origins: Arc<OriginProofs>,
         pace: Arc<Pace>,
     ) -> std::io::Result<Self> {
         Ok(Self {
-            generations: RsaGenerations::new(context.identity.clone(), SystemKeys),
+            generations: RsaGenerations::new(context.identity.clone(), genesis, SystemKeys),
             thread: BulkThread::start_at(blocking::BEHIND_SIGNING)?,
             cores: SpareCores::all(),
             context,
@@ -144,6 +146,7 @@ impl GenerationService {
         let Some(view) = self.context.current_view().filter(|_| gate.is_open()) else {
             self.generations.forget();
             metrics.set_generation(None);
+            metrics.rsa_generation_unapproved.set(0);
             return Ok((Vec::new(), Ok(())));
         };
         let (kept, away, now) = (self.origins.keep_latest(&view), self.orders.peer_watch.away(), clock::now());
@@ -167,6 +170,7 @@ impl GenerationService {
             }
         }
         metrics.set_generation(Some(status));
+        metrics.rsa_generation_unapproved.set(view.waiting_keys()?.count.into());
         Ok((effects, kept))
     }
 

@@ -137,7 +137,11 @@ impl World {
             pools: Mutex::new(NoncePools::new(&mut dice.0)),
             refusals: RateBound::new(REFUSALS_AUDITED_PER_SECOND),
             ceremonies: Ceremonies::new(site.identity.clone(), boot, sealing, one_time_keys.clone(), SWEEP_REST),
-            generations: RsaGenerations::new(site.identity.clone(), one_time_keys.at_full_length()),
+            generations: RsaGenerations::new(
+                site.identity.clone(),
+                self.people.genesis.clone().into(),
+                one_time_keys.at_full_length(),
+            ),
             generation_writes: 0,
             one_time_keys,
             known: site.disk.log_through.max(site.disk.state.applied),

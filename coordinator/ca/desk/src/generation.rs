@@ -1,10 +1,11 @@
 //! What officers learn of RSA keys that the sites generate: their progress, and then their origin.
 
-use warifu_api::CredentialView;
+use warifu_api::{CredentialView, StatusAnswer};
 use warifu_client::clock::now;
+use warifu_core::origin::can_generate;
 use warifu_pages::{Explain as _, Text, messages};
-use warifu_protocol::generation::GenerationStatus;
-use warifu_protocol::{NodeId, Origin, Sha256};
+use warifu_protocol::generation::{GenerationStatus, WaitingKeys};
+use warifu_protocol::{NodeId, Origin, Reference, Sha256};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeyState;
 
@@ -33,11 +34,23 @@ messages! {
             "次の試行は {seconds} 秒後です。",
             "the next attempt starts in {seconds} s";
         LastAttempts { failed: usize } =>
-            "先頭の鍵は {failed} 回失敗しました。8 回で登録を取り消します。",
+            "先頭の鍵は {failed} 回失敗しました。8 回でその鍵を取り消します。",
             "the first key of the queue has failed {failed} times, and is abandoned after 8";
         Abandoned { count: usize } =>
-            "{count} 本の鍵を生成せずに取り消しました。該当する加入者をもう一度登録してください。",
-            "{count} ordered key(s) were recently abandoned: enrol their holders again, unless that is done";
+            "{count} 本の鍵を生成せずに取り消しました。該当する加入者の登録、または次の鍵の指示をやり直してください。",
+            "{count} ordered key(s) were recently abandoned: enrol their holders or order their next keys again, unless that is done";
+        Unapproved { count: usize, reference: String } =>
+            "ノードが変わったため、{count} 本の鍵が再承認を待っています。承認箱で {reference} を承認してください。",
+            "{count} ordered key(s) wait for a new approval, because the nodes changed: approve {reference} in the inbox";
+        Stranded { count: usize } =>
+            "{count} 本の鍵が、鍵を生成できる名簿への変更を待っています。変更のあと、承認箱で再承認してください。",
+            "{count} ordered key(s) wait for a roster that can generate them, and then for a new approval in the inbox";
+        TooFewSites { needed: usize } =>
+            "現在の名簿では、拠点で RSA 鍵を生成できません。{needed} 拠点になるまで拠点を追加してください。",
+            "this roster cannot generate RSA keys: add sites until there are {needed}";
+        TooLarge =>
+            "現在の名簿では、拠点で RSA 鍵を生成できません。上限は、しきい値 3 で 11 拠点、しきい値 4 で 8 拠点です。",
+            "this roster cannot generate RSA keys: the largest that can are 3 of 11 and 4 of 8";
         Full { room: usize } =>
             "待機できる鍵は、あと {room} 本です。",
             "the queue has room for only {room} more key(s)";
@@ -48,9 +61,36 @@ messages! {
 }
 
 impl QueueNote {
-    /// Describes the queue.
+    /// Describes the queue, the keys that wait for a new approval, and a roster that cannot generate.
     #[must_use]
-    pub fn all_of(status: &GenerationStatus) -> Vec<Self> {
+    pub fn of_cluster(
+        cluster: &StatusAnswer,
+        queue: Option<&GenerationStatus>,
+        waiting: Option<WaitingKeys>,
+    ) -> Vec<Self> {
+        let nodes = Vec::from_iter(cluster.nodes.iter().map(|one| one.node));
+        let mut notes = Vec::from_iter(Self::of_roster(cluster.threshold, &nodes));
+        notes.extend(queue.into_iter().flat_map(Self::all_of));
+        notes.extend(waiting.and_then(Self::of_waiting));
+        notes
+    }
+
+    pub(crate) fn of_roster(threshold: u8, nodes: &[NodeId]) -> Option<Self> {
+        if can_generate(threshold, nodes) {
+            return None;
+        }
+        let is_enough = |count: &u8| can_generate(threshold, &Vec::from_iter((1..=*count).filter_map(NodeId::new)));
+        let needed = (nodes.len() as u8..=NodeId::MAX).find(is_enough);
+        Some(needed.map_or(Self::TooLarge, |needed| Self::TooFewSites { needed: needed.into() }))
+    }
+
+    pub(crate) fn of_waiting(keys: WaitingKeys) -> Option<Self> {
+        let count = keys.count as usize;
+        let unapproved = |batch| Self::Unapproved { count, reference: Reference::of(batch).to_string() };
+        (count > 0).then(|| keys.batch.map_or(Self::Stranded { count }, unapproved))
+    }
+
+    fn all_of(status: &GenerationStatus) -> Vec<Self> {
         let mut notes = vec![Self::Counts { generated: status.generated as usize, queued: status.queued as usize }];
         if status.queued > 0 {
             notes.extend(status.batches.map(|batches| Self::Running { batches: batches.max(1) as usize }));

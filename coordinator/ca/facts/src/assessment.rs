@@ -6,6 +6,7 @@ use warifu_client::error::chain;
 use warifu_core::recovery::count_recoveries;
 use warifu_pages::{Text, text};
 use warifu_protocol::description::legacy_notice;
+use warifu_protocol::generation::WaitingKeys;
 use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::{ClusterId, ConsentRule};
 
@@ -31,6 +32,8 @@ pub struct Assessment {
     /// See [`warifu_client::cluster::Trust::warnings`].
     pub warnings: Vec<Text>,
     pub recovery: RecoveryLight,
+    /// Absent if the nodes have not signed it.
+    pub waiting_keys: Option<WaitingKeys>,
 }
 
 impl Assessment {
@@ -51,8 +54,9 @@ impl Assessment {
 impl Sites {
     /// Verifies the roster and the backups of the cluster that a coordinator reports on.
     pub async fn assess(&self, reported: ClusterId) -> Assessment {
-        let (found, recovery) = tokio::join!(self.assess_roster(reported), self.recovery_light());
-        if found.refusal.is_some() { found } else { Assessment { recovery, ..found } }
+        let (found, recovery, waiting_keys) =
+            tokio::join!(self.assess_roster(reported), self.recovery_light(), self.waiting_keys());
+        if found.refusal.is_some() { found } else { Assessment { recovery, waiting_keys, ..found } }
     }
 
     async fn assess_roster(&self, reported: ClusterId) -> Assessment {

@@ -113,6 +113,7 @@ fn paragraph(group: &[Item], officer: Option<&OfficerEntry>) -> String {
     };
     let mark = if officer.is_some_and(|officer| first.waits_for(officer)) { "FOR YOU: " } else { "" };
     let mut facts: Vec<String> = first.posted_by.iter().map(|poster| format!("posted by {poster}")).collect();
+    facts.extend(first.is_redraft.then(|| "written again by the sites, because the nodes changed".to_owned()));
     facts.push(format!("approved by {}", listed(&first.approved_by)));
     if first.consents_missing > 0 || !first.consented_by.is_empty() {
         facts.push(format!("consent of nodes: {}", listed(&first.consented_by)));
@@ -180,6 +181,7 @@ mod tests {
             credential: None,
             title: kind.to_owned(),
             posted_by: None,
+            is_redraft: false,
             posted_at: UnixMillis(0),
             not_after: UnixMillis(0),
             approved_by: Vec::new(),

@@ -12,7 +12,7 @@ use warifu_desk::facts::{Assessment, Sites};
 use warifu_desk::generation::QueueNote;
 use warifu_desk::renewal::{CountNote, counts_to_show};
 use warifu_protocol::ConsentRule;
-use warifu_protocol::generation::GenerationStatus;
+use warifu_protocol::generation::{GenerationStatus, WaitingKeys};
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 use warifu_protocol::key_directory::KeyCounts;
 use warifu_protocol::recovery_light::RecoveryLight;
@@ -35,6 +35,9 @@ struct Output<'a> {
     /// Absent until the sites are first asked for an RSA key.
     #[serde(skip_serializing_if = "Option::is_none")]
     generation: Option<&'a GenerationStatus>,
+    /// Absent unless the sites show keys that wait for a new approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_keys: Option<WaitingKeys>,
     /// Absent unless this machine has verified it.
     #[serde(skip_serializing_if = "Option::is_none")]
     strict: Option<bool>,
@@ -78,17 +81,18 @@ async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> R
             format!("\n{note}")
         }
     };
-    let queue: String = generation.into_iter().flat_map(QueueNote::all_of).map(line).collect();
     let roster = match sites {
         Some(sites) => sites.assess(status.cluster).await,
         None => Assessment::default(),
     };
     let keys = counts_to_show(client).await;
     let counts: String = keys.iter().flat_map(CountNote::all_of).map(|note| count_line(&note)).collect();
+    let queue: String = QueueNote::of_cluster(&status, generation, roster.waiting_keys).into_iter().map(line).collect();
     let output = Output {
         status: &status,
         consent_rule,
         generation,
+        waiting_keys: roster.waiting_keys.filter(|keys| keys.count > 0),
         strict: roster.is_strict,
         roster_refused: roster.refusal.as_deref(),
         recovery: &roster.recovery,

@@ -9,8 +9,8 @@ use warifu_protocol::{CredentialChange, Sha256};
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
-    Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after, expects_backups, inbox_progress,
-    recoverable_point, recovery_light, replacement_consents,
+    GenerationReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after,
+    expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -68,6 +68,8 @@ pub fn answer_all(
             }),
             Question::Handovers(id) => Answer::Handovers(crate::registry::handovers(state, *id)?),
             Question::HandoverNews(after) => Answer::HandoverNews(crate::registry::handover_news(state, *after)?),
+            Question::WaitingKeys => Answer::WaitingKeys(state.is_queue_lasting()?.then_some(state.waiting_keys()?)),
+            Question::Redrafted(digest) => Answer::Redrafted(crate::registry::is_redrafted(state, *digest)?),
             Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
             Question::Lost(digest) => Answer::Lost(crate::registry::is_order_lost(state, *digest)?),
             Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),

@@ -7,7 +7,7 @@ use warifu_protocol::{ClusterId, Name, NodeEntry, NodeStatement, Sha256, UnixMil
 
 use super::Extract;
 use super::switches::is_kept_by_points;
-use crate::registry::{KeyReads as _, Registry as _, StateStore, StateStoreError, backups, state_root};
+use crate::registry::{GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError, backups, state_root};
 
 /// Credentials in one read.
 const PAGE: usize = 1000;
@@ -47,7 +47,7 @@ pub struct PointSummary {
     pub revision: u64,
     /// The number of keys in use, with the next and former keys that live.
     pub keys: u64,
-    /// The holders who still wait for their key, or for the binding of a card.
+    /// The holders whose unfinished key or pending card a recovery would lose.
     pub unfinished: Vec<Name>,
 }
 
@@ -62,7 +62,9 @@ impl PointSummary {
             after = Some(*last);
             for (handle, record) in page {
                 keys += u64::from(is_kept_by_points(state, &cluster, *handle, record)?);
-                let waits = record.state == CredentialState::Generating || !record.pending.is_empty();
+                let loses_key = record.state == CredentialState::Generating
+                    && !(state.is_queue_lasting()? && state.has_queued_keys(record.enrolled_by)?);
+                let waits = loses_key || !record.pending.is_empty();
                 unfinished.extend(waits.then(|| record.holder.clone()));
             }
         }

@@ -94,6 +94,7 @@ pub fn apply_verified<S: StateStore>(
             pending.put(key(table::TIME, &[]), encode(&now));
             due::settle(&mut pending, index, now)?;
             handover::voiding::follow_changes(&*state, &mut pending)?;
+            rsa::generation::redraft_expired(&mut pending, now)?;
             inbox::clear_ended(&mut pending, now)?;
             history::note(&*state, &mut pending, (index, now, entry.version), None)?;
             let outcome = apply_command(&mut pending, (index, now), &entry, verified)?;

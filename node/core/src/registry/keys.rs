@@ -151,6 +151,14 @@ pub mod table {
     pub const GENERATION_QUEUE: u8 = 0x4c;
     /// These indices, by the identifier of the order.
     pub const GENERATION_PLACE: u8 = 0x4d;
+    /// The places of the single orders in that queue.
+    pub const GENERATION_SINGLE: u8 = 0x88;
+    /// The place of the order whose key has had an attempt, and so stays first.
+    pub const GENERATION_BEGUN: u8 = 0x89;
+    /// Orders that have left the queue to wait for a new approval, by their places.
+    pub const GENERATION_WAITING: u8 = 0x8a;
+    /// The number of their keys, and their batch in the inbox with its expiry.
+    pub const GENERATION_REDRAFTS: u8 = 0x8b;
     /// Hashes of the proofs of origin, by credential.
     pub const ORIGIN_DIGEST: u8 = 0x4e;
     /// The latest proof of origin. The others are in the nodes' archives.

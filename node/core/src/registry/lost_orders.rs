@@ -6,8 +6,8 @@ use warifu_protocol::{CeremonyId, CredentialChange, CredentialId, InboxQuery, In
 
 use super::ceremony::orders::Kept;
 use super::{
-    CredentialRecord, Overlay, QueuedOrder, Registry as _, StateStore, StateStoreError, decode, inbox_page, orders,
-    table,
+    CredentialRecord, GenerationReads as _, Overlay, QueuedOrder, Registry as _, StateStore, StateStoreError, decode,
+    inbox_page, orders, table,
 };
 use crate::recovery::{LostOrder, Plan};
 
@@ -27,7 +27,7 @@ pub(super) fn lose_later<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan)
     Ok(())
 }
 
-/// Marks the orders whose keys are still being generated or dealt.
+/// Marks the orders whose keys are still being generated or dealt. A lasting queue keeps its own.
 pub(super) fn lose_unfinished<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
     let mut ceremonies = Vec::from_iter(state.open_ceremonies(usize::MAX)?.into_iter().map(|(id, _)| id));
     ceremonies.extend(state.open_imports(usize::MAX)?.into_iter().map(|(id, _)| id));
@@ -36,8 +36,10 @@ pub(super) fn lose_unfinished<S: StateStore>(state: &mut Overlay<'_, S>) -> Resu
     for id in ceremonies {
         unfinished.extend(Kept::Opening.read(&*state, id)?);
     }
-    for (_, bytes) in state.scan(&[table::GENERATION_QUEUE], &[table::GENERATION_QUEUE + 1], usize::MAX)? {
-        unfinished.push(decode::<QueuedOrder>(&bytes)?.order);
+    if !state.is_queue_lasting()? {
+        for (_, bytes) in state.scan(&[table::GENERATION_QUEUE], &[table::GENERATION_QUEUE + 1], usize::MAX)? {
+            unfinished.push(decode::<QueuedOrder>(&bytes)?.order);
+        }
     }
     let mut next = Some(0);
     while let Some(from) = next {

@@ -61,7 +61,9 @@ pub use evidence::{login, retention};
 pub use handover::records::{handed_over_from, handover_news, handovers};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use holder_card::check_holder_card;
-pub use inbox::{inbox_page, inbox_progress, inbox_revision, inbox_used_percent, may_decline, next_to_submit};
+pub use inbox::{
+    inbox_page, inbox_progress, inbox_revision, inbox_used_percent, is_redrafted, may_decline, next_to_submit,
+};
 pub use intermediates::intermediates_of;
 pub use key_reads::KeyReads;
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};

@@ -140,6 +140,7 @@ pub fn recover<S: StateStore>(
     steps.edit(table::TERMINAL, |record: &mut TerminalRecord| record.version = version)?;
     steps.edit(table::SESSION, |record: &mut SessionRecord| record.closed = true)?;
     steps.edit(table::INBOX_REVISION, |revision: &mut u64| *revision = context.index)?;
+    steps.run(|state| Ok(rsa::generation::redraft(state, cluster, now)?))?;
     steps.run(|state| {
         plan.crl_numbers().for_each(|(place, number)| state.put(lost_crl_key(place), encode(&(number, now))));
         Ok(())
@@ -357,7 +358,8 @@ fn restrict_in_advance<S: StateStore>(
     match state.credential(id)? {
         None => state.put(key(table::TOMBSTONE, &[&[table::CREDENTIAL], id.as_ref()]), Vec::new()),
         Some(record)
-            if record.state == CredentialState::Generated && matches!(command, OrderCommand::Suspend { .. }) =>
+            if matches!(record.state, CredentialState::Generating | CredentialState::Generated)
+                && matches!(command, OrderCommand::Suspend { .. }) =>
         {
             credentials::write_changed(state, id, CredentialRecord { suspended_by_order: true, ..record });
         }

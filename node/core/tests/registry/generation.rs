@@ -35,7 +35,7 @@ pub(crate) fn queue(world: &World) -> GenerationRecord {
     world.store.generation().unwrap()
 }
 
-fn queued(numbers: &[u64]) -> World {
+pub(crate) fn queued(numbers: &[u64]) -> World {
     let mut world = World::founded();
     world.upgrade();
     enqueue(&mut world, numbers);
@@ -51,7 +51,7 @@ fn refuses(world: &mut World, code: &str, node: u8, step: GenerationStep) {
     world.refuses(step.kind(), code, world.generation_step(node, step));
 }
 
-fn abort() -> GenerationStep {
+pub(crate) fn abort() -> GenerationStep {
     Abort { cause: GenerationFailure::Silence, suspects: [9, 2, 2].map(node).into() }
 }
 
@@ -203,7 +203,7 @@ fn name_waits_as_long_as_its_key_is_queued() {
     assert_eq!(names_after_weeks(&mut world, 2), 1);
     reach(&mut world);
     world.must_order(replacement(5, 1));
-    assert_eq!(names_after_weeks(&mut world, 3), 0);
+    assert_eq!(names_after_weeks(&mut world, 3), 1, "it waits for a new approval");
 }
 
 fn assert_is_empty(world: &World) {
@@ -215,12 +215,13 @@ fn assert_is_empty(world: &World) {
 }
 
 #[test]
-fn change_of_roster_or_approval_rule_abandons_the_queue() {
+fn below_version_5_a_change_of_roster_or_approval_rule_abandons_the_queue() {
     let stricter = policy(|policy| {
         policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
     });
     for change in [replacement(5, 1), stricter] {
         let mut world = queued(&[1, 2]);
+        world.put(table::LOG_VERSION, &[], encode(&4_u16));
         enqueue(&mut world, &[3]);
         world.begin_generation();
         reach(&mut world);

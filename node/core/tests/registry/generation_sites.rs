@@ -19,6 +19,8 @@ use warifu_threshold::rsa::generate::{BODY_BYTES_MAX, OneThread};
 use warifu_threshold::rsa::{Gathering, SiteSet};
 
 use crate::generation::{enqueue, id, queue};
+use crate::key_queue::without_approver;
+use crate::roster::{reach, replacement};
 use crate::rsa_sites::Disk;
 
 const ROSTER: ObjectVersion = ObjectVersion(1);
@@ -58,7 +60,11 @@ impl Cluster {
         world.upgrade();
         enqueue(&mut world, &[1]);
         let site = |number| Site {
-            generations: RsaGenerations::new(identity(world.cluster(), number), SystemKeys),
+            generations: RsaGenerations::new(
+                identity(world.cluster(), number),
+                world.genesis.clone().into(),
+                SystemKeys,
+            ),
             inputs: GenerationInputs {
                 now: world.now,
                 recorded_epoch: Epoch(0),
@@ -132,7 +138,7 @@ impl Cluster {
     fn restarted(&self, place: usize) -> Site {
         let (site, identity) = (&self.sites[place], identity(self.world.cluster(), place as u8 + 1));
         Site {
-            generations: RsaGenerations::new(identity, SystemKeys),
+            generations: RsaGenerations::new(identity, self.world.genesis.clone().into(), SystemKeys),
             inputs: site.inputs.clone(),
             disk: Disk(site.disk.0.clone()),
             is_disk_full: false,
@@ -249,6 +255,25 @@ fn forged_state_gets_no_message() {
     queued.order.approvals.truncate(1);
     all.world.put(table::GENERATION_QUEUE, &place[1..], encode(&queued));
     assert_eq!((all.void().0, all.round), (GenerationFailure::Unordered, None));
+}
+
+#[test]
+fn sites_join_for_approvers_who_have_left_but_not_under_other_nodes() {
+    for has_new_store in [false, true] {
+        let mut all = Cluster::with_order();
+        let record = queue(&all.world);
+        let (place, order) =
+            all.world.store.scan(&[table::GENERATION_QUEUE], &[table::GENERATION_PLACE], 1).unwrap().remove(0);
+        reach(&mut all.world);
+        all.world.must_order(if has_new_store { replacement(3, 1) } else { without_approver(&all.world) });
+        // Only a forged state still has the order in the queue of other nodes.
+        all.world.put(table::GENERATION, &[], encode(&record));
+        all.world.put(table::GENERATION_QUEUE, &place[1..], order);
+        all.world.must(all.world.generation_step(1, GenerationStep::Start));
+        let effects = all.sites[0].step(&all.world.store);
+        assert_eq!(aborts(&effects, GenerationFailure::Unordered), has_new_store, "{effects:?}");
+        assert_eq!(effects == [GenerationEffect::RecordEpoch(Epoch(1))], !has_new_store);
+    }
 }
 
 #[test]

@@ -49,7 +49,7 @@ pub(crate) fn decline(world: &World, order: &Order, officer: &str) -> Command {
     Command::Inbox(InboxCommand::Decline(Declining { orders, reason: reason(), by }))
 }
 
-fn listed(world: &World, select: InboxSelection) -> Vec<InboxEntry> {
+pub(crate) fn listed(world: &World, select: InboxSelection) -> Vec<InboxEntry> {
     let (mut query, mut entries) = (InboxQuery { select, from: 0 }, Vec::new());
     loop {
         let page = inbox_page(&world.store, &query).unwrap();
@@ -64,7 +64,7 @@ pub(crate) fn entry(world: &World, order: &Order) -> InboxEntry {
 }
 
 /// Does what the leader does, and returns the orders that it applied.
-fn submit_all(world: &mut World) -> Vec<Order> {
+pub(crate) fn submit_all(world: &mut World) -> Vec<Order> {
     let mut applied = Vec::new();
     while let Some((_, order)) = next_to_submit(&world.store, 0, world.now, &mut BTreeSet::new()).unwrap() {
         world.must(Command::Order(order.clone()));

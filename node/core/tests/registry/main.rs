@@ -19,6 +19,7 @@ mod generation_sites;
 mod imports;
 mod inbox;
 mod intermediates;
+mod key_queue;
 mod malformed;
 mod many_keys;
 mod named_holders;

@@ -202,7 +202,6 @@ fn nothing_of_the_lost_log_can_be_used_again() {
     let order = world.generation_order(vec![queued.clone()], 2048);
     world.must(Command::Order(order));
     let mut disaster = Disaster::after(world);
-    assert_eq!(PointSummary::of(&disaster.point).unwrap().unfinished, [name("queued")]);
     let resumption = disaster.world.order(OrderCommand::Resume { credential: other.credential });
     let statement = disaster.world.statement(holder.credential);
     let facility = disaster.order(OrderCommand::EnrolFacility { facility: name("late") });

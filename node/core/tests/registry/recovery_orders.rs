@@ -210,8 +210,13 @@ fn an_order_whose_work_was_unfinished_at_the_point_is_lost() {
     let index = world.store.history(holder.credential).unwrap().pop().unwrap().index;
     let mut disaster = Disaster::after(world);
     disaster.note(&orders[3], Some(index));
+    assert!(warifu_core::recovery::PointSummary::of(&disaster.point).unwrap().unfinished.contains(&name("open")));
     let world = disaster.recover();
-    assert_eq!(orders.map(|order| fact(&world.store, &order)), ["lost"; 4]);
+    assert_eq!(
+        orders.map(|order| fact(&world.store, &order)),
+        ["applied", "lost", "lost", "lost"],
+        "the queue keeps its keys"
+    );
 }
 
 #[test]

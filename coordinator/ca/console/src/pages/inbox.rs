@@ -306,8 +306,9 @@ pub(super) fn batch_view(page: &Page, items: &[Item]) -> Markup {
             div { (state_badge(page, item)) @if items.len() > 1 { " × " (count) } " " (explanation(page, item)) }
         }
     };
+    let sites = page.t("拠点（ノードの変更に伴う再承認）", "The sites, because the nodes changed");
     let unsigned = badge(Tone::Bad, page.t("署名を確認できません", "No valid signature"));
-    let poster = html! { @if let Some(name) = &lead.posted_by { (name) } @else { (unsigned) } " " span.quiet { (time(lead.posted_at)) } };
+    let poster = html! { @if let Some(name) = &lead.posted_by { (name) } @else if lead.is_redraft { (sites) } @else { (unsigned) } " " span.quiet { (time(lead.posted_at)) } };
     let mut rows = vec![
         (page.t("状態", "State"), state),
         (page.t("起案者", "Posted by"), poster),

@@ -56,7 +56,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     let content = match status {
         Ok((roster, status)) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
-            let generation = generation.ok().flatten().as_ref().map(QueueNote::all_of).unwrap_or_default();
+            let generation = QueueNote::of_cluster(&status, generation.ok().flatten().as_ref(), roster.waiting_keys);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, waiting: waiting.ok(), generation, keys, signatures };
             html! { (roster_view(&page, &roster, rule.ok().flatten().as_ref())) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }

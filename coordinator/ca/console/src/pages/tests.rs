@@ -228,6 +228,7 @@ fn item(number: usize) -> Item {
         objections: Vec::new(),
         obstacle: None,
         caveat: None,
+        is_redraft: false,
         state: InboxState::Waiting,
         order: None,
     }

@@ -29,6 +29,9 @@ pub struct Item {
     pub title: String,
     /// The officer who posted it, if that signature is valid.
     pub posted_by: Option<Name>,
+    /// True if t nodes have signed that the sites wrote it, for queued keys that need a new approval.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_redraft: bool,
     pub posted_at: UnixMillis,
     pub not_after: UnixMillis,
     pub approved_by: Vec<Name>,
@@ -52,7 +55,12 @@ pub struct Item {
 
 impl Item {
     /// Verifies an entry that a coordinator has sent. Signatures that are invalid under the roster do not count.
-    pub(super) fn verify(cluster: &ClusterRecord, entry: InboxEntry, now: UnixMillis) -> Result<Self, OrderError> {
+    pub(super) fn verify(
+        cluster: &ClusterRecord,
+        entry: InboxEntry,
+        is_redraft: bool,
+        now: UnixMillis,
+    ) -> Result<Self, OrderError> {
         let InboxEntry { digest, batch, state, .. } = entry;
         let poster = entry.posted_by.filter(|by| cluster.verify_officer(by, &Posting::message(digest, batch)).is_ok());
         let mut item = Self {
@@ -63,6 +71,7 @@ impl Item {
             kind: entry.kind,
             credential: entry.credential,
             posted_by: poster.map(|by| by.officer),
+            is_redraft,
             posted_at: entry.posted_at,
             not_after: entry.not_after,
             approved_by: entry.approved_by,
@@ -101,7 +110,7 @@ impl Item {
             if let Some(rule) = cluster.key_rules().forbidding(&order.body.command) {
                 item.block(OrderError::KeyRuleForbids { rule }.text());
             }
-            if item.posted_by.is_none() && order.approvals.is_empty() {
+            if item.posted_by.is_none() && order.approvals.is_empty() && !is_redraft {
                 item.block(text!("名簿の担当者の署名がありません。", "no officer of the roster has signed it"));
             }
         }
@@ -134,7 +143,7 @@ impl Item {
     #[must_use]
     pub fn may_decline(&self, cluster: &ClusterRecord, officer: &OfficerEntry) -> bool {
         self.posted_by.as_ref() == Some(&officer.id)
-            || self.order.as_ref().is_some_and(|order| may_decline(cluster, officer, &order.0))
+            || self.order.as_ref().is_some_and(|order| !self.is_redraft && may_decline(cluster, officer, &order.0))
     }
 
     /// Returns true if keys of the order wait for this officer to deal them.
@@ -250,7 +259,7 @@ mod tests {
     fn verified(edit: impl FnOnce(&mut InboxEntry)) -> Result<Item, OrderError> {
         let (cluster, mut entry) = honest(1);
         edit(&mut entry);
-        Item::verify(&cluster, entry, NOW)
+        Item::verify(&cluster, entry, false, NOW)
     }
 
     fn order(entry: &mut InboxEntry) -> &mut warifu_protocol::Order {
@@ -260,14 +269,14 @@ mod tests {
     #[test]
     fn an_item_shows_what_the_order_says_and_not_what_the_coordinator_says_about_it() {
         let (cluster, entry) = honest(1);
-        let item = Item::verify(&cluster, entry.clone(), NOW).expect("an item");
+        let item = Item::verify(&cluster, entry.clone(), false, NOW).expect("an item");
         assert!(item.title.starts_with("RESUME credential 0101"), "{}", item.title);
         assert_eq!((item.kind.as_str(), item.not_after), ("credential-resumed", NOW));
         assert_eq!((&item.posted_by, &item.approved_by), (&Some(name("operator-1")), &vec![name("operator-1")]));
         assert_eq!(item.status(), "waits for 1 approval(s) (role: operator)");
         let waits: Vec<bool> = cluster.officers.iter().map(|officer| item.waits_for(officer)).collect();
         assert_eq!(waits, [false, true, false, false]);
-        assert_eq!(Item::verify(&cluster, entry, NOW.plus(1)).expect("an item").state, InboxState::Expired);
+        assert_eq!(Item::verify(&cluster, entry, false, NOW.plus(1)).expect("an item").state, InboxState::Expired);
     }
 
     #[test]
@@ -293,7 +302,7 @@ mod tests {
     #[test]
     fn a_batch_with_an_order_added_or_left_out_is_not_whole() {
         let mut items =
-            [1, 2, 3].map(honest).map(|(cluster, entry)| Item::verify(&cluster, entry, NOW).expect("valid"));
+            [1, 2, 3].map(honest).map(|(cluster, entry)| Item::verify(&cluster, entry, false, NOW).expect("valid"));
         let batch = batch_of(&[items[0].digest, items[1].digest]);
         items.iter_mut().for_each(|item| item.batch = batch);
         assert_eq!([1, 2, 3].map(|count| is_whole_batch(&items[..count])), [false, true, false]);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use warifu_api::{ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
-use warifu_protocol::{InboxQuery, InboxSelection, InboxState, Reference, Sha256};
+use warifu_protocol::{InboxEntry, InboxQuery, InboxSelection, InboxState, Reference, Sha256};
 
 use super::Caveat;
 use super::item::{Item, block_void_bindings, false_entry};
@@ -160,8 +160,11 @@ impl Inbox {
         let (mut query, mut items, mut seen) = (InboxQuery { select, from }, Vec::new(), BTreeSet::new());
         for _ in 0..PAGES_MAX {
             let page = self.sites.client().read_inbox(&query).await.map_err(unsupported)?;
+            let unposted = Vec::from_iter(page.entries.iter().filter_map(unposted_generation));
+            let redrafted = self.sites.redrafted(&unposted).await;
             for entry in page.entries.into_iter().filter(|entry| seen.insert(entry.digest)) {
-                items.push(Item::verify(&self.desk.cluster, entry, now())?);
+                let is_redraft = redrafted.contains(&entry.digest);
+                items.push(Item::verify(&self.desk.cluster, entry, is_redraft, now())?);
             }
             match page.next {
                 None => return self.with_logged_consents(items).await,
@@ -171,6 +174,12 @@ impl Inbox {
         }
         Err(false_entry(InboxFault::Endless))
     }
+}
+
+/// Returns the digest of an order for generated keys that has no poster. The sites or a lying coordinator wrote it.
+fn unposted_generation(entry: &InboxEntry) -> Option<Sha256> {
+    entry.order.as_ref()?.body.command.generated_bits()?;
+    entry.posted_by.is_none().then_some(entry.digest)
 }
 
 /// Explains the response of a coordinator of an earlier release.

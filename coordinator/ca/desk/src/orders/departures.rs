@@ -1,4 +1,4 @@
-//! Warnings for an order that takes a node or its store away, or abandons queued keys.
+//! Warnings for an order that takes a node or its store away, or holds up the generation of keys.
 
 use std::collections::BTreeSet;
 
@@ -13,20 +13,26 @@ pub(super) struct NodesNow {
     cluster: ClusterRecord,
     running: BTreeSet<NodeId>,
     queued_keys: u32,
+    is_queue_lasting: bool,
 }
 
 impl NodesNow {
     pub(super) async fn ask(desk: &Desk) -> Option<Self> {
         let status = desk.sites().ok()?.client().status().await.ok()?;
         let running = status.nodes.iter().filter(|one| one.status.is_some()).map(|one| one.node).collect();
-        let queued_keys = desk.sites().ok()?.client().generation().await.ok().flatten().map_or(0, |queue| queue.queued);
-        Some(Self { cluster: desk.refreshed().await.ok()?.cluster, running, queued_keys })
+        let waiting = desk.sites().ok()?.waiting_keys().await;
+        let queued = desk.sites().ok()?.client().generation().await.ok().flatten().map_or(0, |queue| queue.queued);
+        let queued_keys = queued.saturating_add(waiting.map_or(0, |keys| keys.count));
+        let cluster = desk.refreshed().await.ok()?.cluster;
+        Some(Self { is_queue_lasting: cluster.is_strict() || waiting.is_some(), cluster, running, queued_keys })
     }
 }
 
 pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command: &OrderCommand) -> Vec<Text> {
-    let (cluster, queued) = now.map_or((local, 0), |now| (&now.cluster, now.queued_keys));
-    let warnings = cluster.departure_warnings(command, queued, |id| Some(now?.running.contains(&id)));
+    let cluster = now.map_or(local, |now| &now.cluster);
+    let queue = now.map_or((0, false), |now| (now.queued_keys, now.is_queue_lasting));
+    let mut warnings = cluster.departure_warnings(command, queue, |id| Some(now?.running.contains(&id)));
+    warnings.extend(warifu_core::origin::warning_after(cluster, command));
     warnings.iter().map(|warning| Text::new(japanese(warning), warning.describe("approve"))).collect()
 }
 
@@ -42,6 +48,12 @@ fn japanese(warning: &DepartureWarning) -> String {
         DepartureWarning::NewStore(id) => {
             format!("新しいストアは全加入者のシェアを受け取ります。その鍵を拠点 {id} の管理者と照合してください。")
         }
+        DepartureWarning::QueueWaits(queued) => {
+            format!("生成待ちの RSA 鍵 {queued} 本は、変更のあと、承認箱でもう一度承認する必要があります。")
+        }
+        DepartureWarning::CannotGenerate { threshold, nodes } => format!(
+            "{nodes} 拠点・しきい値 {threshold} の名簿では、拠点で RSA 鍵を生成できません。ディスクを失った拠点は、削除せずにストアを交換してください。"
+        ),
         DepartureWarning::AbandonsQueue(queued) => format!(
             "生成待ちの RSA 鍵 {queued} 本の登録が取り消されます。生成を待つか、「鍵生成中」の一覧を保存してください。"
         ),
@@ -60,9 +72,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_policy_with_another_rule_for_new_keys_warns_of_the_queue() {
+    fn below_version_5_only_a_policy_with_another_rule_for_new_keys_warns_of_the_queue() {
         let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
-        let now = NodesNow { cluster: cluster.clone(), running: BTreeSet::new(), queued_keys: 1 };
+        let now =
+            NodesNow { cluster: cluster.clone(), running: BTreeSet::new(), queued_keys: 1, is_queue_lasting: false };
         let mut stricter = cluster.policy.clone();
         stricter.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
         for (policy, warnings) in [(cluster.policy.clone(), 0), (stricter, 1)] {
@@ -76,7 +89,8 @@ mod tests {
     fn the_warnings_about_a_store_depend_on_whether_its_node_runs() {
         let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
         let node = NodeEntry { address: "elsewhere:1".to_owned(), ..cluster.nodes[0].clone() };
-        let now = |running| Some(NodesNow { cluster: cluster.clone(), running, queued_keys: 1 });
+        let now =
+            |running| Some(NodesNow { cluster: cluster.clone(), running, queued_keys: 1, is_queue_lasting: true });
         let command = OrderCommand::ReplaceStore { node: node.clone(), store: StoreId::new([1; StoreId::LEN]) };
         for (now, warnings) in [(None, 3), (now(BTreeSet::new()), 3), (now(BTreeSet::from([node.id])), 4)] {
             assert_eq!(departures(now.as_ref(), &cluster, &command).len(), warnings);

@@ -290,6 +290,7 @@ impl Desk {
             Request::RsaAtSites { enrolments, size } => {
                 let order = |part: &[Enrolment]| {
                     OrderFile::draft_generation(&self.cluster, part.to_vec(), size.bits() as u16, now(), life)
+                        .map(|order| if enrolments.len() == 1 { order.single() } else { order })
                 };
                 Plan::new(enrolments.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
             }

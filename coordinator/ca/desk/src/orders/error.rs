@@ -143,8 +143,9 @@ pub enum OrderError {
     NotAtSites(#[from] Unsupported),
     /// Ordered keys have left the queue.
     #[error(
-        "the sites show no key for {count} holder(s), the first of whom is {holder}: the roster or the policy \
-         changed, 8 attempts were void, or officers ended the credential. Enrol those again who still need a key"
+        "the sites show no key for {count} holder(s), the first of whom is {holder}: 8 attempts were void, officers \
+         ended the credential, or the cluster changed before all its nodes were upgraded. \
+         Enrol those again who still need a key"
     )]
     KeysAbandoned { holder: Name, count: usize },
     #[error(

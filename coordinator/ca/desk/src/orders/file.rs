@@ -58,6 +58,12 @@ impl OrderFile {
         Self(Order { body: self.0.body.naming(&holder), ..self.0 }, Some(holder))
     }
 
+    /// Lets a draft for one generated key go before lists. It changes the identifier.
+    #[must_use]
+    pub fn single(self) -> Self {
+        Self(Order { body: self.0.body.single(), ..self.0 }, self.1)
+    }
+
     /// Commits a draft to the holder of this credential. A destroyed one is left unnamed, because nodes refuse an order
     /// that names a holder who has a newer credential.
     #[must_use]

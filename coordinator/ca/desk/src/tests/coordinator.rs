@@ -24,8 +24,8 @@ use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, Command, Consent, CredentialId, FinishedPlan, InboxPage, LogEntry, NodeSigned, Order, PlanProof, Receipt,
-    Sha256, StopCommand, StoreId, Threshold, chain_hash,
+    BootId, Command, Consent, CredentialId, FinishedPlan, InboxEntry, InboxPage, LogEntry, NodeSigned, Order,
+    PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
 };
 use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
 
@@ -50,6 +50,7 @@ pub(super) struct Script {
     pub(super) csr: Option<CsrAnswer>,
     pub(super) proofs: Vec<OriginProof>,
     pub(super) queue: GenerationStatus,
+    pub(super) inbox: Vec<InboxEntry>,
     /// The paths of the requests so far.
     pub(super) calls: Vec<String>,
 }
@@ -109,6 +110,7 @@ impl Coordinator {
             csr: None,
             proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
             queue: GenerationStatus::default(),
+            inbox: Vec::new(),
             calls: Vec::new(),
         }));
         let roster = async |State(script): Shared, RawQuery(query): RawQuery| {
@@ -160,7 +162,12 @@ impl Coordinator {
                 paths::GENERATION,
                 get(async |State(script): Shared| Json(GenerationAnswer { status: Some(script.lock().queue.clone()) })),
             )
-            .route(paths::INBOX_LOOKUP, post(async || Json(InboxPage { revision: 0, entries: Vec::new(), next: None })))
+            .route(
+                paths::INBOX_LOOKUP,
+                post(async |State(script): Shared| {
+                    Json(InboxPage { revision: 0, entries: script.lock().inbox.clone(), next: None })
+                }),
+            )
             .layer(from_fn_with_state(Arc::clone(&script), count))
             .with_state(Arc::clone(&script));
         Self { url: tls.serve(routes), script }

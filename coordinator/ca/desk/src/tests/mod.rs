@@ -2,6 +2,7 @@
 
 mod coordinator;
 mod imports;
+mod key_queue;
 mod memory;
 mod origins;
 mod plans;

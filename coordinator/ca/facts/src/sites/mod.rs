@@ -16,6 +16,7 @@ use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
+use warifu_protocol::generation::WaitingKeys;
 use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256, UnixMillis};
 
@@ -29,8 +30,8 @@ const REPEATS_MAX: u32 = 3;
 const REPEAT_PAUSE: Duration = Duration::from_millis(300);
 /// The time for the journals' answer, which only comments on orders that are already in force.
 const JOURNALS_DEADLINE: Duration = Duration::from_secs(2);
-/// The time for the answer on backups. The status is most wanted during an outage, and then does without it.
-const LIGHT_DEADLINE: Duration = Duration::from_secs(5);
+/// The time for an answer that the asker can do without, as the status must during an outage.
+const BRIEF_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The sites of one cluster, as reached through its coordinators. Clones share what they have learnt.
 #[derive(Clone, Debug)]
@@ -189,16 +190,40 @@ impl Sites {
 
     /// Returns whether the cluster could be recovered. It is unknown unless t nodes sign the same answer in time.
     pub async fn recovery_light(&self) -> RecoveryLight {
+        match self.ask_briefly(&[Question::RecoveryLight]).await.pop() {
+            Some(Answer::RecoveryLight(light)) => light,
+            _ => RecoveryLight::default(),
+        }
+    }
+
+    /// Returns the keys that wait for a new approval, if t nodes sign in time that their queue lasts.
+    pub async fn waiting_keys(&self) -> Option<WaitingKeys> {
+        match self.ask_briefly(&[Question::WaitingKeys]).await.pop() {
+            Some(Answer::WaitingKeys(keys)) => keys,
+            _ => None,
+        }
+    }
+
+    /// Returns those of the orders that t nodes show in time as written by the sites, for such keys.
+    pub async fn redrafted(&self, orders: &[Sha256]) -> BTreeSet<Sha256> {
+        let mut redrafted = BTreeSet::new();
+        for part in orders.chunks(QUESTIONS_MAX) {
+            let questions = Vec::from_iter(part.iter().copied().map(Question::Redrafted));
+            let answers = self.ask_briefly(&questions).await;
+            let shown = part.iter().zip(answers).filter(|(_, answer)| *answer == Answer::Redrafted(true));
+            redrafted.extend(shown.map(|(order, _)| *order));
+        }
+        redrafted
+    }
+
+    /// Asks once, without a fallback. Any failure gives no answers.
+    async fn ask_briefly(&self, questions: &[Question]) -> Vec<Answer> {
         let ask = async {
             self.recall_chain().ok()?;
             let trust = self.trust()?;
-            let questions = [Question::RecoveryLight];
-            from_any(&self.client, |one| self.ask_one(one, &trust, &questions)).await.ok()?.pop()
+            from_any(&self.client, |one| self.ask_one(one, &trust, questions)).await.ok()
         };
-        match tokio::time::timeout(LIGHT_DEADLINE, Box::pin(ask)).await {
-            Ok(Some(Answer::RecoveryLight(light))) => light,
-            _ => RecoveryLight::default(),
-        }
+        tokio::time::timeout(BRIEF_DEADLINE, Box::pin(ask)).await.ok().flatten().unwrap_or_default()
     }
 
     /// Returns the answer that t nodes have signed for each question, or `None` after a fallback.

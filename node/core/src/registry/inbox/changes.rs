@@ -4,11 +4,11 @@ use warifu_protocol::limits::{APPROVALS_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_ORD
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     Approval, ClusterRecord, Consent, Declining, Endorsement, InboxCommand, InboxEntry, InboxState, NodeId, NodeSigned,
-    Objection, OfficerEntry, OfficerSignature, Order, OrderCommand, Posting, Reference, Refusal, Sha256, SiteDeclining,
-    UnixMillis,
+    Objection, OfficerEntry, Order, OrderCommand, Posting, Reference, Refusal, Sha256, SiteDeclining, UnixMillis,
 };
 
-use super::{entries, new_keys};
+use super::entries::{self, new_entry};
+use super::{new_keys, redrafts};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::orders::{check_cluster, check_not_lost, check_time};
@@ -153,6 +153,13 @@ fn decline<S: StateStore>(
         let has_ended =
             !entry.state.is_open() || new_keys::progress(state, &entry)?.is_some_and(|progress| !progress.is_open());
         let Some(order) = entry.order.as_ref().filter(|_| !has_ended) else { continue };
+        if redrafts::is_redraft(&entry) {
+            return Err(refused(format!(
+                "order {} is for keys that were ordered already, so it cannot be declined; to give one up, cancel that \
+                 next key, or destroy the credential if it has no key yet",
+                order.body.id
+            )));
+        }
         if entry.posted_by.as_ref().is_none_or(|poster| poster.officer != officer.id) {
             check_may_decline(context.cluster, officer, order)?;
         }
@@ -224,24 +231,6 @@ fn check_signatures(cluster: &ClusterRecord, order: &Order) -> Result<InboxState
         }
     }
     Ok(standing)
-}
-
-fn new_entry(order: &Order, batch: Sha256, posted_by: Option<OfficerSignature>, now: UnixMillis) -> InboxEntry {
-    InboxEntry {
-        digest: order.body.digest(),
-        id: order.body.id,
-        kind: order.body.command.kind().to_owned(),
-        credential: order.body.command.credential(),
-        not_after: order.body.not_after,
-        batch,
-        posted_by,
-        posted_at: now,
-        changed_at: now,
-        order: Some(order.clone()),
-        approved_by: Vec::new(),
-        objections: Vec::new(),
-        state: InboxState::Waiting,
-    }
 }
 
 fn existing<S: StateStore>(state: &S, digest: Sha256) -> Result<(u64, InboxEntry), ApplyAbort> {

@@ -1,7 +1,7 @@
 //! The storage of inbox entries, with their indexes and each officer's use of the inbox.
 //!
 //! An entry's place is the revision at which it was added. Its stored state is `Waiting`, `Submitting`, `Dealing`,
-//! `Done` or `Declined`; reads derive the other states.
+//! `Done` or `Declined`, or `Expired` for a redraft without keys; reads derive the other states.
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::limits::{
@@ -9,7 +9,7 @@ use warifu_protocol::limits::{
     INBOX_ORDERS_PER_OFFICER_MAX,
 };
 use warifu_protocol::since::OPEN_ORDERS_COUNTED_SINCE;
-use warifu_protocol::{InboxEntry, InboxState, Name, OrderCertificates, Sha256, UnixMillis};
+use warifu_protocol::{InboxEntry, InboxState, Name, OfficerSignature, Order, OrderCertificates, Sha256, UnixMillis};
 
 use crate::registry::log_version;
 use crate::registry::reader::{encode, key, read, table};
@@ -89,6 +89,29 @@ fn usage<S: StateStore>(state: &S, counter: u8, officer: &Name) -> Result<Usage,
     Ok(read(state, &usage_key(counter, officer))?.unwrap_or_default())
 }
 
+pub(super) fn new_entry(
+    order: &Order,
+    batch: Sha256,
+    posted_by: Option<OfficerSignature>,
+    now: UnixMillis,
+) -> InboxEntry {
+    InboxEntry {
+        digest: order.body.digest(),
+        id: order.body.id,
+        kind: order.body.command.kind().to_owned(),
+        credential: order.body.command.credential(),
+        not_after: order.body.not_after,
+        batch,
+        posted_by,
+        posted_at: now,
+        changed_at: now,
+        order: Some(order.clone()),
+        approved_by: Vec::new(),
+        objections: Vec::new(),
+        state: InboxState::Waiting,
+    }
+}
+
 /// Stores an entry at its place, or as a new one.
 pub(super) fn write<S: StateStore>(
     state: &mut Overlay<'_, S>,
@@ -132,7 +155,7 @@ pub(in crate::registry) fn clear_ended<S: StateStore>(
     Ok(())
 }
 
-fn remove<S: StateStore>(state: &mut Overlay<'_, S>, place: u64) -> Result<(), StateStoreError> {
+pub(super) fn remove<S: StateStore>(state: &mut Overlay<'_, S>, place: u64) -> Result<(), StateStoreError> {
     let Some(entry) = at(state, place)? else { return Ok(()) };
     for index in [table::INBOX, table::INBOX_OPEN, table::INBOX_COMPLETE] {
         state.delete(placed(index, place));

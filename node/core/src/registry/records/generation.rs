@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use warifu_protocol::generation::{AbandonedKeys, VoidAttempts};
+use warifu_protocol::generation::{AbandonedKeys, VoidAttempts, WaitingKeys};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, Order, Sha256, UnixMillis};
 
 /// The counters of the queue, and the open attempt.
@@ -25,6 +25,14 @@ pub struct QueuedOrder {
     pub order: Order,
     /// At least one, in the order's sequence.
     pub left: Vec<CredentialId>,
+}
+
+/// The summary of the orders that wait for a new approval. It exists only while there are any.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Redrafts {
+    pub keys: WaitingKeys,
+    /// The orders are written again after this time.
+    pub not_after: UnixMillis,
 }
 
 /// An attempt at the first key of the queue. Its members are the roster.

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
+use warifu_protocol::cluster::revisions;
 use warifu_protocol::generation::{GenerationFailure, GenerationStatus, GenerationStep, RoundMessage, RsaGeneration};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{CeremonyReply, CredentialState};
-use warifu_protocol::{Command, CredentialId, Epoch, NodeId, ObjectVersion, UnixMillis};
+use warifu_protocol::{ClusterRecord, Command, CredentialId, Epoch, Genesis, NodeId, ObjectVersion, UnixMillis};
 use warifu_threshold::rsa::generate::Workers;
 
 use super::mailbox::Mailbox;
@@ -76,6 +77,7 @@ pub struct RsaGenerations<M: OneTimeKeys = SystemKeys> {
 
 struct Driver<M: OneTimeKeys> {
     identity: NodeIdentity,
+    genesis: Arc<Genesis>,
     maker: M,
     /// The attempt that was open at the last step.
     seen: Option<(CredentialId, Epoch)>,
@@ -90,9 +92,17 @@ struct Driver<M: OneTimeKeys> {
 impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
     /// Starts with nothing under way.
     #[must_use]
-    pub const fn new(identity: NodeIdentity, maker: M) -> Self {
-        let driver =
-            Driver { identity, maker, seen: None, member: None, batches: 0, proposed: None, yielding_since: None };
+    pub const fn new(identity: NodeIdentity, genesis: Arc<Genesis>, maker: M) -> Self {
+        let driver = Driver {
+            identity,
+            genesis,
+            maker,
+            seen: None,
+            member: None,
+            batches: 0,
+            proposed: None,
+            yielding_since: None,
+        };
         Self { driver: Mutex::new(driver), mailbox: Mutex::new(None) }
     }
 
@@ -225,7 +235,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         Ok(effects)
     }
 
-    /// Decides whether to join. The state may be forged, so this node verifies the order under its own roster.
+    /// Decides whether to join. The state may be forged, so this node verifies the order itself.
     fn join<S: StateStore>(
         &self,
         attempt: &GenerationAttempt,
@@ -239,8 +249,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
             return refused(GenerationFailure::Interrupted);
         }
         let cluster = state.cluster()?;
-        let ordered =
-            state.first_queued()?.and_then(|(_, order)| OrderedKey::approved(&cluster, &order, credential, epoch));
+        let ordered = self.ordered_key(attempt, &cluster, state)?;
         let Some(ordered) = ordered.filter(|_| disk.open_record(credential, epoch).is_none()) else {
             report_contradiction("the officers' orders or this node's shares");
             return refused(GenerationFailure::Unordered);
@@ -251,6 +260,23 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         let others = cluster.node_ids().into_iter().filter(|node| *node != own).collect();
         let mailbox = Arc::new(Mutex::new(Mailbox::new(epoch, cluster.roster_version, others)));
         Ok(Ok(Terms { own, credential, epoch, ordered, mailbox }))
+    }
+
+    /// Verifies the first order under the revision for which it was approved, which must have the present nodes.
+    fn ordered_key<S: StateStore>(
+        &self,
+        attempt: &GenerationAttempt,
+        cluster: &ClusterRecord,
+        state: &S,
+    ) -> Result<Option<OrderedKey>, StateStoreError> {
+        let Some((_, order)) = state.first_queued()? else { return Ok(None) };
+        let approved =
+            |revision: &ClusterRecord| OrderedKey::approved(revision, &order, attempt.credential, attempt.epoch);
+        if let Some(ordered) = approved(cluster) {
+            return Ok(Some(ordered));
+        }
+        let earlier = revisions(&self.genesis, &state.roster_orders(0, usize::MAX)?).unwrap_or_default();
+        Ok(earlier.iter().filter(|revision| revision.has_nodes_of(cluster)).find_map(approved))
     }
 
     /// Proposes a step, unless the same was proposed a moment ago.

@@ -199,7 +199,7 @@ fn first<S: StateStore>(
 ) -> Result<(CredentialId, Order, OrderedKey), ApplyAbort> {
     let (credential, order) = state.first_queued()?.ok_or_else(|| damaged("it is empty"))?;
     let ordered = OrderedKey::of(context.cluster, &order.body, credential, epoch);
-    Ok((credential, order, ordered.ok_or_else(|| damaged("an order is for another roster"))?))
+    Ok((credential, order, ordered.ok_or_else(|| damaged("an order does not have its key"))?))
 }
 
 fn malformed(reason: &str) -> Refusal {

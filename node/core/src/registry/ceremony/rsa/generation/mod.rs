@@ -3,7 +3,9 @@
 mod attempts;
 mod queue;
 mod reads;
+mod waiting;
 
 pub(in crate::registry) use attempts::apply;
 pub(in crate::registry) use queue::{cluster_revised, enqueue, withdraw};
 pub use reads::GenerationReads;
+pub(in crate::registry) use waiting::{redraft, redraft_expired};

@@ -1,13 +1,14 @@
 //! Keys entering and leaving the queue.
 
-use warifu_protocol::generation::{AbandonedKeys, ORDER_KEYS_MAX, QUEUE_KEYS_MAX};
+use warifu_protocol::generation::{AbandonedKeys, ORDER_KEYS_MAX, QUEUE_KEYS_MAX, SINGLE_KEYS_RESERVE};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Order, Origin, Refusal, UnixMillis};
 
-use super::reads::{GenerationReads as _, damaged, place_key};
+use super::reads::{GenerationReads as _, damaged, first_place, orders_in, place_key, placed};
+use super::waiting;
 use crate::origin::parameters;
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::reader::{decode, encode, key, read, table};
+use crate::registry::reader::{encode, key, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder};
 use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{KeyReads as _, credentials, next_keys};
@@ -15,19 +16,17 @@ use crate::registry::{KeyReads as _, credentials, next_keys};
 /// The time after its pause for which a void attempt still counts against an order into an empty queue.
 const VOID_KEPT_MILLIS: u64 = 24 * 60 * 60_000;
 
-/// Creates the credentials of an order, and puts their keys at the end of the queue.
+/// Puts an order's keys into the queue. One that has waited for a new approval gets its old place back.
 pub(in crate::registry) fn enqueue<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: &Order,
     bits: u16,
 ) -> Result<Applied, ApplyAbort> {
-    let enrolments = order.body.command.enrolments();
-    let next = order.body.command.next_keys();
-    let left = Vec::from_iter(enrolments.iter().map(|one| one.credential).chain(next.iter().map(|one| one.key)));
+    let keys = order.body.generated_keys();
     let too_large = |what: &str, limit| Refusal::TooLarge { what: what.to_owned(), limit };
     let malformed = |reason| Refusal::Malformed { what: "the order".to_owned(), reason };
-    if !(1..=ORDER_KEYS_MAX).contains(&left.len()) {
+    if !(1..=ORDER_KEYS_MAX).contains(&keys.len()) {
         return Err(too_large("the number of keys to generate (at least 1)", ORDER_KEYS_MAX as u64).into());
     }
     let (id, current) = (order.body.id, context.cluster.roster_version);
@@ -36,23 +35,52 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
         return Err(Refusal::ObjectVersionMoved { written, current }.into());
     }
     parameters(context.cluster, bits).map_err(|error| malformed(error.to_string()))?;
-    credentials::new_ceremony(state, id)?;
     let mut record = state.generation()?;
+    let is_lasting = state.is_queue_lasting()?;
+    let is_single = is_lasting && order.body.is_single();
+    let (place, left) = match waiting::take(state, &order.body)? {
+        Some(waited) => waited,
+        None => {
+            credentials::new_ceremony(state, id)?;
+            let limit = QUEUE_KEYS_MAX + if is_single { SINGLE_KEYS_RESERVE } else { 0 };
+            if record.queued + state.waiting_keys()?.count + keys.len() as u32 > limit {
+                return Err(too_large("the number of keys that wait for their generation", limit.into()).into());
+            }
+            admit(state, context, order, bits)?;
+            (context.index, keys)
+        }
+    };
+    // The open attempt and the count of void ones belong to the first key, so nothing may pass that.
+    let has_begun = record.attempt.is_some() || record.failed_attempts > 0;
+    if let Some(first) = first_place(&*state)?.filter(|_| is_lasting && has_begun) {
+        state.put(placed(table::GENERATION_BEGUN, first), Vec::new());
+    }
+    if is_single {
+        state.put(placed(table::GENERATION_SINGLE, place), Vec::new());
+    }
     record.void.take_if(|void| record.queued == 0 && context.now >= void.paused_until.plus(VOID_KEPT_MILLIS));
     record.queued += left.len() as u32;
-    if record.queued > QUEUE_KEYS_MAX {
-        return Err(too_large("the number of keys that wait for their generation", QUEUE_KEYS_MAX.into()).into());
-    }
-    for enrolment in enrolments {
-        credentials::admit(state, id, enrolment, Origin::Generated)?;
-    }
-    for ordered in next {
-        next_keys::admit(state, context, id, ordered, bits)?;
-    }
-    state.put(queue_key(context.index), encode(&QueuedOrder { order: order.clone(), left }));
-    state.put(place_key(id), encode(&context.index));
+    state.put(placed(table::GENERATION_QUEUE, place), encode(&QueuedOrder { order: order.clone(), left }));
     write(state, &record);
     Ok(Applied::Done)
+}
+
+/// Creates the records of a new order's keys, and gives it a place.
+fn admit<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    order: &Order,
+    bits: u16,
+) -> Result<(), ApplyAbort> {
+    let id = order.body.id;
+    for enrolment in order.body.command.enrolments() {
+        credentials::admit(state, id, enrolment, Origin::Generated)?;
+    }
+    for ordered in order.body.command.next_keys() {
+        next_keys::admit(state, context, id, ordered, bits)?;
+    }
+    state.put(place_key(id), encode(&context.index));
+    Ok(())
 }
 
 /// Takes a key out of the queue because officers revoke or destroy its credential.
@@ -66,9 +94,38 @@ pub(in crate::registry) fn withdraw<S: StateStore>(
     Ok(())
 }
 
-/// Abandons all keys if their orders are not for the revised roster or approval rule. A node that has left may be why
-/// attempts were void, so the pause ends too.
+/// Follows a change of the cluster. After one of the nodes, all orders wait for a new approval. A node that has left may
+/// be why attempts were void, so the pause ends too.
 pub(in crate::registry) fn cluster_revised<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    revised: &ClusterRecord,
+) -> Result<(), ApplyAbort> {
+    let record = state.generation()?;
+    if !state.is_queue_lasting()? {
+        return abandon_outdated(state, context, revised);
+    }
+    let is_new_roster = revised.roster_version != context.cluster.roster_version;
+    if !revised.has_nodes_of(context.cluster) {
+        for (place, queued) in orders_in(&*state, table::GENERATION_QUEUE)? {
+            for index in [table::GENERATION_QUEUE, table::GENERATION_SINGLE, table::GENERATION_BEGUN] {
+                state.delete(placed(index, place));
+            }
+            state.put(placed(table::GENERATION_WAITING, place), encode(&queued));
+        }
+        write(state, &emptied(&record));
+    } else if is_new_roster {
+        // Members take messages only under the roster with which they joined. The attempt starts again, uncounted.
+        write(state, &GenerationRecord { attempt: None, ..record });
+    }
+    if is_new_roster || revised.policy != context.cluster.policy {
+        waiting::redraft(state, revised, context.now)?;
+    }
+    Ok(())
+}
+
+/// Abandons all keys if their orders are not for the revised roster or approval rule, as version 4 does.
+fn abandon_outdated<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     revised: &ClusterRecord,
@@ -79,13 +136,12 @@ pub(in crate::registry) fn cluster_revised<S: StateStore>(
     if terms(context.cluster) == terms(revised) || record == GenerationRecord::default() {
         return Ok(());
     }
-    for (place, bytes) in state.scan(&[table::GENERATION_QUEUE], &[table::GENERATION_QUEUE + 1], usize::MAX)? {
-        let QueuedOrder { order, left } = decode(&bytes)?;
-        state.delete(place);
+    for (place, QueuedOrder { order, left }) in orders_in(&*state, table::GENERATION_QUEUE)? {
+        state.delete(placed(table::GENERATION_QUEUE, place));
         state.delete(place_key(order.body.id));
         left.into_iter().try_for_each(|credential| abandon(state, &mut record, credential, context.now))?;
     }
-    write(state, &GenerationRecord { queued: 0, failed_attempts: 0, attempt: None, void: None, ..record });
+    write(state, &emptied(&record));
     Ok(())
 }
 
@@ -95,20 +151,28 @@ pub(super) fn remove<S: StateStore>(
     record: &mut GenerationRecord,
     credential: CredentialId,
 ) -> Result<(), ApplyAbort> {
+    let ordered = place_key(credentials::existing_key(state, credential)?.enrolled_by);
+    let place = read(state, &ordered)?.ok_or_else(|| damaged("an order has no place"))?;
     if state.first_queued()?.is_some_and(|(first, _)| first == credential) {
         (record.attempt, record.failed_attempts) = (None, 0);
+        unmark(state, table::GENERATION_BEGUN, place)?;
     }
-    let place = place_key(credentials::existing_key(state, credential)?.enrolled_by);
-    let entry = queue_key(read(state, &place)?.ok_or_else(|| damaged("an order has no place"))?);
+    let waits = state.get(&placed(table::GENERATION_WAITING, place))?.is_some();
+    let entry = placed(if waits { table::GENERATION_WAITING } else { table::GENERATION_QUEUE }, place);
     let mut queued: QueuedOrder = read(state, &entry)?.ok_or_else(|| damaged("an order is missing"))?;
     queued.left.retain(|left| *left != credential);
     if queued.left.is_empty() {
         state.delete(entry);
-        state.delete(place);
+        state.delete(ordered);
+        unmark(state, table::GENERATION_SINGLE, place)?;
     } else {
         state.put(entry, encode(&queued));
     }
-    record.queued = record.queued.saturating_sub(1);
+    if waits {
+        waiting::note_withdrawn(state, &queued)?;
+    } else {
+        record.queued = record.queued.saturating_sub(1);
+    }
     Ok(())
 }
 
@@ -131,6 +195,14 @@ pub(super) fn write<S: StateStore>(state: &mut Overlay<'_, S>, record: &Generati
     state.put(key(table::GENERATION, &[]), encode(record));
 }
 
-fn queue_key(index: u64) -> Vec<u8> {
-    key(table::GENERATION_QUEUE, &[&index.to_be_bytes()])
+/// Deletes a mark only if it exists, so that a log of version 4 makes exactly the changes of that release.
+fn unmark<S: StateStore>(state: &mut Overlay<'_, S>, index: u8, place: u64) -> Result<(), ApplyAbort> {
+    if state.get(&placed(index, place))?.is_some() {
+        state.delete(placed(index, place));
+    }
+    Ok(())
+}
+
+const fn emptied(record: &GenerationRecord) -> GenerationRecord {
+    GenerationRecord { queued: 0, failed_attempts: 0, attempt: None, void: None, ..*record }
 }

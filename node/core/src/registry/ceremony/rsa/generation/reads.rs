@@ -1,11 +1,13 @@
 //! Typed reads of the queue and of the proofs of origin.
 
-use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OriginProof};
+use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OriginProof, WaitingKeys};
+use warifu_protocol::since::LASTING_QUEUE_SINCE;
 use warifu_protocol::{CredentialId, Order, OrderId, Sha256, UnixMillis};
 
 use crate::registry::reader::{decode, key, read, table};
-use crate::registry::records::{GenerationRecord, QueuedOrder};
+use crate::registry::records::{GenerationRecord, QueuedOrder, Redrafts};
 use crate::registry::store::{StateStore, StateStoreError};
+use crate::registry::versions::log_version;
 
 /// The time for which abandoned keys are reported.
 const ABANDONED_SHOWN_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -19,14 +21,26 @@ pub trait GenerationReads: StateStore {
 
     /// Returns the first key of the queue, with its order.
     fn first_queued(&self) -> Result<Option<(CredentialId, Order)>, StateStoreError> {
-        let Some((_, bytes)) = self.scan(&[table::GENERATION_QUEUE], &[table::GENERATION_QUEUE + 1], 1)?.pop() else {
-            return Ok(None);
-        };
-        let QueuedOrder { order, left } = decode(&bytes)?;
+        let Some(place) = first_place(self)? else { return Ok(None) };
+        let queued: Option<QueuedOrder> = read(self, &placed(table::GENERATION_QUEUE, place))?;
+        let QueuedOrder { order, left } = queued.ok_or_else(|| damaged("an order is missing"))?;
         Ok(left.first().map(|credential| (*credential, order)))
     }
 
-    /// Returns true if keys of this order are in the queue.
+    /// Returns true if the queue outlasts changes of the cluster.
+    fn is_queue_lasting(&self) -> Result<bool, StateStoreError>
+    where
+        Self: Sized,
+    {
+        Ok(log_version(self)? >= LASTING_QUEUE_SINCE)
+    }
+
+    /// Returns the keys that wait for a new approval. [`GenerationRecord::queued`] does not count them.
+    fn waiting_keys(&self) -> Result<WaitingKeys, StateStoreError> {
+        Ok(redrafts(self)?.map(|redrafts| redrafts.keys).unwrap_or_default())
+    }
+
+    /// Returns true if keys that this order first asked for are in the queue, or wait for a new approval.
     fn has_queued_keys(&self, order: OrderId) -> Result<bool, StateStoreError> {
         Ok(self.get(&place_key(order))?.is_some())
     }
@@ -75,6 +89,35 @@ impl GenerationRecord {
     pub(super) fn recently_abandoned(&self, now: UnixMillis) -> Option<AbandonedKeys> {
         self.abandoned.filter(|keys| now < keys.at.plus(ABANDONED_SHOWN_MILLIS))
     }
+}
+
+/// A key that has had an attempt goes first, then the oldest single order, then the oldest order.
+pub(super) fn first_place<S: StateStore + ?Sized>(state: &S) -> Result<Option<u64>, StateStoreError> {
+    for index in [table::GENERATION_BEGUN, table::GENERATION_SINGLE, table::GENERATION_QUEUE] {
+        if let Some((entry, _)) = state.scan(&[index], &[index + 1], 1)?.pop() {
+            return place_in(&entry).map(Some);
+        }
+    }
+    Ok(None)
+}
+
+/// Lists the queued or the waiting orders with their places.
+pub(super) fn orders_in<S: StateStore>(state: &S, table: u8) -> Result<Vec<(u64, QueuedOrder)>, StateStoreError> {
+    let found = state.scan(&[table], &[table + 1], usize::MAX)?;
+    found.iter().map(|(entry, bytes)| Ok((place_in(entry)?, decode(bytes)?))).collect()
+}
+
+pub(super) fn redrafts<S: StateStore + ?Sized>(state: &S) -> Result<Option<Redrafts>, StateStoreError> {
+    read(state, &[table::GENERATION_REDRAFTS])
+}
+
+/// An order's place is the log index at which it first entered the queue.
+pub(super) fn placed(table: u8, place: u64) -> Vec<u8> {
+    key(table, &[&place.to_be_bytes()])
+}
+
+fn place_in(entry: &[u8]) -> Result<u64, StateStoreError> {
+    entry.last_chunk().copied().map(u64::from_be_bytes).ok_or_else(|| damaged("a place is too short"))
 }
 
 pub(super) fn place_key(order: OrderId) -> Vec<u8> {
