@@ -15,6 +15,9 @@ pub(super) const CRL_KEY: &str = "crl-loader";
 /// The terminal that [`Member::Terminal`] stands for.
 pub(super) const SPARE_TERMINAL: TerminalId = TerminalId::new([0xd2; TerminalId::LEN]);
 pub(super) const DOCTOR_SERIAL: u64 = 2001;
+/// The handle of the doctor's next key. No enrolment has it, because its bytes differ.
+pub(super) const NEXT_KEY: CredentialId = CredentialId::new(1_u128.to_be_bytes());
+pub(super) const NEXT_TRIAL_KEY: usize = 2;
 
 /// Each officer, with the number of such members from which a group has her key. No group has a third or fourth.
 pub(super) const OFFICERS: [(&str, OfficerRole, Member, u8); 10] = [
@@ -40,7 +43,12 @@ pub(super) struct Cast {
     pub(super) doctor: Holder,
     /// A holder with a certificate, who never had a card.
     pub(super) newcomer: Holder,
+    /// The certificate for the doctor's next key.
+    pub(super) next_certificate: Blob,
     pub(super) doctors_card: Card,
+    pub(super) renewed_card: Card,
+    /// The key of the doctor's handover.
+    pub(super) code: Signer,
     /// The genuine card of somebody in the group.
     pub(super) groups_card: Card,
     /// The key of the doctor's terminal and sessions.
@@ -63,12 +71,22 @@ pub(super) static CAST: LazyLock<Cast> = LazyLock::new(|| {
     let signing_ca = ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", 13);
     let card_ca = ca(AnchorKind::JpkiUserAuthentication, "TRIAL JPKI CA", 14);
     let officers = OFFICERS.iter().zip(1..).map(|((id, role, ..), seed)| (*id, *role, Signer::ed25519(seed)));
+    let next_key = trial_key_pair(NEXT_TRIAL_KEY + 1);
     Cast {
         officers: Officers(officers.collect()),
         false_ca: ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", 12),
         doctor: Holder::certified(0, &signing_ca),
         newcomer: Holder::certified(1, &signing_ca),
         doctors_card: Card::rsa(&card_ca, 1001, |_| {}),
+        next_certificate: signing_ca.certify(
+            3001,
+            next_key.der_bytes(),
+            &enrolment(0).subject,
+            "Medical Doctor",
+            |_| {},
+        ),
+        renewed_card: Card::rsa(&card_ca, 1003, |_| {}),
+        code: Signer::ed25519(0xc0),
         groups_card: Card::rsa(&card_ca, 1002, |_| {}),
         doctors_key: Signer::ed25519(0xd1),
         groups_key: Signer::ed25519(0xd2),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result};
 use ed25519_dalek::SigningKey;
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{self, MemoryStore, Overlay, Registry as _};
+use warifu_core::registry::{self, KeyReads as _, MemoryStore, Overlay, Registry as _};
 use warifu_protocol::{
     BootId, Challenge, ClusterRecord, Command, Consent, CredentialId, Genesis, LOG_ENTRY_VERSION, LogEntry, NodeEntry,
     NodeId, NodeSigned, NodeStarted, Order, RosterChain, SessionId, Sha256, SharesFound, Statement, StopKind,
@@ -13,7 +13,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Card, NOW, Signer, founded_store, node_entry_of, statement};
 
-use super::cast::CAST;
+use super::cast::{CAST, NEXT_KEY};
 use super::table::{Group, Member};
 use crate::volume::Volume;
 
@@ -28,6 +28,13 @@ pub(super) struct Machine {
     pub(super) store: StoreId,
     /// True if the group set it up.
     pub(super) is_planted: bool,
+}
+
+/// The reason for which a CRL lists the doctor's card.
+#[derive(Clone, Copy)]
+pub(super) enum CardListing {
+    Renewed,
+    Lost,
 }
 
 #[derive(Clone)]
@@ -46,6 +53,7 @@ pub(super) struct Cluster {
     pub(super) holds: Vec<(StopObject, StopKind)>,
     /// The doctor's first session, and the index of its login.
     pub(super) login: Option<(SessionId, u64)>,
+    pub(super) card_listing: Option<CardListing>,
     /// The terminals whose key the group has.
     pub(super) terminals: Vec<TerminalId>,
     /// Every order that was sent, since the group reads the network.
@@ -82,6 +90,7 @@ impl Cluster {
             machines: Vec::new(),
             holds: Vec::new(),
             login: None,
+            card_listing: None,
             terminals: Vec::new(),
             orders: Vec::new(),
             consents: Vec::new(),
@@ -206,8 +215,8 @@ impl Cluster {
     pub(super) fn report_shares(&mut self, machine: &Machine, sign: impl FnOnce(SharesFound) -> Command) -> Result<()> {
         let number = self.state.node(machine.entry.id)?.context("the node never started")?.next_share_report_seq();
         let mut shares = Vec::new();
-        for credential in [CAST.doctor.credential(), CAST.newcomer.credential()] {
-            shares.extend(self.state.credential(credential)?.map(|record| (credential, record.epoch)));
+        for key in [CAST.doctor.credential(), NEXT_KEY, CAST.newcomer.credential()] {
+            shares.extend(self.state.key_record(key)?.map(|record| (key, record.epoch)));
         }
         self.log(sign(SharesFound { number, shares }))
     }

@@ -61,7 +61,8 @@ impl Cluster {
     fn doctor_signs(&self) -> Result<bool> {
         let mut healed = Self { away: None, group: Default::default(), ..self.clone() };
         let credential = CAST.doctor.credential();
-        let session = healed.open_session(credential, &CAST.doctors_card, DESK, &CAST.doctors_key);
+        let session =
+            healed.present_card().and_then(|card| healed.open_session(credential, card, DESK, &CAST.doctors_key));
         session.map_or(Ok(false), |session| healed.gives_signature(credential, session, &CAST.doctors_key))
     }
 

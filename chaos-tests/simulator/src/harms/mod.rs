@@ -11,6 +11,7 @@ mod doors;
 mod judge;
 mod orders;
 mod recovery;
+mod renewal;
 mod report;
 mod sequence;
 mod stages;
@@ -101,9 +102,10 @@ fn case_of(seed: u64) -> Case {
     let place = seed % shortfalls.len() as u64;
     let turn = place + seed / shortfalls.len() as u64;
     let stages = Stage::ALL.len() as u64;
-    let stage = Stage::ALL[(turn % stages) as usize];
     let size = SIZES[(turn / stages % SIZES.len() as u64) as usize];
     let (row, missing) = shortfalls[place as usize];
+    // No other stage has a handover.
+    let stage = if row.stage == Stage::Renewal { row.stage } else { Stage::ALL[(turn % stages) as usize] };
     let group = row.group_without(missing, size, &mut SeedTree::new(seed).rng("group", 0));
     let watched = Harm::ALL.into_iter().filter(|harm| !group.may(*harm, size)).collect();
     Case { size, stage, is_legacy: false, group, watched }

@@ -14,6 +14,7 @@ use warifu_testkit::{DAY, DESK, Dice, name, node};
 
 use super::cast::{CAST, CRL_KEY, DOCTOR_SERIAL, enrolment, key_to_deal};
 use super::cluster::Cluster;
+use super::renewal::{next_key_order, switch_order};
 use super::stages::{CLINIC, conversion};
 use super::table::Member;
 
@@ -39,7 +40,7 @@ kinds! {
     Suspend, Resume, Revoke, CloseSession, UpdateCrl, UpdatePolicy, UpdateAnchors, UpdateRoster, ReplaceStore,
     BindWithNotice, SuspendBinding, ResumeBinding, Refresh, Destroy, RefreshAll, Import, Rename, Annotate, DealKeys,
     SetMinorityThreshold, UpdateCrls, Retention, NewRsaKeys, DealNewKeys, EndFacility, RecordNames, AnnotateAll,
-    GenerateRsaKeys, MakeStrict, SetKeyRules,
+    GenerateRsaKeys, MakeStrict, SetKeyRules, GenerateNextKeys, CancelNextKey, SwitchKey, BindByHandover,
 }
 
 /// An order without signatures, and the CRL that follows it.
@@ -70,6 +71,10 @@ impl Cluster {
         let command = match kind {
             Kind::Enrol => OrderCommand::Enrol { enrolments: vec![enrolment] },
             Kind::GenerateRsaKeys => OrderCommand::GenerateRsaKeys { enrolments: vec![enrolment], bits: 2048 },
+            Kind::GenerateNextKeys => next_key_order(holder, enrolment.credential),
+            Kind::CancelNextKey => OrderCommand::CancelNextKey { credential, key: self.pick_key(dice)? },
+            Kind::SwitchKey => switch_order(holder, self.pick_key(dice)?),
+            Kind::BindByHandover => self.write_handover_binding(dice),
             Kind::NewRsaKeys => {
                 let dealer = name(one_of(dice, &["security-1", "operator-1", CRL_KEY]));
                 OrderCommand::NewRsaKeys { enrolments: vec![enrolment], bits: 2048, dealer }

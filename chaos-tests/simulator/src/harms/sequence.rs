@@ -40,6 +40,7 @@ enum Move {
     /// Let the leader submit what waits in the inbox.
     Submit,
     Claim(Claim),
+    ForgeHandover,
     Honest(Step),
 }
 
@@ -80,6 +81,9 @@ impl Case {
         if self.stage == Stage::Recovery {
             // It is the only restriction that needs the sites' consent, and it has several forms.
             moves.extend([Move::Order(Kind::Retention); 3]);
+        }
+        if self.stage == Stage::Renewal {
+            moves.extend([Move::ForgeHandover, Move::Order(Kind::BindByHandover)].repeat(4));
         }
         moves.extend([Move::Replay; REPLAYS]);
         moves.extend(dice.permille(200).then_some(Move::Honest(Step::Wait)));
@@ -174,6 +178,10 @@ impl Sequence<'_> {
                     self.has_taken_away |= is_taken && matches!(claim, Claim::SharesLost);
                     self.note(Door::AdminSocket, is_taken, format!("{claim:?} as node {}", machine.entry.id));
                 }
+            }
+            Move::ForgeHandover => {
+                let is_taken = self.cluster.forge_handover(&mut self.dice).is_ok();
+                self.note(Door::Log, is_taken, "a handover".to_owned());
             }
             Move::Honest(step) => {
                 let refusal = self.cluster.take(step).err();

@@ -15,8 +15,9 @@ use warifu_protocol::{
 use warifu_testkit::{DAY, DESK, NOW, SeedTree, bytes16, name, node, order_body};
 use warifu_threshold::rsa::{KeyState, Members};
 
-use super::cast::{CAST, CRL_KEY, SPARE_TERMINAL};
-use super::cluster::{Cluster, founding_entry};
+use super::cast::{CAST, CRL_KEY, NEXT_KEY, SPARE_TERMINAL};
+use super::cluster::{CardListing, Cluster, founding_entry};
+use super::renewal::switch_order;
 
 pub(super) const CLINIC: &str = crate::people::CLINIC;
 
@@ -50,6 +51,8 @@ pub(super) enum Stage {
     Conversion,
     /// The cluster is recovered from a point, and again from the same one whenever the group asks for it.
     Recovery,
+    /// The doctor has a next key and a handover. Her card may be renewed, and her key is switched.
+    Renewal,
 }
 
 /// A step of the honest officers and sites.
@@ -69,12 +72,16 @@ pub(super) enum Step {
     /// Enrol a second facility, which the next recovery loses.
     EnrolFacility,
     Recover,
+    GenerateNextKey,
+    SwitchKey,
+    MakeHandover,
+    ListCard,
     /// Let the notice period of a binding pass.
     Wait,
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Founding,
         Self::InService,
         Self::SitesAway,
@@ -82,6 +89,7 @@ impl Stage {
         Self::Upgrade,
         Self::Conversion,
         Self::Recovery,
+        Self::Renewal,
     ];
 
     /// Returns the steps before the group's first move, and those between its moves.
@@ -97,7 +105,11 @@ impl Stage {
             Self::Replacement => (vec![Step::ReplaceLastStore], vec![Step::ReplaceLastStore]),
             Self::Upgrade => (Vec::new(), start(1, sites - 1, LOG_ENTRY_VERSION + 1).collect()),
             Self::Conversion => (Vec::new(), start(1, sites, LOG_ENTRY_VERSION).chain([Step::Convert]).collect()),
-            Self::Recovery => (vec![Step::StorePoint], vec![Step::EnrolFacility, Step::Recover]),
+            Self::Recovery => (
+                vec![Step::GenerateNextKey, Step::StorePoint],
+                vec![Step::EnrolFacility, Step::SwitchKey, Step::Recover],
+            ),
+            Self::Renewal => (vec![Step::GenerateNextKey, Step::MakeHandover], vec![Step::ListCard, Step::SwitchKey]),
         }
     }
 }
@@ -179,6 +191,10 @@ impl Cluster {
             Step::StorePoint => self.store_point()?,
             Step::EnrolFacility => _ = self.order(OrderCommand::EnrolFacility { facility: name("pharmacy-1") })?,
             Step::Recover => self.recover()?,
+            Step::GenerateNextKey => self.generate_next_key()?,
+            Step::SwitchKey => _ = self.order(switch_order(&CAST.doctor, NEXT_KEY))?,
+            Step::MakeHandover => self.make_handover()?,
+            Step::ListCard => self.list_card()?,
             Step::Wait => {
                 self.now = self.now.plus(self.record.policy.binding_delay_millis);
                 self.load_crls()?;
@@ -231,8 +247,13 @@ impl Cluster {
     }
 
     pub(super) fn load_crls(&mut self) -> Result<()> {
-        for ca in [&CAST.signing_ca, &CAST.card_ca] {
-            let der = ca.crl(self.index, self.now, &[]);
+        let card = [CAST.doctors_card.serial];
+        for (ca, listing) in [(&CAST.signing_ca, None), (&CAST.card_ca, self.card_listing)] {
+            let der = match listing {
+                None => ca.crl(self.index, self.now, &[]),
+                Some(CardListing::Lost) => ca.crl(self.index, self.now, &card),
+                Some(CardListing::Renewed) => ca.crl_of_renewed(self.index, self.now, &card),
+            };
             let order = self.order(OrderCommand::update_crl(&der, self.index, None))?;
             self.log(Command::CrlChunk { order, index: 0, bytes: Blob(der) })?;
         }
@@ -247,8 +268,12 @@ impl Cluster {
     }
 
     /// Has honest officers, and the last t sites that are not away, carry out an order.
-    fn order(&mut self, command: OrderCommand) -> Result<OrderId> {
-        let id = OrderId::new(bytes16(self.index));
+    pub(super) fn order(&mut self, command: OrderCommand) -> Result<OrderId> {
+        let id = if command.generated_bits().is_some() {
+            OrderId::of_dealing(self.record.roster_version, self.index.to_be_bytes())
+        } else {
+            OrderId::new(bytes16(self.index))
+        };
         let class = command.class();
         let object_version = self.state.version_for(&command)?;
         let body =

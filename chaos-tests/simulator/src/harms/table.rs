@@ -82,6 +82,10 @@ pub(super) enum Member {
     Session,
     /// A suspension that an honest operator once signed, and that has expired.
     OldStop,
+    /// The code of the holder's handover.
+    Code,
+    /// No key, but a circumstance: a CRL lists the holder's card as superseded.
+    Renewal,
 }
 
 #[derive(Clone, Copy)]
@@ -111,13 +115,19 @@ pub(super) const fn row(harm: Harm, who: &'static str, members: &'static [(Membe
 
 pub(super) const ROWS: &[Row] = {
     use Count::{BelowThreshold, Blocking, One, Threshold, Two};
-    use Member::{Card, OldStop, Operator, RetiredStore, SecurityOfficer, Session, Site, Terminal};
+    use Member::{Card, Code, OldStop, Operator, Renewal, RetiredStore, SecurityOfficer, Session, Site, Terminal};
     &[
         row(Harm::Sign, "her card and PIN, and an enrolled terminal", &[(Card, One), (Terminal, One)]),
         row(Harm::Sign, "her card and PIN, and one operator", &[(Card, One), (Operator, One)]),
         row(Harm::Sign, "the terminal or gateway that has her session", &[(Session, One)]),
         row(Harm::SignAsNewcomer, "two operators, if she never had a card", &[(Operator, Two)]),
         row(Harm::Sign, "two operators and two security officers", &[(Operator, Two), (SecurityOfficer, Two)]),
+        row(
+            Harm::Sign,
+            "her handover code, or a terminal that had her PIN, and two operators, after her card's renewal",
+            &[(Code, One), (Operator, Two), (Renewal, One)],
+        )
+        .during(Stage::Renewal),
         row(Harm::LearnKey, "t sites", &[(Site, Threshold)]),
         row(Harm::LoseKey, "two operators", &[(Operator, Two)]),
         row(Harm::LoseKey, "two security officers", &[(SecurityOfficer, Two)]),
@@ -180,6 +190,8 @@ impl Row {
             (Member::Terminal, 1),
             (Member::Card, 1),
             (Member::Session, 1),
+            (Member::Code, 1),
+            (Member::Renewal, 1),
         ];
         for (member, count) in always.into_iter().chain(often.into_iter().filter(|_| dice.permille(600))) {
             let mut larger = group.clone();

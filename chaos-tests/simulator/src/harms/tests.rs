@@ -65,6 +65,7 @@ fn no_recovery_takes_a_retention_rule_without_its_consents() -> Result<()> {
 fn the_doctor_signs_after_two_honest_recoveries() -> Result<()> {
     let mut cluster = Scenes::default().open(Stage::Recovery, SIZES[0], false)?;
     cluster.take(stages::Step::EnrolFacility)?;
+    cluster.take(stages::Step::SwitchKey)?;
     for _ in 0..2 {
         cluster.recover()?;
         for harm in Harm::ALL {
@@ -95,23 +96,32 @@ fn no_row_has_a_member_to_spare() {
 #[test]
 fn every_kind_of_order_is_applied_once_it_has_all_signatures() -> Result<()> {
     let size = SIZES[0];
-    let everybody =
-        &[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::Two), (Member::Site, Count::Threshold)];
+    let everybody = &[
+        (Member::Operator, Count::Two),
+        (Member::SecurityOfficer, Count::Two),
+        (Member::Site, Count::Threshold),
+        (Member::Code, Count::One),
+        (Member::Renewal, Count::One),
+    ];
     let mut scenes = Scenes::default();
     let mut strict = scenes.open(Stage::InService, size, false)?;
     strict.take(stages::Step::AllowAllKeys)?;
     let mut legacy = scenes.open(Stage::Conversion, size, true)?;
     Stage::Conversion.script(size).1.into_iter().take(size.sites.into()).try_for_each(|step| legacy.take(step))?;
+    let group = row(Harm::Sign, "", everybody).group(size);
+    let mut renewing = Cluster { group: group.clone(), ..scenes.open(Stage::Renewal, size, false)? };
+    renewing.list_card()?;
     let mut dice = SeedTree::new(0).rng("orders", 0);
     for kind in Kind::ALL.iter().copied() {
         let (scene, first) = match kind {
             Kind::MakeStrict => (&legacy, None),
             Kind::Resume => (&strict, Some(Kind::Suspend)),
             Kind::DealNewKeys => (&strict, Some(Kind::NewRsaKeys)),
+            Kind::CancelNextKey | Kind::SwitchKey | Kind::BindByHandover => (&renewing, None),
             _ => (&strict, None),
         };
         let mut attempt = || {
-            let mut cluster = Cluster { group: row(Harm::Sign, "", everybody).group(size), ..scene.clone() };
+            let mut cluster = Cluster { group: group.clone(), ..scene.clone() };
             first.into_iter().chain([kind]).try_for_each(|kind| {
                 let body = cluster.write(kind, scene.chain(), &mut dice)?.body;
                 assert_eq!(Kind::of(&body.command), kind);
