@@ -15,11 +15,11 @@ use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
 use warifu_node::local::{
-    BackupError, Destruction, Ended, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept,
+    BackupError, Destruction, Ended, Gone, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept,
 };
 use warifu_node::store::{Database, DatabaseOptions};
-use warifu_protocol::{ClusterId, CredentialId, Epoch};
-use warifu_testkit::{USER_PIN, node, with_softhsm};
+use warifu_protocol::{ClusterId, CredentialId, Epoch, KeyDestructionReceipt};
+use warifu_testkit::{USER_PIN, identity, node, with_softhsm};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
@@ -178,4 +178,37 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     );
     runtime.block_on(store.store_shares(&[share(3, 3)])).unwrap();
     assert_eq!(store.share_count().unwrap(), 2, "none of it is taken any more");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_end_of_a_first_key_is_not_the_end_of_its_credential() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let kek = Arc::new(FileKek::init(&directory.path().join("kek"))?);
+    let store = LocalStore::open(&directory.path().join("local.redb"), OPTIONS, kek, node(1), CLUSTER)?;
+    let [first, next] = [1, 2].map(credential);
+    let shares = [first, next].map(|key| ShareRecord::new(key, Epoch(1), &must_deal()));
+    store.store_shares(&shares).await?;
+    store.destroy_shares(vec![Destruction::of_key(first, first)], 5, clock::now()).await?;
+    store.store_shares(&shares).await?;
+    assert!(store.share_record(first, Epoch(1))?.is_none() && store.share_record(next, Epoch(1))?.is_some());
+
+    // The credential ends while the first key still waits for its receipt.
+    store.destroy_shares(vec![Destruction::of_credential(first, vec![first, next])], 6, clock::now()).await?;
+    store.store_shares(&shares).await?;
+    assert_eq!(store.share_count()?, 0);
+    let [whole, one] = [None, Some(first)].map(|key| Ended { credential: first, key });
+    assert_eq!(store.unshredded(9)?, [whole, one]);
+    let receipt = identity(CLUSTER, 1).sign(KeyDestructionReceipt {
+        credential: first,
+        key: first,
+        key_id: None,
+        store: store.meta().store,
+        destroyed: vec![1],
+        proves_destruction: false,
+        at: clock::now(),
+    });
+    store.record_gone(vec![Gone::Key(receipt.clone())]).await?;
+    assert_eq!((store.gone(first)?, store.key_gone(first, first)?), (None, Some(receipt)));
+    assert_eq!(store.unshredded(9)?, [whole]);
+    Ok(())
 }

@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
     CrlNumbers, JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
+    ready_keys,
 };
 use warifu_core::registry::{self, Changes, MemoryStore, Registry as _};
 use warifu_core::signer::ShareRecord;
@@ -173,7 +174,10 @@ impl Volume {
             shares: point.summary.keys,
             is_journalled: journals.covers(*index),
         }));
-        let journal = journals.into_extract();
+        let mut journal = journals.into_extract();
+        for (index, point) in &self.points {
+            journal.add_next_keys(ready_keys(&point.registry).unwrap_or_default(), *index);
+        }
         Offer { cluster: genesis.cluster(), made_at: now, successor: Some(successor), points, journal }
     }
 

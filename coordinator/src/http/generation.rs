@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::{Extension, Json};
 use warifu_api::{GenerationAnswer, InterfaceVersion, OriginsAnswer, OriginsBody, Problem};
+use warifu_protocol::Sha256;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Lookup};
 use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
 use warifu_protocol::wire::{Read, View};
@@ -51,9 +52,32 @@ async fn of_first_keys_in_use(app: &App, proofs: Vec<OriginProof>) -> Result<Vec
     let query = DirectoryQuery::LookUp(proofs.iter().map(|proof| Lookup::Credential(proof.credential)).collect());
     let view = app.nodes.read(&Read::Directory(query)).await.map_err(|error| read_problem(&error))?;
     let Some(View::Directory(DirectoryAnswer::Found(found))) = view else { return Ok(Vec::new()) };
-    let in_use = proofs.into_iter().zip(found).filter_map(|(proof, rows)| {
+    Ok(matching(proofs, found.iter().map(|rows| rows.first()?.key)))
+}
+
+/// Returns the proofs that are of the keys in the same places.
+fn matching(proofs: Vec<OriginProof>, keys: impl IntoIterator<Item = Option<Sha256>>) -> Vec<OriginProof> {
+    let in_use = proofs.into_iter().zip(keys).filter_map(|(proof, key)| {
         let proved = KeyOrder::decode(proof.key.as_slice()).ok()?.key().id().0;
-        (*rows.first()?.key?.as_bytes() == proved).then_some(proof)
+        (key? == Sha256::new(proved)).then_some(proof)
     });
-    Ok(in_use.collect())
+    in_use.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::renewal::KeyHandle;
+    use warifu_testkit::World;
+
+    use super::*;
+
+    #[test]
+    fn a_released_client_gets_only_the_proof_of_the_key_that_it_sees() {
+        let (mut world, [holder, _]) = World::ready();
+        world.upgrade();
+        let proof = world.switch_as_if(holder.credential, KeyHandle::new([0x4b; 16]), 1);
+        let own = world.credential(holder.credential).key.map(|key| Sha256::new(key.group_key));
+        let served = [own, Some(Sha256::new([1; 32])), None].map(|key| matching(vec![proof.clone()], [key]).len());
+        assert_eq!(served, [1, 0, 0]);
+    }
 }

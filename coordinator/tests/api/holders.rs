@@ -67,3 +67,12 @@ async fn a_holder_is_known_to_the_platforms_of_the_facilities_where_they_logged_
     let odd = fixture.caller("clinic").get("/v1/holders/Dr%20One/credential").await.must_problem();
     assert_eq!((odd.code(), odd.status), ("malformed", 400));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_key_in_use_never_answers_for_a_next_key() {
+    let fixture = must_signing_fixture("").await;
+    let refused = fixture.client("authority").next_csr(CREDENTIAL).await.unwrap_err();
+    assert!(refused.to_string().contains("a next key"), "{refused}");
+    let unreadable = fixture.caller("authority").get(&format!("/v1/credentials/{CREDENTIAL}/csr?next=yes")).await;
+    assert_eq!(unreadable.must_problem().code(), "malformed");
+}

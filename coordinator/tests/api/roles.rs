@@ -12,7 +12,7 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 44] = [
+const ROUTES: [(&str, &str, &str, u16); 45] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
@@ -47,6 +47,7 @@ const ROUTES: [(&str, &str, &str, u16); 44] = [
     ("get", paths::CREDENTIAL, "coa", 200),
     ("get", paths::HISTORY, "coa", 404),
     ("get", paths::CSR, "c", 200),
+    ("get", paths::KEY_RECEIPTS, "coa", 200),
     ("post", paths::DIRECTORY, "coa", 400),
     ("get", paths::OBJECT_VERSION, "coa", 200),
     ("get", paths::CEREMONY, "coa", 404),
@@ -66,6 +67,7 @@ fn must_fill(path: &str) -> String {
         ("{order}", OrderId::new([1; 16]).to_string()),
         ("{piece}", "0".to_owned()),
         ("{credential}", CREDENTIAL.to_string()),
+        ("{key}", CREDENTIAL.to_string()),
         ("{kind}", "credential".to_owned()),
         ("{id}", CREDENTIAL.to_string()),
         ("{ceremony}", OrderId::new([1; 16]).to_string()),

@@ -29,6 +29,8 @@ pub struct KeysRow {
     /// The origin of the key in use.
     pub origin: Origin,
     pub keys: CredentialKeys,
+    /// The length of a first RSA key that is still in the queue.
+    pub queued_bits: Option<u16>,
     /// True if a complete backup point has the next key. Absent without a next key, or without backups.
     pub is_next_backed_up: Option<bool>,
 }

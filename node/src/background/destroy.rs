@@ -246,11 +246,44 @@ impl Rotated {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::ClusterId;
+    use warifu_protocol::renewal::KeyHandle;
+    use warifu_protocol::{ClusterId, Epoch, OrderCommand};
+    use warifu_testkit::World;
 
     use super::*;
     use crate::kek::FileKek;
+    use crate::local::ShareStatus;
+    use crate::service::share_standing;
     use crate::store::DatabaseOptions;
+
+    #[test]
+    fn a_former_key_ends_alone_and_a_credential_with_all_its_keys() -> anyhow::Result<()> {
+        let (mut world, [holder, _]) = World::ready();
+        world.upgrade();
+        let credential = holder.credential;
+        let [second, third] = [0x4b, 0x4c].map(|byte| KeyHandle::new([byte; 16]));
+        let epoch = world.next_key_as_if(credential, second, 1).epoch;
+        assert_eq!(share_standing(&world.store, second, epoch)?, ShareStatus::Lives);
+        let switch = world.switch_command(credential);
+        world.must_order(switch);
+        let first = Destruction::of_key(credential, credential);
+        assert_eq!(share_standing(&world.store, credential, Epoch(1))?, ShareStatus::Destroyed(first.clone()));
+        assert_eq!(share_standing(&world.store, second, epoch)?, ShareStatus::Lives);
+        world.next_key_as_if(credential, third, 2);
+        world.must_order(OrderCommand::CancelNextKey { credential, key: third });
+        world.must_order(OrderCommand::Destroy { credential });
+
+        // An old disk, or one that a snapshot has filled, catches up in steps.
+        let mut through = 0;
+        let mut all = Vec::new();
+        while let step @ [.., (last, _)] = destructions_after(&world.store, through, 1)?.as_slice() {
+            through = *last;
+            all.extend(step.iter().map(|(_, destruction)| destruction.clone()));
+        }
+        let whole = Destruction::of_credential(credential, vec![second, credential, third]);
+        assert_eq!(all, [first, Destruction::of_key(credential, third), whole]);
+        Ok(())
+    }
 
     #[test]
     fn receipts_wait_for_the_generations_before_their_rotation_only() {

@@ -5,7 +5,6 @@ use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use warifu_core::recovery::is_kept_by_points;
 use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_protocol::canonical::Hasher;
@@ -124,15 +123,13 @@ impl PointFiles {
         kek: &dyn KekProvider,
         mut passes: impl FnMut(&[(KeyShare, CredentialRecord)]) -> usize,
     ) -> anyhow::Result<u64> {
-        let cluster = registry.cluster()?;
         let current = |opened: &[u8]| {
             let share = ShareRecord::decode(opened).ok()?;
             let record = registry.key_record(share.credential).ok()??;
-            let is_kept = is_kept_by_points(registry, &cluster, share.credential, &record).ok()?;
-            (is_kept && record.epoch == share.epoch).then_some((share.open().ok()?, record))
+            (record.needs_shares() && record.epoch == share.epoch).then_some((share.open().ok()?, record))
         };
         let (file, mut batch, mut count) = (durable::open(&self.shares)?, Vec::with_capacity(BATCH), 0);
-        check_backup(&file, cluster.cluster, node, kek, |opened| {
+        check_backup(&file, registry.cluster()?.cluster, node, kek, |opened| {
             batch.extend(current(opened));
             if batch.len() == BATCH {
                 count += passes(&batch);

@@ -86,6 +86,7 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("post", paths::DIRECTORY, Side::Body, of::<DirectoryQuery>()),
         ("post", paths::DIRECTORY, Side::Answer, of::<DirectoryAnswer>()),
         ("get", paths::CSR, Side::Answer, of::<api::CsrAnswer>()),
+        ("get", paths::KEY_RECEIPTS, Side::Answer, of::<api::KeyReceiptsAnswer>()),
         ("get", paths::OBJECT_VERSION, Side::Answer, of::<api::VersionAnswer>()),
         ("get", paths::CEREMONY, Side::Answer, of::<api::CeremonyAnswer>()),
         ("post", paths::AUDIT, Side::Body, of::<api::AuditBody>()),

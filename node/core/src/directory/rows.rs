@@ -5,12 +5,13 @@ use warifu_protocol::directory::{
     CardRow, CardStatus, FacilityRow, HolderRow, PendingRow, Person, SessionRow, TerminalRow,
 };
 use warifu_protocol::key_directory::KeysRow;
-use warifu_protocol::wire::CredentialView;
+use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_protocol::{CertificateHash, CredentialId, Name, Policy, SessionId, Sha256, TerminalId, UnixMillis};
 
 use crate::registry::{
-    CredentialRecord, FacilityRecord, KeyReads as _, Registry as _, StateStore, StateStoreError, card_status,
-    expects_backups, facility_ended_at, facility_name, holder_names, is_backed_up, key, read, table, terminal_name,
+    CredentialRecord, FacilityRecord, GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError,
+    card_status, facility_ended_at, facility_name, holder_names, is_backed_up, key, makes_points, read, table,
+    terminal_name,
 };
 
 type Row<T> = Result<Option<T>, StateStoreError>;
@@ -23,12 +24,19 @@ pub(super) fn keys(state: &impl StateStore, credential: CredentialId) -> Row<Key
     let Some(record) = state.credential(credential)? else { return Ok(None) };
     let keys = state.credential_keys(credential)?;
     let is_next_backed_up = match keys.next {
-        Some(next) if expects_backups(state)? => {
+        Some(next) if makes_points(state)? => {
             Some(next.generated.map_or(Ok(false), |generated| is_backed_up(state, generated.index))?)
         }
         Some(_) | None => None,
     };
-    Ok(Some(KeysRow { holder: holder_of(state, credential, &record)?, origin: record.origin, keys, is_next_backed_up }))
+    let queued_bits = state.queued_bits(record.enrolled_by)?.filter(|_| record.state == CredentialState::Generating);
+    Ok(Some(KeysRow {
+        holder: holder_of(state, credential, &record)?,
+        origin: record.origin,
+        keys,
+        queued_bits,
+        is_next_backed_up,
+    }))
 }
 
 /// Returns what a coordinator needs for the CSR of a credential's next key.

@@ -24,7 +24,7 @@ pub use offer::{Offer, OfferedPoint, PointSummary};
 pub use plan::{Plan, PlanBody, recovered_node, store_of};
 pub use restrictions::Restrictions;
 pub use signatures::PlanFile;
-pub use switches::{ReadyKey, SwitchFault, is_kept_by_points, ready_keys};
+pub use switches::{ReadyKey, SwitchFault, ready_keys};
 
 /// The largest offer or plan: fifteen journals with some hundred thousand orders each.
 pub const FILE_BYTES_MAX: usize = 1 << 30;

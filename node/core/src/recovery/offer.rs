@@ -6,8 +6,9 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterId, Name, NodeEntry, NodeStatement, Sha256, UnixMillis};
 
 use super::Extract;
-use super::switches::is_kept_by_points;
-use crate::registry::{GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError, backups, state_root};
+use crate::registry::{
+    GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError, backups, state_root,
+};
 
 /// Credentials in one read.
 const PAGE: usize = 1000;
@@ -57,18 +58,17 @@ impl PointSummary {
         let point =
             backups(state)?.open.ok_or_else(|| StateStoreError { reason: "it is at no backup point".to_owned() })?;
         let (mut after, mut keys, mut unfinished) = (None, 0, Vec::new());
-        let cluster = state.cluster()?;
         while let page @ [.., (last, _)] = state.key_records(after, PAGE)?.as_slice() {
             after = Some(*last);
-            for (handle, record) in page {
-                keys += u64::from(is_kept_by_points(state, &cluster, *handle, record)?);
+            for (_, record) in page {
+                keys += u64::from(record.needs_shares());
                 let loses_key = record.state == CredentialState::Generating
                     && !(state.is_queue_lasting()? && state.has_queued_keys(record.enrolled_by)?);
                 let waits = loses_key || !record.pending.is_empty();
                 unfinished.extend(waits.then(|| record.holder.clone()));
             }
         }
-        let (root, revision) = (state_root::root(state)?, cluster.revision());
+        let (root, revision) = (state_root::root(state)?, state.cluster()?.revision());
         Ok(Self { index: point.index, at: point.at, root, revision, keys, unfinished })
     }
 }

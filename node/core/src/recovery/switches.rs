@@ -11,7 +11,7 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::PublicKey;
 
-use crate::registry::{CredentialRecord, KeyReads as _, Registry as _, StateStore, StateStoreError, StoreNumbers};
+use crate::registry::{CredentialRecord, KeyReads as _, Registry as _, StateStore, StateStoreError};
 
 /// Credentials in one read.
 const PAGE: usize = 1000;
@@ -37,20 +37,8 @@ pub enum SwitchFault {
     Certificate { reason: String },
 }
 
-/// Returns true if a backup point must have a key's shares. A next or former key that is lost holds up no point.
-pub fn is_kept_by_points<S: StateStore>(
-    state: &S,
-    cluster: &ClusterRecord,
-    handle: KeyHandle,
-    record: &CredentialRecord,
-) -> Result<bool, StateStoreError> {
-    let is_held = StoreNumbers::of(cluster).share_nodes(&record.share_nodes).len() >= cluster.threshold.0.into();
-    Ok(record.needs_shares() && (is_held || !state.is_other_key(handle)?))
-}
-
 /// Lists the next keys that a point with this registry has.
 pub fn ready_keys<S: StateStore>(state: &S) -> Result<Vec<ReadyKey>, StateStoreError> {
-    let cluster = state.cluster()?;
     let mut ready = Vec::new();
     let mut after = None;
     while let page @ [.., (last, _)] = state.renewed_credentials(after, PAGE)?.as_slice() {
@@ -58,8 +46,6 @@ pub fn ready_keys<S: StateStore>(state: &S) -> Result<Vec<ReadyKey>, StateStoreE
         for (credential, keys) in page {
             if let Some(next) = keys.next
                 && let Some(generated) = next.generated
-                && let Some(record) = state.key_record(next.handle)?
-                && is_kept_by_points(state, &cluster, next.handle, &record)?
                 && let Some(CredentialRecord { subject, .. }) = state.credential(*credential)?
             {
                 ready.push(ReadyKey { credential: *credential, handle: next.handle, key: generated.key, subject });

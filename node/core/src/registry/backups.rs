@@ -49,7 +49,7 @@ pub(crate) fn expects_backups<S: StateStore>(state: &S) -> Result<bool, StateSto
 }
 
 /// Returns true if changes of keys wait for backup points. A recovery drops the record of points, but shows that they are made.
-pub(super) fn makes_points<S: StateStore>(state: &S) -> Result<bool, StateStoreError> {
+pub(crate) fn makes_points<S: StateStore>(state: &S) -> Result<bool, StateStoreError> {
     Ok(expects_backups(state)? || state.get(&[table::RECOVERED])?.is_some())
 }
 

@@ -43,7 +43,7 @@ mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
 pub use backups::{backups, conversion_stage, is_backed_up, recovery_light, site_checks};
-pub(crate) use backups::{expects_backups, recoverable_point};
+pub(crate) use backups::{expects_backups, makes_points, recoverable_point};
 pub(crate) use card_validity::card_status;
 pub(crate) use ceremony::ed25519::refresh::keeps_old_epoch;
 pub use ceremony::ed25519::repair::due_commitments;

@@ -22,7 +22,7 @@ use super::{
     Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
     decode, encode, history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, switch, table,
 };
-use crate::recovery::{Plan, Restrictions, is_kept_by_points, recovered_node, store_of};
+use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
 
 /// Records that are changed at once, which bounds memory.
 const PAGE: usize = 1000;
@@ -111,9 +111,12 @@ pub fn recover<S: StateStore>(
     let journalled = plan.agreed_orders();
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
     let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
-    let hand_over = |record: &mut CredentialRecord| {
-        record.share_nodes.clone_from(&holdings);
-        holdings.iter().for_each(|holding| record.epoch_made.give(holding.node));
+    let move_to_new_stores = |record: &mut CredentialRecord| {
+        record.previous = None;
+        if record.needs_shares() {
+            record.share_nodes.clone_from(&holdings);
+            holdings.iter().for_each(|holding| record.epoch_made.give(holding.node));
+        }
     };
     steps.each(table::CREDENTIAL, |state, key, value| {
         let (id, mut record): (CredentialId, CredentialRecord) = (decode(&key[1..])?, decode(value)?);
@@ -121,21 +124,12 @@ pub fn recover<S: StateStore>(
             lost_orders::lose_pending(state, &journalled, id, &record)?;
         }
         bindings::end_pending(state, id, &mut record, |_| true);
-        (record.version, record.previous) = (version, None);
-        if record.needs_shares() {
-            hand_over(&mut record);
-        }
+        record.version = version;
+        move_to_new_stores(&mut record);
         state.put(key, encode(&record));
         Ok(())
     })?;
-    steps.each(table::OTHER_KEY, |state, key, value| {
-        let mut record = CredentialRecord { previous: None, ..decode(value)? };
-        if is_kept_by_points(&*state, &before, decode(&key[1..])?, &record)? {
-            hand_over(&mut record);
-        }
-        state.put(key, encode(&record));
-        Ok(())
-    })?;
+    steps.edit(table::OTHER_KEY, move_to_new_stores)?;
     steps.edit(table::FACILITY, |record: &mut FacilityRecord| record.version = version)?;
     steps.edit(table::TERMINAL, |record: &mut TerminalRecord| record.version = version)?;
     steps.edit(table::SESSION, |record: &mut SessionRecord| record.closed = true)?;

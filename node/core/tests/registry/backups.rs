@@ -21,6 +21,15 @@ pub(crate) fn open(world: &mut World, site: u8) -> u64 {
     latest(world)
 }
 
+/// Has all sites store the open point.
+pub(crate) fn store_everywhere(world: &mut World) {
+    let point = backups(&world.store).unwrap().open.unwrap().index;
+    for site in 1..=5 {
+        world.apply(checked(world, site, APART));
+        world.must(step(world, site, BackupStep::Stored { point }));
+    }
+}
+
 fn recoverable(world: &World) -> Option<u64> {
     light(world).recoverable_from?;
     backups(&world.store).unwrap().complete.map(|point| point.index)

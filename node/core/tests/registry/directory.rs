@@ -10,7 +10,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Command, CredentialChange, CredentialId, OrderCommand, Sha256, SubjectFields, TerminalId};
 use warifu_testkit::{Card, DAY, DESK, Holder, Signer, World, bytes16, name};
 
-fn index_of(world: &World) -> HolderIndex {
+pub(crate) fn index_of(world: &World) -> HolderIndex {
     let mut index = HolderIndex::default();
     while !index.is_complete() {
         index.build(&world.store).unwrap();

@@ -437,7 +437,8 @@ pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (Plan, PlanFi
     let mut body = disaster.body(|_| {});
     for (offer, site) in body.offers.iter_mut().zip(1..) {
         let successor = Some(NodeEntry { identity: third(site).public_key(), ..node_entry_of(node(site), 70 + site) });
-        *offer = disaster.successor(site).sign(Offer { successor, journal: journal.clone(), ..offer.body.clone() });
+        let journal = Extract { next_keys: offer.body.journal.next_keys.clone(), ..journal.clone() };
+        *offer = disaster.successor(site).sign(Offer { successor, journal, ..offer.body.clone() });
     }
     let (plan, file) = disaster.signed(body);
     let consents = (1..=3).flat_map(|site| plan.consent(&file, &disaster.successor(site), &third(site))).collect();

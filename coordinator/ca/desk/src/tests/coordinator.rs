@@ -10,8 +10,9 @@ use axum::{Json, Router};
 use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
-    CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, OrderAnswer,
-    OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
+    CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, KeyReceiptsAnswer,
+    OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer, StopReport,
+    StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -48,6 +49,7 @@ pub(super) struct Script {
     /// The next search finds the index incomplete.
     pub(super) is_indexing: bool,
     pub(super) csr: Option<CsrAnswer>,
+    pub(super) key_receipts: KeyReceiptsAnswer,
     pub(super) proofs: Vec<OriginProof>,
     pub(super) queue: GenerationStatus,
     pub(super) inbox: Vec<InboxEntry>,
@@ -64,6 +66,8 @@ pub(super) enum Facts {
     OfAnotherNonce,
     /// Only the roster is attested, as when the nodes disagree on a question.
     OfRosterOnly,
+    /// Questions are refused as if the nodes were too old for them.
+    TooOldForQuestions,
 }
 
 pub(super) struct Coordinator {
@@ -108,6 +112,7 @@ impl Coordinator {
             has_directory: true,
             is_indexing: false,
             csr: None,
+            key_receipts: KeyReceiptsAnswer { receipts: Vec::new() },
             proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
             queue: GenerationStatus::default(),
             inbox: Vec::new(),
@@ -153,6 +158,7 @@ impl Coordinator {
             .route(paths::CREDENTIAL, get(credential))
             .route(paths::FACTS, post(facts))
             .route(paths::ORDERS, post(order))
+            .route(paths::KEY_RECEIPTS, get(async |State(script): Shared| Json(script.lock().key_receipts.clone())))
             .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
             .route(
                 paths::ORIGINS,
@@ -199,7 +205,8 @@ fn views(store: &MemoryStore) -> Vec<CredentialView> {
 async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Result<Json<FactsAnswer>, StatusCode> {
     let mode = script.lock().facts;
     match mode {
-        Facts::Relayed => {}
+        Facts::TooOldForQuestions if !query.questions.is_empty() => return Err(StatusCode::NOT_FOUND),
+        Facts::Relayed | Facts::TooOldForQuestions => {}
         Facts::OfRosterOnly => query.questions.clear(),
         Facts::Unknown => return Err(StatusCode::NOT_FOUND),
         Facts::Hang => std::future::pending().await,

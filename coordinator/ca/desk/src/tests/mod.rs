@@ -2,6 +2,7 @@
 
 mod coordinator;
 mod imports;
+mod key_facts;
 mod key_queue;
 mod memory;
 mod origins;

@@ -184,7 +184,7 @@ impl Running {
         Ok(files.remove(0))
     }
 
-    fn shell(&self, line: &str) -> anyhow::Result<()> {
+    pub(super) fn shell(&self, line: &str) -> anyhow::Result<()> {
         let status = Command::new("sh").args(["-c", line]).current_dir(self.directory.path()).status()?;
         ensure!(status.success(), "`{line}` has failed");
         Ok(())

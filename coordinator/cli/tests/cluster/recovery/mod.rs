@@ -10,6 +10,7 @@ mod new_coordinator;
 mod plans;
 mod routine;
 mod sites;
+mod switch;
 
 use std::fs;
 use std::process::Command;

@@ -45,6 +45,14 @@ pub trait GenerationReads: StateStore {
         Ok(self.get(&place_key(order))?.is_some())
     }
 
+    /// Returns the length of [such keys](Self::has_queued_keys).
+    fn queued_bits(&self, order: OrderId) -> Result<Option<u16>, StateStoreError> {
+        let Some(place) = read(self, &place_key(order))? else { return Ok(None) };
+        let queued: Option<QueuedOrder> = read(self, &placed(table::GENERATION_QUEUE, place))?;
+        let waiting = read(self, &placed(table::GENERATION_WAITING, place))?;
+        Ok(queued.or(waiting).and_then(|one| one.order.body.command.generated_bits()))
+    }
+
     /// Returns the part of the status that the state knows.
     fn generation_status(&self, now: UnixMillis) -> Result<GenerationStatus, StateStoreError> {
         let record = self.generation()?;

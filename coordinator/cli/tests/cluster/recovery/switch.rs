@@ -1,0 +1,145 @@
+//! A switch of keys among backups, receipts and a recovery.
+
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+use serde_json::json;
+use warifu_protocol::OrderCommand;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, metric_value, node, until};
+use warifu_threshold::rsa::KeySize;
+
+use super::clock::Clock;
+use super::sites::with_journals;
+use super::{DOCTOR, says};
+use crate::cluster::commands::{Ended, until_all_applied, words};
+use crate::cluster::{READY, Running, running_with};
+
+const ALL: &[u8] = &[1, 2, 3];
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime and a release run"]
+async fn a_switch_waits_for_a_backup_and_outlasts_a_recovery_from_before_it() -> anyhow::Result<()> {
+    let Some(clock) = Clock::take_over()? else { return Ok(()) };
+    clock.set(0, 1)?;
+    let mut run = with_journals(3, 2).await?;
+    let doctor = run.holder("doctor", DOCTOR).await?;
+    let credential = doctor.credential;
+    run.sign_as(&doctor, "old").await?;
+    run.complete_point(ALL).await?;
+    copy_backups(&run, "vault", "early")?;
+
+    let next = run.cluster.next_key(credential, KeySize::Rsa2048).await?.key;
+    let refused = run.cluster.switch_key(credential, &[DOCTOR]).await.err().context("the key is in no backup")?;
+    ensure_contains!(format!("{:#}", anyhow::Error::from(refused)), "backup point");
+    until_all_applied(&run.cluster).await?;
+    run.complete_point(ALL).await?;
+    ensure_eq!(run.cluster.keys_of(credential).await?.is_next_backed_up, Some(true));
+    copy_backups(&run, "vault", "late")?;
+    run.cluster.switch_key(credential, &[DOCTOR]).await?;
+    run.journalled(ALL, "key-switched").await?;
+    run.sign_as(&doctor, "new").await?;
+    let former = run.cluster.keys_of(credential).await?.keys.former[0].clone();
+    ensure_eq!(former.destroyed_at, None);
+
+    run.complete_point(ALL).await?;
+    until_shares(&run, 1.0).await?;
+    for site in ALL {
+        until("a rotation waits", async || Ok(run.admin(*site, "kek")?["kek"]["kek"]["retired"] == json!([1]))).await?;
+    }
+    let desk = run.cluster.desk(READY);
+    ensure!(desk.sites()?.key_receipts(credential, former.handle).await?.is_empty(), "the daily point has the key");
+    run.jump(&clock, 1, 0).await?;
+    until("all sites attest", async || {
+        run.complete_point(ALL).await?;
+        let receipts = desk.sites()?.key_receipts(credential, former.handle).await?;
+        Ok(receipts.iter().filter(|one| one.body.key_id == Some(former.key)).count() == ALL.len())
+    })
+    .await?;
+    eventually(async || {
+        let events = run.desk().by("security-1", 0, "audit search --holder doctor --officer")?.out;
+        for kind in ["shares-deleted", "destruction-receipt"] {
+            ensure!(
+                events.contains(&format!("\"key-{kind}\"")) && !events.contains(&format!("\"{kind}\"")),
+                "{events}"
+            );
+        }
+        Ok(())
+    })
+    .await?;
+
+    // Only the journals are left, and copies that still have the destroyed key.
+    run.lose(ALL)?;
+    copy_backups(&run, "early", "vault")?;
+    let offers = run.collect(ALL, "offer", "offer")?;
+    says(&run.desk().ends(0, &words(&format!("recover plan {offers} --out without-key")))?, "she has LOST it")?;
+    copy_backups(&run, "late", "vault")?;
+    let plan = run.approved_plan("plan", &run.collect(ALL, "offer", "offer")?)?;
+    ensure_eq!(plan["restrictions"], json!(["key-switched: doctor"]));
+    run.finish(ALL, "plan")?;
+    run.come_back(ALL).await?;
+    ensure_eq!(run.desk().json(&words("credential show doctor"))?["credential"]["state"], "active");
+    ensure_eq!(run.cluster.keys_of(credential).await?.keys.in_use, next);
+    run.sign_as(&doctor, "recovered").await?;
+    run.proves("old").await?;
+    run.proves("recovered").await?;
+    eventually(async || run.desk().json(&words("credential csr doctor"))).await?;
+    run.complete_point(ALL).await?;
+    until_shares(&run, 1.0).await?;
+    run.cluster.order(OrderCommand::Destroy { credential }, None).await?;
+    until_shares(&run, 0.0).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs WARIFU_RELEASED and some minutes"]
+async fn a_released_desk_reads_and_stops_a_switched_credential() -> anyhow::Result<()> {
+    let run = running_with(None).await?;
+    let credential = run.certified("doctor", DOCTOR).await?;
+    run.cluster.next_key(credential, KeySize::Rsa2048).await?;
+    run.cluster.switch_key(credential, &[DOCTOR]).await?;
+    run.desk().by("security-1", 0, "credential next-key doctor --suite rsa-3072 --yes --approve-with")?;
+    let unpacked = tempfile::tempdir()?;
+    let program = crate::released::unpack("51cd4c6", &unpacked);
+    let current = run.desk().command(&[]);
+    let passphrase = run.cluster.officers.passphrase_file.display();
+    let suspend = format!(
+        "credential suspend doctor --yes --approve-with {} --passphrase-file {passphrase}",
+        run.desk().key_of("operator-1")
+    );
+    for (line, code, text) in [
+        ("credential show doctor", 0, "generated"),
+        ("credential history doctor", 0, "certif"),
+        ("credential find doctor", 0, "doctor"),
+        ("officer inbox", 0, ""),
+        ("credential csr doctor", 3, "no coordinator returns its proof"),
+        (&suspend, 0, "doctor"),
+    ] {
+        let settings = current.get_envs().filter_map(|(name, value)| Some((name, value?)));
+        let ended =
+            Ended::of(Command::new(&program).envs(settings).current_dir(run.directory.path()).args(words(line)))?;
+        ensure!(ended.code == Some(code), "`{line}` ends with {:?}: {}", ended.code, ended.err);
+        says(&ended, text)?;
+    }
+    Ok(())
+}
+
+/// Copies each site's backups and saved keys, but not its journal.
+fn copy_backups(run: &Running, from: &str, to: &str) -> anyhow::Result<()> {
+    for site in ALL {
+        run.shell(&format!("mkdir -p {to}-{site} && rm -rf {to}-{site}/backup {to}-{site}/keys"))?;
+        run.shell(&format!("cp -a {from}-{site}/backup {from}-{site}/keys {to}-{site}"))?;
+    }
+    Ok(())
+}
+
+async fn until_shares(run: &Running, count: f64) -> anyhow::Result<()> {
+    for site in ALL {
+        let address = run.cluster.node_http(node(*site)).context("an address")?;
+        eventually(async || {
+            let page = http::get(address, "/metrics").await?.text();
+            ensure_eq!(metric_value(&page, "warifu_node_shares_stored"), Some(count));
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,189 @@
+//! What a recovery does with next keys, switches and former keys.
+
+use warifu_core::recovery::{JournalEntry, PlanBody, PointSummary, ReadyKey, Restriction, SwitchFault, ready_keys};
+use warifu_core::registry::{Carried, KeyReads as _, MemoryStore, Registry as _};
+use warifu_protocol::renewal::KeyHandle;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{Command, CredentialId, Order, OrderCommand, SubjectFields};
+use warifu_testkit::{DAY, World, node};
+
+use crate::backups::{open, store_everywhere};
+use crate::recovery::Disaster;
+use crate::recovery_orders::{derive, fact, second_plan, state_of, text, with_rsa_key};
+
+const NEXT: KeyHandle = KeyHandle::new([0x4b; 16]);
+
+fn with_next_key() -> (World, CredentialId) {
+    let (mut world, credential) = with_rsa_key();
+    world.next_key_as_if(credential, NEXT, 1);
+    (world, credential)
+}
+
+fn before_the_switch() -> (Disaster, CredentialId) {
+    let (world, credential) = with_next_key();
+    (Disaster::after(world), credential)
+}
+
+fn switch(disaster: &mut Disaster, credential: CredentialId) -> Order {
+    let command = disaster.world.switch_command(credential);
+    disaster.order(command)
+}
+
+fn faults(disaster: &Disaster, body: PlanBody) -> Vec<SwitchFault> {
+    disaster.signed(body).0.restrictions.failed_switches.into_iter().map(|(_, fault)| fault).collect()
+}
+
+fn is_held(store: &MemoryStore, key: KeyHandle) -> bool {
+    let record = store.key_record(key).unwrap().unwrap();
+    store.store_numbers().unwrap().share_nodes(&record.share_nodes) == [1, 2, 3].map(node)
+}
+
+#[test]
+fn a_switch_holds_though_its_former_key_was_destroyed_and_the_crls_of_the_point_are_stale() {
+    let (mut disaster, credential) = before_the_switch();
+    let order = switch(&mut disaster, credential);
+    assert_eq!(disaster.world.store.key_record(credential).unwrap().unwrap().state, CredentialState::Destroyed);
+    let switched = disaster.world.credential(credential);
+    disaster.world.now = disaster.world.now.plus(20 * DAY);
+    assert_eq!(faults(&disaster, disaster.body(|offer| offer.journal.next_keys.clear())), []);
+    for signed in [disaster.signed(disaster.body(|_| {})), second_plan(&disaster, disaster.body(|_| {}))] {
+        assert_eq!(signed.0.point.keys, 2);
+        let (store, carried) = derive(&disaster, &signed);
+        let record = store.credential(credential).unwrap().unwrap();
+        assert_eq!(
+            (record.state, &record.key, &record.certificate),
+            (switched.state, &switched.key, &switched.certificate)
+        );
+        assert!(is_held(&store, NEXT) && matches!(carried[..], [Carried::Applied { .. }]));
+        assert_eq!(store.credential_keys(credential).unwrap().former[0].handle, credential);
+        assert_eq!(fact(&store, &order), "applied");
+    }
+}
+
+#[test]
+fn a_point_after_the_switch_keeps_the_new_key_even_if_the_order_is_added_again() {
+    let (mut world, credential) = with_next_key();
+    open(&mut world, 1);
+    store_everywhere(&mut world);
+    let command = world.switch_command(credential);
+    let orders = [world.order(command.clone()), world.order(command)];
+    world.must(Command::Order(orders[0].clone()));
+    let disaster = Disaster::after(world);
+    let (store, _) = derive(&disaster, &disaster.signed(PlanBody { added: orders.to_vec(), ..disaster.body(|_| {}) }));
+    assert_eq!(
+        (store.key_in_use(credential).unwrap(), state_of(&store, credential)),
+        (NEXT, CredentialState::Certified)
+    );
+    assert!(is_held(&store, NEXT));
+    assert_eq!(orders.map(|order| fact(&store, &order)), ["applied", "lost"]);
+}
+
+#[test]
+fn a_switch_to_a_key_after_the_point_only_suspends_and_the_plan_says_so() {
+    let (world, credential) = with_rsa_key();
+    let mut disaster = Disaster::after(world);
+    disaster.world.next_key_as_if(credential, NEXT, 1);
+    let later: Vec<ReadyKey> = ready_keys(&disaster.world.store).unwrap();
+    let order = switch(&mut disaster, credential);
+    let text = text(&disaster);
+    let (_, section) = text.split_once("These switches ONLY SUSPEND").unwrap();
+    assert!(section.contains("dentist") && section.contains("she has LOST it"), "{text}");
+    let lie = disaster.body(|offer| offer.journal.add_next_keys(later.clone(), offer.points[0].point.index));
+    assert_eq!(faults(&disaster, lie), [SwitchFault::KeyMissing]);
+    for signed in [disaster.signed(disaster.body(|_| {})), second_plan(&disaster, disaster.body(|_| {}))] {
+        let (store, carried) = derive(&disaster, &signed);
+        assert_eq!((state_of(&store, credential), fact(&store, &order)), (CredentialState::Suspended, "lost"));
+        assert!(matches!(carried[..], [Carried::Suspended { .. }]));
+    }
+}
+
+#[test]
+fn a_certificate_that_does_not_fit_the_point_only_suspends_and_the_next_key_stays() {
+    let (mut disaster, credential) = before_the_switch();
+    let subject = SubjectFields::new("JP", None, "Hanako Suzuki", "70").unwrap();
+    disaster.order(OrderCommand::Rename { credential, subject });
+    switch(&mut disaster, credential);
+    assert!(matches!(faults(&disaster, disaster.body(|_| {}))[..], [SwitchFault::Certificate { .. }]));
+    let store = disaster.recover().store;
+    assert_eq!(state_of(&store, credential), CredentialState::Suspended);
+    assert_eq!(ready_keys(&store).unwrap()[0].handle, NEXT);
+    assert!(is_held(&store, NEXT));
+}
+
+#[test]
+fn a_switch_that_no_log_would_take_only_suspends() {
+    let (mut world, credential) = with_next_key();
+    let listed = world.signing_ca.switch_command(&world.store, credential, 77);
+    world.must_load_list(&world.signing_ca.crl(2, world.now, &[77]), 2);
+    let certificate = world.credential(credential).certificate.unwrap().der;
+    let of_old_key = OrderCommand::SwitchKey { credential, key: NEXT, certificate, intermediates: Vec::new() };
+    let mut disaster = Disaster::after(world);
+    for (command, foreseen) in [(of_old_key, 1), (listed, 0)] {
+        let body = PlanBody { added: vec![disaster.world.order(command)], ..disaster.body(|_| {}) };
+        assert_eq!(faults(&disaster, body.clone()).len(), foreseen);
+        let (store, _) = derive(&disaster, &disaster.signed(body));
+        assert_eq!(
+            (store.key_in_use(credential).unwrap(), state_of(&store, credential)),
+            (credential, CredentialState::Suspended)
+        );
+    }
+}
+
+#[test]
+fn a_cancelled_key_stays_destroyed_though_one_site_offers_a_switch_before_that() {
+    let (mut disaster, credential) = before_the_switch();
+    let command = disaster.world.switch_command(credential);
+    let order = disaster.world.order(command);
+    let index = Some(PointSummary::of(&disaster.point).unwrap().index + 1);
+    let lie = Restriction { order, index, summary: String::new() };
+    let cancellation = disaster.world.order(OrderCommand::CancelNextKey { credential, key: NEXT });
+    disaster.note(&cancellation, Some(1_000));
+    for (lies, state) in [(vec![], CredentialState::Certified), (vec![lie], CredentialState::Suspended)] {
+        let body = disaster.body(|offer| offer.journal.restrictions.clone_from(&lies));
+        let (store, _) = derive(&disaster, &disaster.signed(body));
+        assert!(matches!(store.ended_keys(0, 9).unwrap()[..], [(_, NEXT)]));
+        assert_eq!((store.key_in_use(credential).unwrap(), state_of(&store, credential)), (credential, state));
+    }
+}
+
+#[test]
+fn the_handle_of_a_cancelled_key_is_never_used_again() {
+    for is_queued_at_the_point in [false, true] {
+        let (mut world, credential) = with_rsa_key();
+        let ordered = world.next_key_order(&[(credential, NEXT)], 2048);
+        let entry = JournalEntry::of_order(&world.store, ordered.clone(), Some(1)).unwrap();
+        assert!(matches!(entry, JournalEntry::Other(lost) if lost.summary == "next-keys-ordered: dentist"));
+        if is_queued_at_the_point {
+            world.must(Command::Order(ordered.clone()));
+        }
+        let mut disaster = Disaster::after(world);
+        disaster.world.apply(Command::Order(ordered));
+        disaster.order(OrderCommand::CancelNextKey { credential, key: NEXT });
+        let mut world = disaster.recover();
+        assert_eq!(world.store.credential_keys(credential).unwrap().next, None);
+        let again = world.next_key_order(&[(credential, NEXT)], 2048);
+        world.refuses("the same handle", "credential-exists", Command::Order(again));
+    }
+}
+
+#[test]
+fn stops_on_either_side_of_the_switch_hold_for_both_keys() {
+    let (mut disaster, credential) = before_the_switch();
+    disaster.order(OrderCommand::Suspend { credential });
+    switch(&mut disaster, credential);
+    let (store, _) = derive(&disaster, &disaster.signed(disaster.body(|_| {})));
+    assert_eq!(
+        (store.key_in_use(credential).unwrap(), state_of(&store, credential)),
+        (NEXT, CredentialState::Suspended)
+    );
+    assert!(!store.credential_keys(credential).unwrap().former[0].is_routine);
+    disaster.order(OrderCommand::Destroy { credential });
+    let keys = disaster.recover().store.key_records(None, 9).unwrap();
+    assert_eq!(Vec::from_iter(keys.iter().map(|(_, record)| record.state)), [CredentialState::Destroyed; 2]);
+}
+
+#[test]
+fn an_offer_without_next_keys_has_the_released_form() {
+    let body = Disaster::after(with_rsa_key().0).body(|_| {});
+    assert!(!serde_json::to_string(&body).unwrap().contains("next_keys"));
+}
