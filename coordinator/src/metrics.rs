@@ -91,7 +91,7 @@ impl Purpose {
     pub(crate) fn of(work: &SignWork) -> Self {
         match work {
             SignWork::Document { .. } => Self::Document,
-            SignWork::Csr { .. } | SignWork::CsrAt { .. } => Self::CertificateRequest,
+            SignWork::Csr { .. } | SignWork::CsrAt { .. } | SignWork::NextCsr { .. } => Self::CertificateRequest,
             SignWork::KeyTest { .. } => Self::KeyTest,
             SignWork::Proof(of) => Self::of(of),
         }

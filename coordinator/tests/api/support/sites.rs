@@ -330,7 +330,9 @@ impl Sites {
             SignWork::Csr { .. } | SignWork::CsrAt { .. } => {
                 Ok(render_csr(&view.subject, &CertificateKey::Ed25519(self.group_key())).info)
             }
-            SignWork::KeyTest { .. } | SignWork::Proof(_) => panic!("these sites have no RSA keys"),
+            SignWork::KeyTest { .. } | SignWork::NextCsr { .. } | SignWork::Proof(_) => {
+                panic!("these sites have no RSA keys")
+            }
             SignWork::Document { request, certificate } => {
                 let asked = &request.request;
                 let (statement, is_closed) = registry.sessions.get(&asked.session).ok_or(Refusal::SessionUnknown)?;

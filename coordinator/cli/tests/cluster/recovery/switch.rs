@@ -7,12 +7,13 @@ use serde_json::json;
 use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, metric_value, node, until};
 use warifu_threshold::rsa::KeySize;
+use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
 use super::clock::Clock;
 use super::sites::with_journals;
 use super::{DOCTOR, says};
 use crate::cluster::commands::{Ended, until_all_applied, words};
-use crate::cluster::{READY, Running, running_with};
+use crate::cluster::{READY, Running};
 
 const ALL: &[u8] = &[1, 2, 3];
 
@@ -92,11 +93,13 @@ async fn a_switch_waits_for_a_backup_and_outlasts_a_recovery_from_before_it() ->
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs WARIFU_RELEASED and some minutes"]
 async fn a_released_desk_reads_and_stops_a_switched_credential() -> anyhow::Result<()> {
-    let run = running_with(None).await?;
+    let (directory, options) = Running::options(3, 2)?;
+    let cluster = LocalCluster::found(&LocalClusterOptions { key_rules: None, ..options })?;
+    let run = Running::start(cluster, directory).await?;
     let credential = run.certified("doctor", DOCTOR).await?;
     run.cluster.next_key(credential, KeySize::Rsa2048).await?;
     run.cluster.switch_key(credential, &[DOCTOR]).await?;
-    run.desk().by("security-1", 0, "credential next-key doctor --suite rsa-3072 --yes --approve-with")?;
+    run.desk().posts("security-1", "credential next-key doctor --suite rsa-3072")?;
     let unpacked = tempfile::tempdir()?;
     let program = crate::released::unpack("51cd4c6", &unpacked);
     let current = run.desk().command(&[]);
