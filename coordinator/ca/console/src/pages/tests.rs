@@ -18,12 +18,13 @@ use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Per
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
-use warifu_desk::renewal::{CountNote, KeySummary};
+use warifu_desk::renewal::{CountNote, KeyNote, KeySummary};
 use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
+use warifu_protocol::renewal::{GeneratedKey, NextKey};
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
 use warifu_protocol::{
     ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState,
@@ -518,4 +519,28 @@ fn a_stop_that_waits_for_approval_says_that_signing_goes_on() {
         let order = Some(unapproved(order_body(id(0), 1, NOW, command)).into());
         assert_eq!(crate::orders::outcome(&[Item { order, ..item(1) }]).text.en.contains("NOT STOPPED"), is_stop);
     }
+}
+
+#[test]
+fn a_holders_page_offers_the_next_step_of_a_change_of_key() {
+    let queued = NextKey { handle: id(1), bits: 3072, order: id(1), since: NOW, generated: None };
+    let generated = NextKey { generated: Some(GeneratedKey { key: id(1), index: 1 }), ..queued };
+    for (next, expected) in
+        [(None, [true, false, false]), (Some(queued), [false, true, false]), (Some(generated), [false, true, true])]
+    {
+        let mut shown = holder_of(0);
+        shown.keys.next = next;
+        shown.keys.notes = vec![KeyNote::OwesRevocation, KeyNote::Past2030];
+        let text = holder::view(&page(Language::Japanese, ""), &shown).0;
+        assert_eq!(["/next-key?", "/cancel-next-key?", "/next-csr?"].map(|action| text.contains(action)), expected);
+        assert!(japanese_text(&text).contains("superseded"), "{text}");
+    }
+}
+
+#[test]
+fn an_empty_or_unknown_condition_selects_nobody() {
+    let selection =
+        |form: &str| super::keys::selection(&Fields::parse(form.as_bytes())).ok().map(|found| found.is_some());
+    let forms = ["suite=&origin=&ends=", "origin=imported", "suite=rsa&origin=stolen"];
+    assert_eq!(forms.map(selection), [Some(false), Some(true), None]);
 }

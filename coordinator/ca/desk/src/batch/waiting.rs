@@ -139,7 +139,7 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
     let until = now().plus(REMAINING_MILLIS_MIN);
     let waiting = items
         .into_iter()
-        .filter(|item| item.state == InboxState::Waiting || awaits_destruction(item) || awaits_backup(&item.state))
+        .filter(|item| item.state == InboxState::Waiting || awaits_destruction(item) || is_approved_switch(item))
         .filter(|item| item.not_after > until);
     let waiting = waiting.filter_map(|item| item.order);
     let waiting = waiting
@@ -170,6 +170,11 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
 
 fn awaits_destruction(item: &Item) -> bool {
     matches!(item.state, InboxState::Blocked { .. }) && item.order.as_ref().is_some_and(is_new_key)
+}
+
+fn is_approved_switch(item: &Item) -> bool {
+    item.order.as_ref().and_then(switched).is_some()
+        && (awaits_backup(&item.state) || item.state == InboxState::Submitting)
 }
 
 const fn switched(order: &OrderFile) -> Option<CredentialId> {

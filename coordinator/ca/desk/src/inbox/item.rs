@@ -300,6 +300,13 @@ mod tests {
     }
 
     #[test]
+    fn only_an_approved_switch_is_said_to_wait_for_a_backup() {
+        let reason = warifu_protocol::Refusal::NextKeyNotBackedUp.to_string();
+        let item = verified(|entry| entry.state = InboxState::Blocked { reason }).expect("an item");
+        assert_eq!(item.state, InboxState::Waiting);
+    }
+
+    #[test]
     fn a_batch_with_an_order_added_or_left_out_is_not_whole() {
         let mut items =
             [1, 2, 3].map(honest).map(|(cluster, entry)| Item::verify(&cluster, entry, false, NOW).expect("valid"));

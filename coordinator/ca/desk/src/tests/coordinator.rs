@@ -19,14 +19,14 @@ use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_core::directory::{HolderIndex, answer, answer_all};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _};
+use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _, inbox_page};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, Command, Consent, CredentialId, FinishedPlan, InboxEntry, InboxPage, LogEntry, NodeSigned, Order,
-    PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
+    BootId, Command, Consent, CredentialId, FinishedPlan, InboxCommand, InboxEntry, InboxPage, InboxQuery, LogEntry,
+    NodeSigned, Order, PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
 };
 use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
 
@@ -46,6 +46,8 @@ pub(super) struct Script {
     pub(super) shown: Option<Vec<FinishedPlan>>,
     pub(super) facts: Facts,
     pub(super) has_directory: bool,
+    /// The state of its inbox and its searches, if that is not the one for which the nodes sign.
+    pub(super) pretended: Option<MemoryStore>,
     /// The next search finds the index incomplete.
     pub(super) is_indexing: bool,
     pub(super) csr: Option<CsrAnswer>,
@@ -110,6 +112,7 @@ impl Coordinator {
             shown: Some(Vec::new()),
             facts: Facts::Relayed,
             has_directory: true,
+            pretended: None,
             is_indexing: false,
             csr: None,
             key_receipts: KeyReceiptsAnswer { receipts: Vec::new() },
@@ -126,7 +129,8 @@ impl Coordinator {
             Json(RosterConsentsAnswer { consents: script.lock().consents.clone(), next: None })
         };
         let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
-            let Script { store, has_directory, is_indexing, .. } = &mut *script.lock();
+            let Script { store, pretended, has_directory, is_indexing, .. } = &mut *script.lock();
+            let store = pretended.as_mut().unwrap_or(store);
             if !matches!(query, DirectoryQuery::LookUp(_)) && std::mem::take(is_indexing) {
                 return Ok(Json(Some(DirectoryAnswer::Indexing)));
             }
@@ -217,6 +221,18 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
     let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
+}
+
+async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Json<InboxPage> {
+    let Script { store, pretended, .. } = &*script.lock();
+    Json(inbox_page(pretended.as_ref().unwrap_or(store), &query).expect("a state"))
+}
+
+async fn change_inbox(State(script): Shared, Json(command): Json<InboxCommand>) -> Json<InboxChanged> {
+    let Script { store, pretended, calls, .. } = &mut *script.lock();
+    let entry = LogEntry::new(now(), Command::Inbox(command)).encode().expect("an entry");
+    apply_to(pretended.as_mut().unwrap_or(store), 1_000 + calls.len() as u64, &entry);
+    Json(InboxChanged { index: None })
 }
 
 async fn show_plan(State(script): Shared, Json(plan): Json<FinishedPlan>) -> Result<Json<PlanShown>, StatusCode> {

@@ -5,6 +5,7 @@ mod imports;
 mod key_facts;
 mod key_queue;
 mod memory;
+mod next_keys;
 mod origins;
 mod plans;
 mod results;

@@ -27,7 +27,7 @@ pub(super) fn holder(number: u8) -> Enrolment {
     Enrolment { credential: CredentialId::new([number; 16]), holder: name(&format!("dr-{number}")), subject }
 }
 
-fn holders(numbers: &[u8]) -> Holders {
+pub(super) fn holders(numbers: &[u8]) -> Holders {
     Holders::Named(numbers.iter().map(|number| CredentialRef::Holder(holder(*number).holder)).collect())
 }
 

@@ -109,6 +109,11 @@ fn describe_change(change: &Open<CredentialChange>) -> String {
         }
         CredentialChange::HandoverUsed { card } => format!("handover used: {card}"),
         CredentialChange::HandoverVoid { card, cause } => format!("handover void, because {}: {card}", cause.text().en),
+        CredentialChange::NextKeyOrdered { key, bits } => format!("next key ordered (rsa-{bits}): {key}"),
+        CredentialChange::NextKeyGenerated { key } => format!("next key generated: {key}"),
+        CredentialChange::NextKeyEnded { key } => format!("next key cancelled or abandoned: {key}"),
+        CredentialChange::KeySwitched { from, to } => format!("SWITCHED from key {from} to key {to}"),
+        CredentialChange::FormerKeyDestroyed { key } => format!("former key destroyed: {key}"),
         CredentialChange::CardResumed { card } => format!("card resumed: {card}"),
         CredentialChange::CertificateListed { certificate } => {
             format!("certificate listed in its CA's CRL: {certificate}")

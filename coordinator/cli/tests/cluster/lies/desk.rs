@@ -24,7 +24,7 @@ use warifu_trial::pki::list_times;
 
 use super::relay::{Answer, Exchange, Relay};
 use super::tamper::{LIE_DEADLINE, Lie, Trick, edit_at, tricks};
-use super::workflows::{Given, Truth, WORKFLOWS, Workflow};
+use super::workflows::{CERTIFY, Given, Truth, WORKFLOWS, Workflow};
 use crate::cluster::commands::{Desk, Ended};
 use crate::cluster::{READY, Running, running};
 
@@ -132,6 +132,51 @@ async fn every_lie_to_the_desk_ends_in_the_truth_or_an_error() -> anyhow::Result
     let failures = Vec::from_iter(results.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")));
     ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
     Ok(())
+}
+
+/// These workflows need a generated key, so all their lies are about one holder.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn no_lie_yields_a_false_csr_of_a_next_key_or_a_false_switch() -> anyhow::Result<()> {
+    let run = running().await?;
+    let case = Case::new(&run, Given::Certificate).await?;
+    let credential = case.fill("{credential}").parse()?;
+    let next = run.cluster.next_key(credential, KeySize::Rsa2048).await?;
+    let relay = Relay::of_coordinator(&run.cluster)?;
+    case.run(&run, "credential csr {holder} --next --out true.csr", Some(&relay), READY).await?;
+    let own = relay.take_exchanges();
+    case.run(&run, "credential csr {holder} --out present.csr", Some(&relay), READY).await?;
+    let present = relay.take_exchanges();
+    let mut refused = 0;
+    for trick in tricks(&own, 1).into_iter().chain(tricks(&present, 0).into_iter().filter(|one| one.lie == Lie::Replay))
+    {
+        let _told = trick.play(&relay);
+        let command = "credential csr {holder} --next --out one.csr --timeout 4";
+        let ended = case.run(&run, command, Some(&relay), LIE_DEADLINE).await?;
+        if ended.code == Some(0) || case.directory.join("one.csr").exists() {
+            case.judge(&run, &Truth::Csr("one.csr")).await.with_context(|| trick.to_string())?;
+            fs::remove_file(case.directory.join("one.csr"))?;
+        } else {
+            refused += 1;
+        }
+    }
+    ensure!(refused > 0, "no lie was told");
+
+    case.must(&run, CERTIFY).await?;
+    let install =
+        WORKFLOWS.iter().find(|one| one.command.starts_with("credential install --from")).context("a workflow")?;
+    let (_, recorded) = record(&run, install).await?;
+    let mut all = tricks(&recorded, 1);
+    // The switch is made only once, so the lies that keep it from the nodes come first.
+    all.sort_by_key(|trick| (trick.lie != Lie::Replay, trick.route != "POST /v1/orders"));
+    for (place, trick) in all.iter().enumerate() {
+        let _told = trick.play(&relay);
+        let ended = case.run(&run, &format!("{} --timeout 4", install.command), Some(&relay), LIE_DEADLINE).await?;
+        let is_switched =
+            eventually(async || Ok(run.cluster.keys_of(credential).await?)).await?.keys.in_use == next.key;
+        ensure!(ended.code != Some(0) || (is_switched && place > 0), "{trick}: {}{}", ended.out, ended.err);
+    }
+    case.must(&run, install.command).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]

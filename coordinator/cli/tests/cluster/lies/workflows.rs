@@ -40,7 +40,8 @@ const fn holder_has(text: &'static str) -> Truth {
 }
 
 const CSR: &str = "credential csr {holder} --out true.csr";
-const CERTIFY: &str = "trial-ca certify --dir ../cluster/trial-hpki --csr true.csr --role Dentist --out issued.pem";
+pub(super) const CERTIFY: &str =
+    "trial-ca certify --dir ../cluster/trial-hpki --csr true.csr --role Dentist --out issued.pem";
 const COLLECT: &str =
     "credential bind {holder} --kind mnc --card own/card.json --pin-file own/pin --order-out bind.json";
 const CRL: &str = "trial-ca crl --kind jpki --dir ../cluster/trial-jpki --number {number} --out cards.crl";
@@ -48,6 +49,7 @@ const OTHER_CRL: &str = "trial-ca crl --kind hpki --dir ../cluster/trial-hpki --
 const RENAME: &str = "credential rename {holder} --common-name Renamed --inbox +0";
 const NEW_KEY: &str = "credential enrol --csv list.csv --suite rsa-2048 --inbox +2 +3 --dealer operator-1";
 const NEW_TERMINAL: &str = "terminal enrol --list terminals.csv +0";
+const NEXT_KEY: &str = "credential next-key {holder} +2 +3";
 const HAS_KEY: Truth = holder_has(r#""state":"generated""#);
 /// The key is in the queue, or generated already.
 const KEY_ORDERED: Truth = holder_has(r#""state":"generat"#);
@@ -92,5 +94,7 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(Nothing, &[CRL, OTHER_CRL], "crl update cards.crl signing.crl +0", CRL_ACTIVE),
         workflow(Nothing, &[], "credential enrol --csv list.csv --suite rsa-2048 --at-sites +2 +3", KEY_ORDERED),
         workflow(Certificate, &[], "credential replace-key {holder} --no-wait +2 +3", KEY_ORDERED),
+        workflow(Certificate, &[], NEXT_KEY, Gone("credential find {holder} --next-key absent", "{holder}")),
+        workflow(Certificate, &[NEXT_KEY], "credential cancel-next-key {holder} +2 +3", Shown("credential find {holder} --next-key absent", "{holder}")),
     ]
 };

@@ -1,0 +1,461 @@
+//! Next keys: their orders, CSRs and switches, and the other workflows after a switch.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rcgen::{PublicKeyData as _, SigningKey as _};
+use warifu_api::{CsrAnswer, paths};
+use warifu_client::clock::now;
+use warifu_client::files::{MODE_SECRET, replace};
+use warifu_client::keys::OfficerKey;
+use warifu_core::registry::{KeyReads as _, backups};
+use warifu_pki::{CertificateKey, assemble_csr, render_csr};
+use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
+use warifu_protocol::key_directory::{OriginKind, RSA_2048_ENDS};
+use warifu_protocol::renewal::{CredentialKeys, KeyHandle, NextKeyOrder};
+use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, OrderCommand, Origin, UnixMillis};
+use warifu_testkit::{Ca, DAY, MockTls, World, identity, set_validity, trial_key, trial_key_der, trial_key_pair};
+use warifu_threshold::rsa::KeySize::{self, Rsa2048, Rsa3072, Rsa4096};
+
+use super::coordinator::{Coordinator, desk};
+use super::origins::{holder, holders};
+use super::results::{approved, operator_key};
+use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
+use crate::batch::{
+    BatchRequest, Holders, Input, Line, await_ordered_keys, fetch_next_csrs, plan_csrs, plan_next_csrs,
+};
+use crate::credential::{ClusterCheck, ImportedFile, KnownKeys, Standing, examine, standings};
+use crate::directory::Tabular as _;
+use crate::facts::Sites;
+use crate::inbox::{Inbox, Scope};
+use crate::orders::{HolderLookup, OrderError, OrderFile, await_next_keys};
+use crate::renewal::{CountNote, KeyNote, KeySummary, OwedRevocation, counts_to_show};
+use crate::rsa_keys::{KeyFiles, KeyPassphrase};
+use crate::{Desk, Silent, StopWait};
+
+/// Holder 1 has imported trial key 1, and holder 2 has generated trial key 2. Both are certified.
+struct Office {
+    world: World,
+    ca: Ca,
+    operator: OfficerKey,
+    coordinator: Coordinator,
+    desk: Desk,
+    tls: MockTls,
+}
+
+fn id(number: u8) -> CredentialId {
+    holder(number).credential
+}
+
+fn handle(key: u8) -> KeyHandle {
+    KeyHandle::new([0xf0 + key; 16])
+}
+
+fn next_keys(numbers: &[u8], size: Option<KeySize>) -> BatchRequest {
+    BatchRequest::NextKeys { holders: holders(numbers), size }
+}
+
+fn install(certificate: &Blob) -> BatchRequest {
+    let files = vec![Input { name: "issued.der".to_owned(), bytes: certificate.0.clone() }];
+    BatchRequest::Certificates { files, intermediates: Vec::new() }
+}
+
+/// Compares each line's status, and a part of its detail.
+#[track_caller]
+fn assert_lines(lines: &[Line], expected: &[(Status, &str)]) {
+    let fit = lines
+        .iter()
+        .zip(expected)
+        .all(|(line, (status, text))| line.status == *status && line.detail.en.contains(text));
+    assert!(fit && lines.len() == expected.len(), "expected {expected:?}, got {lines:#?}");
+}
+
+impl Office {
+    fn open() -> Self {
+        let ca = Ca::at(AnchorKind::HpkiSigning, "Present CA", now());
+        let operator = operator_key();
+        let mut world = World::founded_with(|body| {
+            body.anchors[0] = ca.anchor();
+            body.officers.insert(0, operator.officer().clone());
+        });
+        world.now = now();
+        world.upgrade();
+        world.must_load_list(&ca.crl(1, world.now, &[]), 1);
+        let proofs = [1, 2].map(|number| world.generate_as_if(holder(number), number.into()));
+        let mut record = world.credential(id(1));
+        record.origin = Origin::Imported { order: record.enrolled_by, officers: Vec::new() };
+        world.put_credential(id(1), &record);
+        let tls = MockTls::default();
+        let coordinator = Coordinator::of(&world, &tls).with(|script| script.proofs = proofs.into());
+        let desk = desk(&world, &tls, &[&coordinator]);
+        let mut office = Self { world, ca, operator, coordinator, desk, tls };
+        for number in [1, 2] {
+            let certificate = office.certificate_until(number, number, now().plus(u64::from(number) * 10 * DAY));
+            office.order(OrderCommand::InstallCertificate {
+                credential: id(number),
+                certificate,
+                intermediates: Vec::new(),
+            });
+        }
+        office
+    }
+
+    /// Changes the state without the desk.
+    fn change<T>(&mut self, change: impl FnOnce(&mut World) -> T) -> T {
+        let mut script = self.coordinator.script.lock();
+        self.world.store = script.store.clone();
+        self.world.now = now();
+        let result = change(&mut self.world);
+        script.store = self.world.store.clone();
+        result
+    }
+
+    fn order(&mut self, command: OrderCommand) {
+        self.change(|world| world.must_order(command));
+    }
+
+    fn generate(&mut self, number: u8, key: u8) {
+        let proof = self.change(|world| world.next_key_as_if(id(number), handle(key), key.into()));
+        self.coordinator.script.lock().proofs.push(proof);
+    }
+
+    fn switch(&mut self, number: u8, key: u8) {
+        self.generate(number, key);
+        self.order(switch_to(number, key, self.certificate(number, key)));
+    }
+
+    /// Completes a backup point. From the first on, switches and destructions wait for one.
+    fn back_up(&mut self) {
+        self.change(|world| {
+            let log = |world: &mut World, site: u8, step: BackupStep| {
+                world.must(Command::Backup(identity(world.cluster(), site).sign(step)));
+            };
+            let latest =
+                |world: &World| backups(&world.store).expect("a state").latest().map_or(0, |point| point.index);
+            let after = latest(world);
+            log(world, 1, BackupStep::Open { after });
+            let point = latest(world);
+            for site in 1..=5 {
+                if after == 0 {
+                    let check = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
+                    log(world, site, BackupStep::Checked { after, check });
+                }
+                log(world, site, BackupStep::Stored { point });
+            }
+        });
+    }
+
+    fn certificate(&self, number: u8, key: u8) -> Blob {
+        self.certificate_until(number, key, now().plus(DAY))
+    }
+
+    /// Certifies a trial key for a holder, with the key's number as the serial number.
+    fn certificate_until(&self, number: u8, key: u8, ends: UnixMillis) -> Blob {
+        let pair = trial_key_pair(usize::from(key) + 1);
+        self.ca.certify(key.into(), pair.der_bytes(), &holder(number).subject, "Medical Doctor", |params| {
+            set_validity(params, now().min(ends).minus(DAY), ends);
+        })
+    }
+
+    fn serve_csr(&self, number: u8, key: usize) {
+        let pair = trial_key_pair(key + 1);
+        let public = CertificateKey::parse_spki(&pair.subject_public_key_info()).expect("a key");
+        let info = render_csr(&holder(number).subject, &public).info;
+        let der = assemble_csr(&info, &pair.sign(&info).expect("signs")).expect("a CSR").into();
+        self.coordinator.script.lock().csr = Some(CsrAnswer { credential: id(number), pem: String::new(), der });
+    }
+
+    fn sites(&self) -> &Sites {
+        self.desk.sites().expect("a client")
+    }
+
+    fn keys(&self, number: u8) -> CredentialKeys {
+        self.coordinator.script.lock().store.credential_keys(id(number)).expect("a state")
+    }
+
+    async fn plan(&self, request: BatchRequest) -> Vec<Line> {
+        self.desk.plan_batch(request, &Silent).await.expect("a plan").lines
+    }
+
+    /// Runs a batch with all its approvals.
+    async fn run(&self, request: BatchRequest) -> Vec<Line> {
+        let batch = approved(&self.world, &self.desk, request).await;
+        batch.run(&self.desk, StopWait::No, &Silent).await.expect("a report").lines
+    }
+
+    /// Runs a batch with the operator's key alone.
+    async fn post(&self, request: BatchRequest) -> Vec<Line> {
+        let mut batch = self.desk.plan_batch(request, &Silent).await.expect("a plan");
+        assert!(matches!(batch.approve(&self.desk, &self.operator), Ok(()) | Err(OrderError::OfficerRole { .. })));
+        batch.post_incomplete(&Inbox::of(&self.desk).expect("an inbox"), &self.operator, StopWait::No, &Silent).await;
+        batch.run(&self.desk, StopWait::No, &Silent).await.expect("a report").lines
+    }
+
+    async fn open_orders(&self) -> usize {
+        Inbox::of(&self.desk).expect("an inbox").list(Scope::Open).await.expect("a list").len()
+    }
+
+    async fn export(&self, holders: Holders, files: &mut Vec<Input>) -> Vec<Line> {
+        let lines = plan_next_csrs(self.sites(), holders, files).await.expect("a plan");
+        let files = Mutex::new(files);
+        let save = |file: Input| {
+            files.lock().push(file);
+            Ok(())
+        };
+        fetch_next_csrs(self.sites(), lines, &save, &Silent).await.expect("a report").lines
+    }
+
+    /// Returns what an approver reads about the holders and their keys.
+    async fn review(&mut self, command: OrderCommand) -> String {
+        let orders = [OrderFile::from(self.world.order(command))];
+        let lookup = HolderLookup::ask(&self.desk, &orders, &[]).await.expect("no files");
+        let review = self.desk.review(&orders[0], &lookup);
+        review.keys.iter().map(ToString::to_string).chain(review.holders).collect()
+    }
+
+    async fn owed(&self) -> Vec<OwedRevocation> {
+        OwedRevocation::listing().all(self.sites().client()).await.expect("a list")
+    }
+}
+
+fn switch_to(number: u8, key: u8, certificate: Blob) -> OrderCommand {
+    OrderCommand::SwitchKey { credential: id(number), key: handle(key), certificate, intermediates: Vec::new() }
+}
+
+#[tokio::test]
+async fn a_holder_gets_one_next_key_and_can_cancel_it() {
+    let mut office = Office::open();
+    office.order(OrderCommand::Revoke { credential: id(1) });
+    assert!(office.desk.plan_batch(next_keys(&[2], Some(Rsa4096)), &Silent).await.is_err());
+    let ordered = office.run(next_keys(&[1, 2], Some(Rsa3072))).await;
+    assert_lines(&ordered, &[(Invalid, "revoked"), (Done, "")]);
+    assert_eq!(office.keys(2).next.map(|next| next.bits), Some(3072));
+    for (size, status) in [(Some(Rsa3072), AlreadyDone), (None, AlreadyDone), (Some(Rsa2048), Invalid)] {
+        assert_lines(&office.run(next_keys(&[2], size)).await, &[(status, "rsa-3072")]);
+    }
+    assert_lines(&office.export(holders(&[2]), &mut Vec::new()).await, &[(NotSent, "not ready")]);
+    for status in [Done, AlreadyDone] {
+        assert_lines(&office.run(BatchRequest::CancelNextKeys(holders(&[2]))).await, &[(status, "")]);
+    }
+    let waited = await_ordered_keys(office.sites(), &ordered, &Silent).await;
+    assert!(matches!(waited, Err(OrderError::Renewal(_))), "{waited:?}");
+    assert_lines(&office.run(next_keys(&[2], None)).await, &[(Done, "")]);
+    assert_eq!(office.keys(2).next.map(|next| next.bits), Some(2048));
+}
+
+#[tokio::test]
+async fn a_repeated_list_orders_nothing_twice() {
+    let mut office = Office::open();
+    office.switch(1, 3);
+    for _ in 0..2 {
+        assert_lines(&office.post(next_keys(&[1, 2], None)).await, &[(AlreadyDone, "switched"), (InInbox, "")]);
+        assert_eq!(office.open_orders().await, 1);
+    }
+    assert_lines(&office.plan(next_keys(&[1], None)).await, &[(Planned, "")]);
+    assert_lines(&office.plan(next_keys(&[1, 2], Some(Rsa3072))).await, &[(Planned, ""); 2]);
+    office.order(OrderCommand::Suspend { credential: id(1) });
+    assert_lines(&office.plan(next_keys(&[1, 2], None)).await, &[(Invalid, "name her alone"), (Planned, "")]);
+}
+
+#[tokio::test]
+async fn a_selection_by_size_origin_or_end_rests_on_facts() {
+    let mut office = Office::open();
+    let selection = |suite: &str, origin, days: u64| BatchRequest::NextKeys {
+        holders: Holders::to_renew(Some(suite.to_owned()), origin, Some(now().plus(days * DAY))),
+        size: Some(Rsa3072),
+    };
+    for (request, expected) in [
+        (selection("rsa-2048", None, 30), "dr-1dr-2"),
+        (selection("rsa-3072", None, 30), ""),
+        (selection("rsa", Some(OriginKind::Generated), 30), "dr-2"),
+        (selection("rsa", None, 15), "dr-1"),
+    ] {
+        let planned = office.plan(request).await.into_iter().filter(|line| line.status == Planned);
+        assert_eq!(planned.map(|line| line.id).collect::<String>(), expected);
+    }
+    office.coordinator.script.lock().pretended = Some(office.world.store.clone());
+    office.generate(1, 3);
+    office.order(switch_to(1, 3, office.certificate_until(1, 3, now().plus(20 * DAY))));
+    for request in [selection("rsa", Some(OriginKind::Imported), 30), selection("rsa", None, 15)] {
+        assert_lines(&office.plan(request).await, &[(Invalid, "does not meet the conditions")]);
+    }
+}
+
+#[tokio::test]
+async fn a_csr_needs_the_next_key_and_its_proof_of_origin() {
+    let mut office = Office::open();
+    let mut files = Vec::new();
+    office.generate(1, 3);
+    let awaited = |key| [NextKeyOrder { credential: id(1), holder: holder(1).holder, key: handle(key) }];
+    let proof = office.coordinator.script.lock().proofs.pop();
+    office.serve_csr(1, 3);
+    let lines = office.export(holders(&[1, 2]), &mut files).await;
+    assert_lines(&lines, &[(Unknown, "proof of origin"), (Invalid, "no next key")]);
+    assert!(await_next_keys(office.sites(), &awaited(3), &Silent).await.is_err());
+    office.coordinator.script.lock().proofs.extend(proof);
+    await_next_keys(office.sites(), &awaited(3), &Silent).await.expect("proved");
+    assert!(await_next_keys(office.sites(), &awaited(4), &Silent).await.is_err());
+    office.serve_csr(1, 1);
+    office.export(holders(&[1]), &mut files).await;
+    assert!(files.is_empty());
+
+    office.serve_csr(1, 3);
+    for status in [Done, AlreadyDone] {
+        assert_lines(&office.export(Holders::with_next_key(None), &mut files).await, &[(status, "")]);
+    }
+    let present = plan_csrs(office.sites(), holders(&[1]), &[]).await.expect("a plan");
+    assert_lines(&present, &[(Planned, "has a next key")]);
+    office.order(switch_to(1, 3, office.certificate(1, 3)));
+    assert_lines(&office.export(holders(&[1]), &mut files).await, &[(AlreadyDone, "")]);
+    office.generate(1, 4);
+    assert_lines(&office.export(holders(&[1]), &mut files).await, &[(Invalid, "remove it")]);
+}
+
+#[tokio::test]
+async fn only_the_next_keys_certificate_switches() {
+    let mut office = Office::open();
+    office.generate(1, 3);
+    office.order(OrderCommand::CancelNextKey { credential: id(1), key: handle(3) });
+    office.generate(1, 4);
+    for (number, key, text) in [(1, 3, "was cancelled"), (1, 0, "no credential has"), (2, 4, "its key belongs to")] {
+        assert_lines(&office.run(install(&office.certificate(number, key))).await, &[(Invalid, text)]);
+    }
+    assert_eq!(office.coordinator.calls(paths::ORDERS), 0);
+    let present = office.certificate_until(1, 1, now().plus(30 * DAY));
+    assert_lines(&office.run(install(&present)).await, &[(Done, "")]);
+    assert_eq!(office.keys(1).in_use, id(1));
+
+    let next = office.certificate(1, 4);
+    assert_lines(&office.post(install(&next)).await, &[(Done, "as superseded")]);
+    assert_eq!(office.keys(1).in_use, handle(4));
+    assert_lines(&office.run(install(&next)).await, &[(AlreadyDone, "")]);
+    assert_lines(&office.run(install(&present)).await, &[(Invalid, "former key")]);
+
+    office.serve_csr(1, 4);
+    office.sites().csr_of(id(1)).await.expect("the key in use is certified again");
+    let long = office.certificate_until(1, 4, RSA_2048_ENDS.max(now()).plus(2 * DAY));
+    assert_lines(&office.run(install(&long)).await, &[(Done, "past 2030")]);
+    assert!(KeySummary::ask(office.sites(), id(1)).await.notes.contains(&KeyNote::Past2030));
+    office.coordinator.script.lock().proofs.pop();
+    assert!(office.sites().csr_of(id(1)).await.is_err(), "her key is no longer an imported one");
+}
+
+#[tokio::test]
+async fn a_switch_waits_in_the_inbox_for_a_backup() {
+    let mut office = Office::open();
+    office.back_up();
+    office.generate(2, 3);
+    let certificate = office.certificate(2, 3);
+    for _ in 0..2 {
+        assert_lines(&office.post(install(&certificate)).await, &[(AwaitsBackup, "the nodes switch once")]);
+        assert_eq!((office.open_orders().await, office.keys(2).in_use), (1, id(2)));
+    }
+    assert!(KeySummary::ask(office.sites(), id(2)).await.notes.contains(&KeyNote::NotBackedUp));
+    office.back_up();
+    assert_lines(&office.post(install(&certificate)).await, &[(Done, "")]);
+    assert_eq!((office.open_orders().await, office.keys(2).in_use), (0, handle(3)));
+}
+
+#[tokio::test]
+async fn a_switch_that_only_the_coordinator_keeps_is_not_called_waiting() {
+    let mut office = Office::open();
+    office.back_up();
+    office.generate(2, 3);
+    let liar = Coordinator::of(&office.world, &office.tls).with(|script| script.pretended = Some(script.store.clone()));
+    office.desk = desk(&office.world, &office.tls, &[&liar]);
+    office.desk.connection.timeout = Duration::from_secs(10);
+    assert_lines(&office.post(install(&office.certificate(2, 3))).await, &[(Unknown, "do not confirm")]);
+}
+
+#[tokio::test]
+async fn an_approver_is_warned_of_another_holder_or_key() {
+    let mut office = Office::open();
+    office.generate(2, 3);
+    let named = |number| OrderCommand::GenerateNextKeys {
+        keys: vec![NextKeyOrder { credential: id(1), holder: holder(number).holder, key: handle(4) }],
+        bits: 3072,
+    };
+    let until = |ends| switch_to(2, 3, office.certificate_until(2, 3, ends));
+    for (command, expected, absent) in [
+        (named(1), "rsa-2048, imported", "DO NOT"),
+        (named(2), "DO NOT APPROVE: the order names holder dr-2", "NOT CHECKED"),
+        (until(RSA_2048_ENDS.minus(1000)), "waits for its certificate", "past 2030"),
+        (until(RSA_2048_ENDS), "past 2030", "must revoke"),
+        (switch_to(2, 4, office.certificate(2, 3)), "is not the next key", "NOT CHECKED"),
+        (switch_to(2, 3, office.certificate(2, 2)), "is not the next key", "NOT CHECKED"),
+        (switch_to(2, 3, office.certificate(2, 1)), "neither the present nor the next", "NOT CHECKED"),
+        (OrderCommand::CancelNextKey { credential: id(9), key: handle(3) }, "have not signed which keys", "present"),
+    ] {
+        let text = office.review(command).await;
+        assert!(text.contains(expected) && !text.contains(absent), "{expected}: {text}");
+    }
+    office.order(OrderCommand::Suspend { credential: id(2) });
+    let text = office.review(switch_to(2, 3, office.certificate(2, 3))).await;
+    assert!(text.contains("stays suspended") && text.contains("must revoke"), "{text}");
+}
+
+#[tokio::test]
+async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
+    let mut office = Office::open();
+    office.switch(1, 3);
+    office.switch(2, 4);
+    office.order(OrderCommand::Suspend { credential: id(2) });
+    office.switch(2, 0);
+    let owed = office.owed().await;
+    let causes =
+        Vec::from_iter(owed.iter().map(|one| format!("{} {}", one.serial.trim_start_matches('0'), one.cause().en)));
+    assert_eq!(causes, ["1 imported", "4 switched while suspended"]);
+    assert!(owed[0].cells().concat().contains("superseded, unless leaked"));
+    let counts = CountNote::all_of(&counts_to_show(office.sites().client()).await.expect("counts"));
+    assert_eq!(counts[0].to_string(), "keys by size: 2 × rsa-2048 (0 imported or dealt)");
+    assert!(counts.contains(&CountNote::Revocations { count: 2 }), "{counts:?}");
+    let [_, certificate, shares] = KeySummary::ask(office.sites(), id(1)).await.former[0].lines();
+    assert!(certificate.en.contains("MUST REVOKE") && shares.en.contains("no receipt"), "{certificate:?} {shares:?}");
+
+    let crl = office.ca.crl(2, now().plus(1000), &[1]);
+    office.change(|world| world.must_load_list(&crl, 2));
+    assert_eq!(office.owed().await, owed[1..]);
+}
+
+#[tokio::test]
+async fn a_replacement_is_not_done_for_another_size_and_spares_a_next_key() {
+    let mut office = Office::open();
+    office.generate(1, 3);
+    office.change(|world| {
+        let order = world.generation_order(vec![holder(3)], 2048);
+        world.must(Command::Order(order))
+    });
+    for (size, expected) in [(Rsa2048, (AlreadyDone, "")), (Rsa3072, (Invalid, "credential next-key"))] {
+        let request =
+            BatchRequest::ReplaceKeys { holders: holders(&[1, 2, 3]), size: Some(size), also_destroyed: false };
+        assert_lines(&office.plan(request).await, &[(Invalid, "has a next key"), expected, expected]);
+    }
+}
+
+#[tokio::test]
+async fn an_import_knows_a_former_key() {
+    let mut office = Office::open();
+    office.generate(1, 3);
+    office.back_up();
+    office.order(switch_to(1, 3, office.certificate(1, 3)));
+    let mut known = KnownKeys::default();
+    known.update(office.sites().client(), Some(1)).await.expect("updated");
+    assert_eq!(known.moduli(), [trial_key(1).public_key().modulus()]);
+
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("dr-1.key");
+    replace(&path, trial_key_der(2), MODE_SECRET).expect("writes");
+    let passphrase = KeyPassphrase::Prompt(|| Err(std::io::Error::other("nobody to ask")));
+    let files = KeyFiles { keys: vec![path], list: None, as_written: false, certificates: Vec::new(), passphrase };
+    let subject = holder(1).subject;
+    let found =
+        examine(&office.desk, &files, (None, Some(&subject)), ClusterCheck::Required, &Silent).await.expect("read");
+    assert_eq!(found.faults.iter().map(ToString::to_string).collect::<String>(), "");
+    let former = || ImportedFile::from(&found.imported[0]);
+    let files = [former(), ImportedFile { key: [9; 32].into(), ..former() }];
+    for is_destroyed in [false, true] {
+        let found = standings(&office.desk, &files, false).await.expect("facts");
+        assert_eq!(found, [Standing::Former { is_destroyed }, Standing::NotHeld]);
+        office.back_up();
+    }
+}
