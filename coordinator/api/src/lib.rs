@@ -34,7 +34,7 @@ pub mod version;
 mod views;
 
 pub use audit::{AuditAnswers, AuditBody, AuditFailure};
-pub use checks::{CardAnswer, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
+pub use checks::{CardAnswer, CardDetails, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
 pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use axum::Json;
+use axum::{Extension, Json};
 use axum::extract::State;
 use warifu_api::{
-    CardAnswer, CardShown, Problem, ProblemCode, RevocationsBody, SignersAnswer, TerminalShown, TerminalsAnswer,
+    CardAnswer, CardDetails, InterfaceVersion, CardShown, Problem, ProblemCode, RevocationsBody, SignersAnswer, TerminalShown, TerminalsAnswer,
     TerminalsBody,
 };
 use warifu_pki::Certificate;
@@ -60,12 +60,11 @@ pub(super) async fn check_terminals(
 
 /// Checks that a bound card can log in, provided that its credential is active. No PIN is needed.
 #[utoipa::path(post, path = "/v1/checks/card", tag = "platform", request_body = CardShown,
-    responses((status = 200, body = CardAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = CardDetails), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn check_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    body: UnreadBody,
-) -> Result<Json<CardAnswer>, ProblemResponse> {
+    Extension(version): Extension<InterfaceVersion>, body: UnreadBody) -> Result<Json<CardDetails>, ProblemResponse> {
     let Received { value, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     let BoundCard { card, issuer, credential } = bound(&app, &value).await?;
     let (listing, row) = tokio::try_join!(
@@ -81,8 +80,12 @@ pub(super) async fn check_card(
         card_problem(&card, &credential.authenticators, &credential.pending, wall_now())
     };
     let name = rows.into_iter().flatten().find_map(|row| row.kanji);
-    Ok(Json(CardAnswer { problem: problem.map(str::to_owned), name }))
+    let pending = credential.pending.iter().find(|pending| pending.card == card.hash() && problem == Some(PENDING));
+let usable_from = pending.filter(|_| version >= InterfaceVersion::V5).map(|pending| pending.effective_at);
+Ok(Json(CardDetails::new(CardAnswer { problem: problem.map(str::to_owned), name }, usable_from)))
 }
+
+const PENDING: &str = "the card's binding has not taken effect yet";
 
 fn card_problem(
     card: &Certificate,
@@ -95,7 +98,7 @@ fn card_problem(
     } else if bound.iter().any(|bound| bound.card == card.hash() && bound.suspended) {
         Some("the CA has suspended the card")
     } else if pending.iter().any(|pending| pending.card == card.hash() && now < pending.effective_at) {
-        Some("the card's binding has not taken effect yet")
+        Some(PENDING)
     } else {
         None
     }

@@ -26,7 +26,7 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
+    ActiveCrl, CardAnswer, CardDetails, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
     CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown, PlansAnswer,
     RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
     TerminalsBody, paths,
@@ -254,6 +254,10 @@ impl ApiClient {
     /// Checks that a bound card can log in. Coordinators before version 4 respond with status 404.
     pub async fn check_card(&self, shown: &CardShown) -> Result<CardAnswer, ApiError> {
         self.post(paths::CHECK_CARD, shown).await
+    }
+
+/// As [`Self::check_card`], with the fields that later versions have added.
+pub async fn card_details(&self, shown: &CardShown) -> Result<CardDetails, ApiError> { self.post(paths::CHECK_CARD, shown).await
     }
 
     /// Looks signing certificates up in the active CRLs. Coordinators before version 4 respond with status 404.

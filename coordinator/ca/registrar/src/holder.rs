@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use warifu_protocol::handover::Handovers;
 use warifu_application::{Licence, RegistrationNumber};
 use warifu_facts::Sites;
 use warifu_facts::applications::{Existing, Match, has_licence, has_number};
@@ -34,7 +35,7 @@ pub(crate) async fn existing(
         } else if others.contains(&row.credential) {
             Some(Match::AnotherPerson)
         } else if has_number(&row, licence, number) {
-            let is_hers = has_licence(sites.client(), &row, licence).await.map_err(Failure::unavailable)?;
+            let is_hers = has_licence(sites, &row, licence).await.map_err(Failure::unavailable)?;
             is_hers.map_or(Some(Match::Number), |is_hers| is_hers.then_some(Match::Licence))
         } else {
             (row.subject.serial_number().parse().as_ref() != Ok(number)).then_some(Match::Number)
@@ -44,5 +45,5 @@ pub(crate) async fn existing(
     let Some((row, how)) = found.into_iter().max_by_key(|(row, how)| (row.holder == holder, *how)) else {
         return Ok(None);
     };
-    Ok(Some(Existing { cards: sites.cards(row.credential).await.map_err(Failure::unavailable)?, row, how }))
+    Ok(Some(Existing { cards: sites.cards(row.credential).await.map_err(Failure::unavailable)?, handovers: Handovers::default(), row, how }))
 }

@@ -77,9 +77,10 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
             tracing::error!(%error, "the HTTPS listener stopped");
         }
     });
-    let [advancing, keeping] = [(); 2].map(|()| Arc::clone(&registrar));
+    let [advancing, keeping, watching] = [(); 3].map(|()| Arc::clone(&registrar));
     tasks.spawn(async move { worker::advance(&advancing).await });
     tasks.spawn(async move { worker::upkeep(&keeping).await });
+tasks.spawn(async move { worker::watch_recoveries(&watching).await });
     if let Some(notices) = registrar.config.notices.clone() {
         let registrar = Arc::clone(&registrar);
         tasks.spawn(async move { notifier::deliver(&registrar, &notices.command).await });

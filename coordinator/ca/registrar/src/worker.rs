@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::task::block_in_place;
+use warifu_protocol::key_directory::KeysRow;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
@@ -15,6 +16,7 @@ use warifu_facts::{Fact, FactsError};
 use warifu_protocol::{ClusterRecord, Sha256};
 use warifu_threshold::Suite;
 
+use crate::store::Mark;
 use crate::authority::Exchange;
 use crate::error::Failure;
 use crate::service::Registrar;
@@ -27,6 +29,8 @@ const BUSY_PAUSE: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 /// The interval of the checks of accepted applications between their steps: with a register file, and with a command.
 const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(10 * 60)];
+/// The interval at which the roster is read for a recovery.
+const RECOVERY_PAUSE: Duration = Duration::from_secs(60);
 const UPKEEP_PAUSE: Duration = Duration::from_secs(60 * 60);
 
 /// Advances accepted applications, forever.
@@ -63,15 +67,17 @@ async fn pass(registrar: &Registrar, checks: bool, failed: &mut BTreeMap<Sha256,
         let (mut jobs, cluster) = (Vec::new(), &cluster);
         for (dossier, need) in registrar.follow(&dossiers, cluster).await? {
             let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, &dossier));
-            match need {
-                Need::Certificate(_) if failed.contains_key(&id) => {}
-                Need::Certificate(row) => {
-                    jobs.push(async move { Ok((id, certify(registrar, dossier, &row, cluster).await?)) });
-                }
-                Need::Orders(_) => exchange.clear(),
-                _ => exchange.withdraw_csr(),
-            }
-        }
+            let (row, next_key) = match need {
+Need::Certificate(row) => (row, None),
+Need::NextCertificate(row, keys) => (row, Some(keys)),
+// A card may be bound before the certificate has arrived.
+Need::Orders(changes) if !changes.bind || dossier.issued.is_some() => { exchange.clear(); continue; }
+_ => { exchange.withdraw_csr(); continue; }
+};
+if !failed.contains_key(&id) {
+jobs.push(async move { Ok((id, certify(registrar, dossier, &row, next_key.as_deref(), cluster).await?)) });
+}
+}
         let note = |(id, is_fine): (Sha256, bool)| failed.extend((!is_fine).then(|| (id, Instant::now())));
         run_together(jobs, registrar.config.ca.workers.into(), note).await?;
     }
@@ -101,19 +107,21 @@ async fn run_together<T>(
 async fn certify(
     registrar: &Registrar,
     mut dossier: Dossier,
-    row: &Fact<HolderRow>,
+    row: &Fact<HolderRow>, next: Option<&Fact<KeysRow>>,
     cluster: &ClusterRecord,
 ) -> Result<bool, Failure> {
     let (config, exchange) = (&registrar.config, Exchange::of(&registrar.config, &dossier));
     // A pass can take minutes, so the checks are repeated just before a CSR leaves.
-    if config.ca.command.is_some() || !exchange.has_csr_of(row) {
+    if config.ca.command.is_some() || !exchange.has_csr_of(row, next.map(|keys| &**keys)) {
         dossier = registrar.check(vec![dossier], cluster).await?.remove(0);
     }
     if dossier.standing.stage != Stage::Certificate || dossier.findings.hold.is_some() {
         registrar.follow(&[dossier], cluster).await?;
         return Ok(true);
     }
-    let (outcome, was_asked) = match write_csr(registrar, &dossier, row, &exchange).await {
+    let written = write_csr(registrar, &dossier, row, next, &exchange).await;
+if next.is_some() && written != Ok(true) { registrar.apply(dossier.id(), Event::NextCsrFailed(row))?; }
+let (outcome, was_asked) = match written {
         Ok(false) => return Ok(true),
         Ok(true) => (
             exchange.certificate(config, &dossier, &Rules::new(cluster, config.suite()).anchors).await,
@@ -138,16 +146,17 @@ async fn certify(
 async fn write_csr(
     registrar: &Registrar,
     dossier: &Dossier,
-    row: &Fact<HolderRow>,
+    row: &Fact<HolderRow>, next: Option<&Fact<KeysRow>>,
     exchange: &Exchange,
 ) -> Result<bool, String> {
-    if exchange.has_csr_of(row) {
+    if exchange.has_csr_of(row, next.map(|keys| &**keys)) {
         return Ok(true);
     }
     exchange.withdraw_csr();
     let config = &registrar.config;
     let needs_proof = config.keys.at_sites && config.suite() != Suite::Ed25519 && row.certificate.is_none();
     let csr = async {
+if let Some(keys) = next { return registrar.sites.next_csr(keys).await; }
         let key = registrar.sites.check_origin(row).await?;
         registrar.sites.csr_for(&if needs_proof { key.require_generated()? } else { key }).await
     };
@@ -165,6 +174,29 @@ async fn write_csr(
             Ok(false)
         }
     }
+}
+
+/// Checks every finished application once after each recovery of the cluster, so that those which it undid are refused.
+pub(crate) async fn watch_recoveries(registrar: &Registrar) {
+loop {
+// The readiness check reports a cluster that does not answer.
+if let Ok(cluster) = registrar.cluster().await && let Err(error) = follow_recovery(registrar, &cluster).await {
+tracing::warn!(%error, "cannot check which applications the recovery has undone");
+}
+tokio::time::sleep(RECOVERY_PAUSE).await;
+}
+}
+
+async fn follow_recovery(registrar: &Registrar, cluster: &ClusterRecord) -> Result<(), Failure> {
+let Some(recovery) = registrar.sites.recovered_at() else { return Ok(()) };
+if registrar.store(|store| store.mark(Mark::Recovery))? == recovery { return Ok(()); }
+let mut next = Some(0);
+while let Some(after) = next {
+let page = registrar.store(|store| store.page(&[Stage::Done], after))?;
+registrar.follow(&page.applications, cluster).await?;
+next = page.next;
+}
+registrar.store(|store| store.set_mark(Mark::Recovery, recovery))
 }
 
 /// Erases applications whose retention has ended and warns of stale CRLs and forbidden settings, every hour.

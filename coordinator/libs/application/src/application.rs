@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_protocol::handover::{HandoverApproval, HandoverObstacle};
 use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::files;
 use warifu_client::time::Date;
@@ -57,6 +58,9 @@ pub struct Application {
     /// For an additional card: the approval of a card that is bound already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound_card: Option<BoundCardApproval>,
+/// For a renewed My Number Card: the approval that her machine has made from the handover code. Since version 5.
+#[serde(default, skip_serializing_if = "Option::is_none")]
+pub handover: Option<HandoverApproval>,
 }
 
 /// The facts that an applicant states.
@@ -138,13 +142,13 @@ impl Applicant {
             intermediates: Vec::new(),
             card_signature: Blob(card.sign(pin, &binding.message())?),
             binding,
-            bound_card: None,
+            bound_card: None, handover: None,
         })
     }
 }
 
 impl Application {
-    /// Reads a file, and checks that its parts belong together. No signature is verified.
+    /// Reads a file, and checks that its parts belong together. No card's signature is verified.
     pub fn parse(file: &[u8]) -> Result<Self, Refusal> {
         let malformed = |detail: String| Reason::ApplicationMalformed.because(detail);
         if file.len() > APPLICATION_BYTES_MAX {
@@ -154,7 +158,6 @@ impl Application {
         if application.format != FORMAT {
             return Err(malformed(format!("its format must be {FORMAT}")));
         }
-        application.subject()?;
         let Self { binding, cluster, nonce, licence, registration_number, card_certificate, .. } = &application;
         if binding.cluster != *cluster || binding.card != CertificateHash::new(sha256(card_certificate.as_slice())) {
             return Err(malformed("its binding names another cluster or card".to_owned()));
@@ -162,7 +165,13 @@ impl Application {
         if binding.nonce != binding_nonce(*nonce, *licence, registration_number) {
             return Err(Reason::Replay.because("the card signed its binding for another application"));
         }
-        Ok(application)
+        if let Some(approval) = &application.handover {
+if application.bound_card.is_some() { return Err(malformed("it may have a bound card or a handover, not both".to_owned())); }
+if binding.kind != AuthenticatorKind::MyNumberCard { return Err(Reason::CardRefused.because(HandoverObstacle::CardKind.to_string())); }
+if approval.verify(binding).is_err() { return Err(Reason::HandoverUnknown.because("its signature does not verify")); }
+}
+application.subject()?;
+Ok(application)
     }
 
     /// Returns the file.

@@ -3,13 +3,13 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_client::time::Date;
-use warifu_pages::{Text, text};
+use warifu_pages::{Explain, Text, text};
 use warifu_pki::folding::name_forms;
 use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Name, Note, Sha256};
 
 use crate::application::Application;
 use crate::doubt::Doubt;
-use crate::findings::{Findings, Hindrance, Hold};
+use crate::findings::{Findings, Hindrance, Hold, Outlook, RenewedKey};
 use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};
 use crate::refusal::{Reason, Refusal};
 use crate::signer::{Signer, SignerKind};
@@ -76,7 +76,7 @@ impl DossierPage {
 pub enum Task {
     /// A key, a certificate and a first card.
     New,
-    /// A new certificate for the holder's key, and the card if it is not bound.
+    /// A new certificate for the holder's present or next key, and the card if it is not bound.
     Renewal {
         /// The certificate that the credential had.
         replaces: Option<CertificateHash>,
@@ -292,7 +292,30 @@ impl Dossier {
         (self.findings.problem_ja, self.problem) = problem.map(|text| (text.ja, text.en)).unzip();
     }
 
-    /// Removes what a client before version 4 does not know. A doubt stays a doubt.
+    /// Describes the handover, the key of a renewal, and the time from which the card can sign.
+#[must_use]
+pub fn remarks(&self) -> Vec<Text> {
+let handover = text!("カードの引き継ぎです。更新前のカードと置き換え、予告期間はありません。", "a handover: the card replaces her old one, without a notice period");
+let all = [self.application.handover.is_some().then_some(handover), self.findings.key.as_ref().map(Explain::text), self.standing.outlook.map(Outlook::text)];
+all.into_iter().flatten().filter(|_| self.standing.stage <= Stage::Done).collect()
+}
+
+/// Returns true if a desk before version 5 would take it for a forgery, or its certificate for a wrong one.
+#[must_use]
+pub fn needs_version_5(&self) -> bool {
+let stage = self.standing.stage;
+(self.application.handover.is_some() && Stage::OPEN.contains(&stage)) || (self.findings.key == Some(RenewedKey::Next) && Stage::RUNNING.contains(&stage))
+}
+
+/// Removes what a client before version 5 does not know.
+pub fn for_version_4(&mut self) {
+self.standing.for_version_4();
+self.application.handover = None;
+self.findings.key = None;
+self.findings.earlier_recovery = None;
+}
+
+/// Removes what a client before version 4 does not know. A doubt stays a doubt.
     pub fn for_released_client(&mut self) {
         let unchecked = self.findings.hold.is_some() || self.standing.stage == Stage::Withdrawal;
         let doubts = std::mem::take(&mut self.doubts).into_iter().map(|doubt| match doubt {

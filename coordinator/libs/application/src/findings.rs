@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_protocol::UnixMillis;
 use warifu_pages::{Text, messages, text};
 use warifu_protocol::directory::HolderRow;
 
@@ -21,6 +22,12 @@ pub struct Findings {
     pub ca_problem: Option<String>,
     /// The dossier's `problem` in Japanese.
     pub problem_ja: Option<String>,
+/// The key that a renewal certifies, if the registrar's settings ask for next keys. Since version 5.
+#[serde(skip_serializing_if = "Option::is_none")]
+pub key: Option<RenewedKey>,
+/// The cluster's latest recovery before the application was done, which cannot have undone it. Since version 5.
+#[serde(skip_serializing_if = "Option::is_none")]
+pub earlier_recovery: Option<UnixMillis>,
 }
 
 impl Findings {
@@ -121,5 +128,63 @@ messages! {
         CardEnded => "このカードでは署名できません（失効しているか、期限切れです）", "cannot sign with this card: it is revoked or has expired";
         CrlStale => "署名できません（カードの CRL が更新されていません）", "cannot sign: the cluster has no fresh CRL for the card";
         Unknown => "現在署名できるかどうかは確認できません", "it is unknown whether a login would work now";
+    }
+}
+
+messages! {
+    /// The key that a renewal certifies.
+    #[derive(Serialize, Deserialize, ToSchema)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum RenewedKey {
+        Next =>
+            "次の鍵に切り替えます。それまでは現在の鍵で署名できます。",
+            "she gets a next key, and keeps the present one until the switch";
+        PresentNearEnd =>
+            "証明書の期限が迫っており、次の鍵が間に合わないため、現在の鍵の証明書を更新します。",
+            "the PRESENT key is certified again, because her certificate ends before a next key is sure to be ready";
+        PresentAfterCancellation =>
+            "次の鍵が取り消されたため、現在の鍵の証明書を更新します。",
+            "the PRESENT key is certified again, because her next key was cancelled";
+    }
+}
+
+impl RenewedKey {
+    /// Returns true if the holder keeps her key.
+    #[must_use]
+    pub const fn is_fallback(&self) -> bool {
+        !matches!(self, Self::Next)
+    }
+}
+
+/// The time from which the card of an open application can sign.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outlook {
+    /// The end of its notice period.
+    From(UnixMillis),
+    /// The card that made the handover has neither expired nor been listed as superseded yet.
+    AfterOldCard,
+    /// It can sign already, and only the new certificate is missing.
+    Now,
+}
+
+impl Outlook {
+    #[must_use]
+    pub fn text(self) -> Text {
+        match self {
+            Self::From(at) => {
+                // The minute is rounded up, so that a login at the stated time works.
+                let at = at.plus(59_999).format_in_japan("%Y-%m-%d %H:%M");
+                text!("このカードは {at} から使えます。", "This card can be used from {at} JST.")
+            }
+            Self::AfterOldCard => text!(
+                "更新前のカードの失効情報（CRL）を待っています。通常は、更新の翌日までに届きます。",
+                "It waits for the CRL that lists the old card as renewed, which usually arrives within a day of the renewal."
+            ),
+            Self::Now => text!(
+                "新しい証明書を待つ間も、このカードで署名できます。",
+                "This card can sign while the new certificate is prepared."
+            ),
+        }
     }
 }

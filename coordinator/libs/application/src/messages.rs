@@ -9,8 +9,8 @@ use warifu_protocol::{
     Blob, ClusterId, ClusterRecord, CredentialId, KeyRule, KeyRules, Name, Note, OfficerRole, Sha256, UnixMillis,
 };
 
-use crate::findings::Hindrance;
-use crate::refusal::Refusal;
+use crate::findings::{Hindrance, Outlook};
+use crate::refusal::{Reason, Refusal};
 
 /// A signed application, as a portal hands it in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -129,6 +129,9 @@ pub struct Standing {
     /// The reason why a login would fail now, also in the stage `done`. Since version 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<Hindrance>,
+/// The time from which the card can sign, if that is known while the application is open. Since version 5.
+#[serde(default, skip_serializing_if = "Option::is_none")]
+pub outlook: Option<Outlook>,
 }
 
 impl Standing {
@@ -139,7 +142,15 @@ impl Standing {
         self.hindrance.as_ref().map_or_else(|| Text::new(japanese, english), Explain::text)
     }
 
-    /// Removes what a client before version 4 does not know.
+    /// Removes what a client before version 5 does not know.
+pub fn for_version_4(&mut self) {
+self.outlook = None;
+if let Some(Refusal { reason: reason @ (Reason::HandoverUnknown | Reason::HandoverUsed | Reason::HandoverVoid), .. }) = self.refusal {
+self.refusal = Some(Reason::CardRefused.because(reason.code()));
+}
+}
+
+/// Removes what a client before version 4 does not know.
     pub fn for_released_client(&mut self) {
         self.hindrance = None;
         if self.stage == Stage::Withdrawal {
@@ -189,7 +200,7 @@ pub struct HolderAnswer {
     pub credential: Option<CredentialId>,
 }
 
-/// The keys that new holders get.
+/// The keys that applicants get.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct KeyTerms {
@@ -201,17 +212,21 @@ pub struct KeyTerms {
     /// then refuse the terms instead of dealing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub at_sites: bool,
+/// True if a renewal gets a next key of this suite, which the sites generate. It is sent only if true. Since version 5.
+#[serde(skip_serializing_if = "std::ops::Not::not")]
+pub next_keys: bool,
 }
 
 impl KeyTerms {
     /// Returns true if the terms ask the sites for keys that only a dealer makes, or name a dealer as well.
     #[must_use]
     pub fn is_contradictory(&self) -> bool {
-        self.at_sites && (self.dealer.is_some() || self.suite.eq_ignore_ascii_case("rsa-4096"))
+        let is_suite = |name| self.suite.eq_ignore_ascii_case(name);
+(self.at_sites && (self.dealer.is_some() || is_suite("rsa-4096"))) || (self.next_keys && !is_suite("rsa-2048") && !is_suite("rsa-3072"))
     }
 
     /// The rule that such terms break.
-    pub const AT_SITES_RULE: &str = "`keys.at_sites` excludes `keys.dealer` and the suite rsa-4096";
+    pub const AT_SITES_RULE: &str = "`keys.at_sites` excludes `keys.dealer` and the suite rsa-4096, and `keys.next_keys` needs rsa-2048 or rsa-3072";
 
     /// Returns the cluster's rule that forbids such keys, if there is one.
     #[must_use]
@@ -226,14 +241,15 @@ impl KeyTerms {
 
 impl Default for KeyTerms {
     fn default() -> Self {
-        Self { suite: "rsa-2048".to_owned(), dealer: None, at_sites: false }
+        Self { suite: "rsa-2048".to_owned(), dealer: None, at_sites: false, next_keys: false }
     }
 }
 
 impl std::fmt::Display for KeyTerms {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} keys{}", self.suite, if self.at_sites { " generated at the sites" } else { "" })?;
-        self.dealer.as_ref().map_or(Ok(()), |dealer| write!(f, " dealt by {dealer}"))
+        self.dealer.as_ref().map_or(Ok(()), |dealer| write!(f, " dealt by {dealer}"))?;
+f.write_str(if self.next_keys { ", and next keys at renewals" } else { "" })
     }
 }
 

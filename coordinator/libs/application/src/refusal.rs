@@ -165,6 +165,15 @@ reasons! {
     RefusedByOfficer = "refused-by-officer",
         "審査の結果、申請は却下されました。",
         "An officer refused the application.";
+    HandoverUnknown = "handover-unknown",
+        "この引き継ぎコードは登録されていません。最後に発行したコードと、資格・登録番号を確認してください。コードなしでも申請できますが、予告期間がかかります。",
+        "No handover of yours has this code. Check that it is your latest code, and check the licence and number. You can also apply without a code, which takes a notice period.";
+    HandoverUsed = "handover-used",
+        "この引き継ぎコードは使用済みです。更新したカードでログインしてください。お心当たりがなければ、ただちに登録局へご連絡ください。",
+        "The handover code has been used. Log in with your renewed card. If you did not use the code, tell the registration authority at once.";
+    HandoverVoid = "handover-void",
+        "この引き継ぎは、期限切れ、取り消し、カードの紛失や一時停止などのため無効です。コードなしで申請してください。予告期間がかかります。",
+        "The handover has expired or is void, as after the loss or suspension of its card. Apply without a code, which takes a notice period.";
 }
 
 impl Reason {

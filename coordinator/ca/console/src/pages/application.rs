@@ -1,12 +1,12 @@
 //! Renders applications: what was checked, and what a person must check.
 
 use maud::{Markup, html};
-use warifu_application::{Date, Dossier, LicenceVerdict, Stage, Task, Verdict};
+use warifu_application::{Date, Dossier, LicenceVerdict, Outlook, Stage, Task, Verdict};
 use warifu_pages::{Language, Text, notes};
 use warifu_protocol::OfficerRole;
 
 use crate::page::Page;
-use crate::widgets::{Tone, badge, banner, day, english, facts, plain, short, table, time};
+use crate::widgets::{Tone, badge, banner, day, english, facts, plain, remarks, short, table, time};
 
 fn say(page: &Page, (japanese, english): (&'static str, &'static str)) -> &'static str {
     page.t(japanese, english)
@@ -43,6 +43,7 @@ fn state(page: &Page, dossier: &Dossier) -> Markup {
         Stage::Review if dossier.has_passed() => badge(Tone::Good, page.t("すべての確認を通過", "passed every check")),
         Stage::Review => badge(Tone::Warning, page.t("人の確認が必要", "needs a person")),
         Stage::Done => badge(Tone::Good, stage),
+_ if dossier.standing.outlook == Some(Outlook::AfterOldCard) => badge(Tone::Info, page.t("更新前のカードの CRL 待ち", "waiting for the old card's CRL")),
         _ if dossier.problem.is_some() => badge(Tone::Warning, stage),
         _ => badge(Tone::Info, stage),
     }
@@ -60,6 +61,7 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
                 @if page.language == Language::Japanese { (english(page.language, problem.en.lines())) }
             }))
         }
+        (remarks(Tone::Info, page.language, &dossier.remarks()))
         @if !doubts.is_empty() && standing.stage == Stage::Review {
             (banner(Tone::Warning, &html! {
                 strong { (page.t("確認が必要な点", "To be checked by you")) }

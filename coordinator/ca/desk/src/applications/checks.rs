@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage};
+use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage, Verdict};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
@@ -98,7 +98,9 @@ pub async fn hold_back_unverified(
     let verify = async { registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await };
     let judge = |Verified { dossier, distrust }| {
         let reason = distrust.map(|refusal| Text::new(refusal.japanese(), refusal.english()));
-        (dossier, reason.map(|reason| Obstacle::SignerUntrusted { reason }.text()))
+        let is_unchecked_handover = dossier.application.handover.is_some() && !is_accepted(&dossier);
+let obstacle = reason.map(|reason| Obstacle::SignerUntrusted { reason }).or_else(|| is_unchecked_handover.then_some(Obstacle::NotAccepted));
+(dossier, obstacle.map(|obstacle| obstacle.text()))
     };
     let judged: Vec<(Dossier, Option<Text>)> = match verify.await {
         Ok(verified) => verified.into_iter().map(judge).collect(),
@@ -116,11 +118,19 @@ pub async fn hold_back_unverified(
 }
 
 fn is_irreversible(command: &OrderCommand) -> bool {
-    use OrderCommand::{BindAuthenticator, BindWithNotice, InstallCertificate, Rename};
+    use OrderCommand::{BindAuthenticator, BindWithNotice, InstallCertificate, Rename, BindByHandover, GenerateNextKeys, SwitchKey};
 
     command.ordered_keys().is_some()
         || matches!(
             command,
-            Rename { .. } | InstallCertificate { .. } | BindAuthenticator { .. } | BindWithNotice { .. }
+            Rename { .. } | InstallCertificate { .. } | BindAuthenticator { .. } | BindWithNotice { .. } | BindByHandover { .. } | GenerateNextKeys { .. } | SwitchKey { .. }
         )
 }
+
+/// Returns true if a verified dossier has an acceptance. One without an officer's word does not cover doubts, which the
+/// registrar may have hidden from her.
+pub(super) fn is_accepted(dossier: &Dossier) -> bool {
+    let covers = |verdict: &Verdict| matches!(verdict, Verdict::Accept { checked } if checked.is_some() || dossier.doubts.is_empty());
+    dossier.decisions.iter().any(|signed| covers(&signed.decision.verdict))
+}
+

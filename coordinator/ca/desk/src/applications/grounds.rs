@@ -10,7 +10,8 @@ pub(super) fn ground(dossier: &Dossier) -> Text {
         "申請 {id}：{name}（{latin_name}）、{title} {number}",
         "application {id}: {name} ({latin_name}), {licence} {number}"
     )];
-    if !dossier.doubts.is_empty() {
+    parts.extend(dossier.remarks());
+if !dossier.doubts.is_empty() || dossier.application.handover.is_some() {
         let identity = &dossier.signer.identity;
         parts.push(match identity.name.as_deref().or(identity.latin_name.as_deref()) {
             Some(name) => text!("署名者は {name}", "signed by {name}"),

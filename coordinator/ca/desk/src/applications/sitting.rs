@@ -12,7 +12,7 @@ use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
-use super::checks::change;
+use super::checks::{change, is_accepted};
 use super::error::ApplicationError;
 use super::grounds::ground;
 use super::orders::{Agenda, Planner, Selection};
@@ -20,7 +20,6 @@ use super::outcome::{LeftOut, Outcome, about};
 use super::parts::Part;
 use super::registrar::Registrar;
 use super::survey::{Survey, needs, withdrawals};
-use super::terms::Terms;
 use crate::inbox::{Inbox, Item, Scope};
 use crate::orders::{OrderFile, StopWait};
 use crate::progress::{Activity, Progress};
@@ -150,7 +149,7 @@ impl Sitting {
     ) -> Result<Self, ApplicationError> {
         let planner = Planner::new(&inbox, officer, &survey.items, selection);
         let mut agenda = planner.plan(&survey.applications, &survey.terms).await?;
-        let has_grounds = |dossier: &&Dossier| !dossier.decisions.is_empty() || !dossier.doubts.is_empty();
+        let has_grounds = |dossier: &&Dossier| !dossier.decisions.is_empty() || !dossier.doubts.is_empty() || !dossier.remarks().is_empty();
         agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
         let dossiers = survey.unblocked().cloned().collect();
         Ok(Self {
@@ -237,7 +236,7 @@ impl Sitting {
         officer: &OfficerEntry,
         progress: &dyn Progress,
     ) -> Result<Self, ApplicationError> {
-        let Terms { suite, at_sites, .. } = registrar.terms(&inbox.desk().cluster).await?;
+        let terms = registrar.terms(&inbox.desk().cluster).await?;
         let keys_until = began + KEYS_DEADLINE;
         let activity = Activity::start(progress, &text!("申請を読み込んでいます", "reading the applications"));
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
@@ -248,10 +247,10 @@ impl Sitting {
             let dossiers = part.read(&registrar.client, &Stage::DECIDED).await?.applications;
             let may_come = |dossier: &&Dossier| dossier.issued.is_none() && dossier.problem.is_none();
             let uncertified: Vec<Dossier> = dossiers.iter().filter(may_come).cloned().collect();
-            let needs = needs(&inbox, suite, &uncertified).await?;
-            let awaits_keys = at_sites && Instant::now() < keys_until;
+            let needs = needs(&inbox, &terms, &uncertified).await?;
+            let awaits_keys = terms.at_sites && Instant::now() < keys_until;
             let keys = needs.iter().filter(|need| awaits_keys && matches!(need, Need::Generation)).count();
-            let coming = keys + needs.iter().filter(|need| matches!(need, Need::Certificate(_))).count();
+            let coming = keys + needs.iter().filter(|need| matches!(need, Need::Certificate(_) | Need::NextCertificate(..))).count();
             if coming < fewest {
                 (fewest, until) = (coming, Instant::now() + CERTIFICATE_DEADLINE);
             }
@@ -472,12 +471,7 @@ async fn checked_again(
     Ok((passed, left_out))
 }
 
-/// Returns true if a verified dossier has an acceptance. One without an officer's word does not cover doubts, which the
-/// registrar may have hidden from her.
-fn is_accepted(dossier: &Dossier) -> bool {
-    let covers = |verdict: &Verdict| matches!(verdict, Verdict::Accept { checked } if checked.is_some() || dossier.doubts.is_empty());
-    dossier.decisions.iter().any(|signed| covers(&signed.decision.verdict))
-}
+
 
 fn is_undecided(dossier: &Dossier) -> bool {
     dossier.standing.stage == Stage::Review || !is_accepted(dossier)

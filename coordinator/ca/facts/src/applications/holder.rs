@@ -1,24 +1,30 @@
 //! Whether an existing credential is the applicant's, and what her application then asks for.
 
-use warifu_api::ApiClient;
-use warifu_application::{Application, Dossier, Doubt, Licence, Reason, Refusal, RegistrationNumber, Task};
+use warifu_protocol::handover::Handovers;
+use warifu_application::{Application, Dossier, Doubt, Licence, Outlook, Reason, Refusal, RegistrationNumber, Task};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
 
-use crate::directory::{CardStatus, HolderRow};
-use crate::{Fact, FactsError};
+use super::handover;
+use crate::directory::{CardStatus, HolderRow, Search, find};
+use crate::{Fact, FactsError, Sites};
 
 /// An application with a new card also renews a certificate that ends within this time.
 const RENEWAL_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
+
+/// Destroyed credentials among which a predecessor is sought. Beyond them, an officer must compare the two people.
+const PREDECESSORS_MAX: u16 = 32;
 
 /// A holder who has the applicant's number.
 #[derive(Clone, Debug)]
 pub struct Existing {
     pub row: HolderRow,
     pub cards: Vec<CardStatus>,
+/// Her handovers, if the application has one.
+pub handovers: Handovers,
     pub how: Match,
 }
 
@@ -55,15 +61,27 @@ pub(super) fn has_latin_name(row: &HolderRow, application: &Application) -> bool
     row.subject.common_name().eq_ignore_ascii_case(&application.latin_name)
 }
 
-/// Returns whether the credential's certificate shows this licence, or `None` if it has no certificate.
+/// Returns the latest destroyed credential with this holder and subject. A coordinator can hide it, but not invent it.
+async fn predecessor(sites: &Sites, row: &HolderRow) -> Result<Option<Fact<HolderRow>>, FactsError> {
+let text = format!("{} {}", row.holder, row.subject.serial_number());
+let search = Search { text, states: vec![CredentialState::Destroyed], ..Search::default() };
+let found = find(sites.client(), &search, None, PREDECESSORS_MAX).await?.holders;
+let signed = sites.by_id(&Vec::from_iter(found.iter().map(|one| one.credential))).await?.into_values();
+Ok(signed.filter(|old| old.holder == row.holder && old.subject == row.subject).max_by_key(|old| old.certificate_ends))
+}
+
+/// Returns whether the credential's certificate shows this licence. Until it has one, that of the credential which it
+/// replaced counts. The result is `None` without either.
 pub async fn has_licence(
-    client: &ApiClient,
+    sites: &Sites,
     row: &Fact<HolderRow>,
     licence: Licence,
 ) -> Result<Option<bool>, FactsError> {
-    let Some(hash) = row.certificate else { return Ok(None) };
+    let earlier = if row.certificate.is_none() { predecessor(sites, row).await? } else { None };
+let row = earlier.as_ref().unwrap_or(row);
+let Some(hash) = row.certificate else { return Ok(None) };
     let mut failure = None;
-    for one in client.each() {
+    for one in sites.client().each() {
         let error = match one.credential(row.credential).await {
             Ok(view) => match view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok()) {
                 Some(certificate) if certificate.hash() == hash => {
@@ -79,15 +97,16 @@ pub async fn has_licence(
 }
 
 /// Returns what an application for an existing credential asks for, and what a person must check about it.
+/// `is_licensed` is true if [`has_licence`] has confirmed the licence of a credential without a certificate.
 #[must_use]
-pub fn placement(application: &Application, row: &HolderRow, now: UnixMillis) -> (Task, Vec<Doubt>) {
+pub fn placement(application: &Application, row: &HolderRow, is_licensed: bool, now: UnixMillis) -> (Task, Vec<Doubt>) {
     let card = application.binding.card;
     // Only a bound card, whose signature nodes verify, or the name in kanji links the signer to the holder.
     let is_linked = row.kanji.is_some() || approver(application).is_some_and(|approver| row.cards.contains(&approver));
     let is_unlinked_card = !is_linked && !has_card(row, card);
     let is_renamed = has_other_kanji(row, application) || !has_latin_name(row, application);
     let found = [
-        (Doubt::HolderUncertain, is_unlinked_card || (row.holder != application.holder() && row.certificate.is_none())),
+        (Doubt::HolderUncertain, is_unlinked_card || (row.holder != application.holder() && row.certificate.is_none() && !is_licensed)),
         (Doubt::NewName, is_renamed),
         (Doubt::NumberDiffers, !has_number(row, application.licence, &application.registration_number)),
         (Doubt::CredentialSuspended, row.state == CredentialState::Suspended || row.suspended_cards.contains(&card)),
@@ -115,7 +134,7 @@ pub fn place(
     let application = &dossier.application;
     let (named, card) = (application.binding.credential, application.binding.card);
     dossier.findings.existing = existing.as_ref().map(|one| one.row.clone());
-    let Existing { row, cards: validity, how } = match existing {
+    let Existing { row, cards: validity, handovers, how } = match existing {
         // The owner of a revoked credential may be another person, which only an officer can tell.
         Some(Existing { row, how: Match::Licence, .. })
             if row.state == CredentialState::Revoked
@@ -130,7 +149,8 @@ pub fn place(
         Some(Existing { row, how: Match::Licence, .. }) => {
             return Err(Reason::HolderHasCredential.because(row.credential.to_string()));
         }
-        _ if application.bound_card.is_some() => {
+        _ if application.handover.is_some() => return Err(Reason::HandoverUnknown.into()),
+_ if application.bound_card.is_some() => {
             return Err(Reason::CardRefused.because("the holder has no bound card"));
         }
         other => {
@@ -148,10 +168,12 @@ pub fn place(
     if approver(application).is_some_and(|approver| !row.cards.contains(&approver) || ended.contains(&approver)) {
         return Err(Reason::CardRefused.because("the approving card is not bound, or is suspended, revoked or expired"));
     }
-    if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
+    if let Some(approval) = &application.handover {
+dossier.standing.outlook = handover::old_card(approval, &handovers, now)?.is_none().then_some(Outlook::AfterOldCard);
+} else if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
         return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
     }
-    let (task, doubts) = placement(application, &row, now);
+    let (task, doubts) = placement(application, &row, how == Match::Licence, now);
     dossier.add_doubts((how != Match::Licence).then_some(Doubt::HolderUncertain).into_iter().chain(doubts));
     (dossier.task, dossier.holder) = (task, row.holder);
     Ok(())

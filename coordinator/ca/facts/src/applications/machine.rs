@@ -7,17 +7,19 @@
 //! ```
 //!
 //! The stages between the acceptance and the end follow from what is observed, so a crash loses no step, and officers may
-//! take one by other commands. An application that was done is shown as refused while a recovery has undone it.
+//! take one by other commands. An application that was done is refused once a recovery has undone it.
 
 use warifu_application::{
-    Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision,
+    Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Outlook, Reason, Refusal, RenewedKey, SignedDecision,
     Signer, Stage, Task, Verdict,
 };
 use warifu_pages::{Explain, text};
 use warifu_protocol::UnixMillis;
 
+use crate::directory::HolderRow;
+use super::next_key::is_near_end;
 use super::holder::{Existing, place};
-use super::needs::{Need, Rules, hindrance, is_undone, need};
+use super::needs::{Need, Pause, Rules, hindrance, is_undone, need, renewed_key};
 use super::observed::Observed;
 
 /// Something that happens to an application.
@@ -29,7 +31,9 @@ pub enum Event<'a> {
     Decided(SignedDecision),
     /// The CA issued its certificate, or did not for this reason.
     Certified(Result<Issued, String>),
-    /// The cluster was read in its present stage.
+    /// The sites did not sign the CSR of this credential's next key.
+NextCsrFailed(&'a HolderRow),
+/// The cluster was read in its present stage.
     Observed(&'a Observed, &'a Rules),
 }
 
@@ -70,7 +74,8 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             (dossier.issued, dossier.findings.ca_problem) = (Some(issued), None);
         }
         Event::Certified(Err(reason)) => dossier.findings.ca_problem = Some(reason),
-        // It is not opened again: its card may have been bound by a later application, and been stolen since.
+        Event::NextCsrFailed(row) if is_near_end(row, now) => dossier.findings.key = Some(RenewedKey::PresentNearEnd),
+// It is not opened again: its card may have been bound by a later application, and been stolen since.
         Event::Observed(observed, _) if stage == Stage::Done && is_undone(dossier, observed) => {
             dossier.standing.stage = Stage::Refused;
             dossier.standing.refusal = Some(Refusal::lost());
@@ -80,8 +85,8 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now)
         }
         Event::Observed(observed, rules) if Stage::DECIDED.contains(&stage) => follow(dossier, observed, rules, now),
-        Event::Checked(_) | Event::Observed(..) => {}
-    }
+        Event::Checked(_) | Event::Observed(..) | Event::NextCsrFailed(_) => {} }
+if dossier.standing.stage >= Stage::Done { dossier.standing.outlook = None; }
     Ok(())
 }
 
@@ -177,10 +182,18 @@ fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
 
 fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) {
     dossier.standing.hindrance = None;
-    let (stage, problem) = match need(dossier, observed, rules, now) {
+    if dossier.issued.is_none() { dossier.findings.key = renewed_key(dossier, observed, rules, now); }
+let need = need(dossier, observed, rules, now);
+dossier.standing.outlook = match need {
+Need::Pause(_, Pause::OldCard) => Some(Outlook::AfterOldCard),
+_ if hindrance(&dossier.application, observed, now).is_none() => Some(Outlook::Now),
+_ => observed.notice_ends.map(Outlook::From),
+};
+let (stage, problem) = match need {
         Need::Withdrawal(left, _) => return withdraw(dossier, left),
         Need::Blocked(obstacle) => (dossier.standing.stage, Some(obstacle.text())),
-        Need::Key | Need::Generation => (Stage::Key, None),
+        Need::Pause(_, Pause::OldCard) => (Stage::Installation, None),
+Need::Key | Need::Generation | Need::NextKey(..) | Need::Pause(..) => (Stage::Key, None),
         Need::Rename(..) => (
             Stage::Certificate,
             Some(text!(
@@ -188,7 +201,7 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
                 "operators must first approve the new name"
             )),
         ),
-        Need::Certificate(_) => {
+        Need::Certificate(_) | Need::NextCertificate(..) => {
             let problem =
                 |reason: &String| text!("認証局の証明書が届いていません。発行の状況を確認してください。", "{reason}");
             (Stage::Certificate, dossier.findings.ca_problem.as_ref().map(problem))
@@ -198,6 +211,7 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
             (Stage::Notice, dossier.findings.hold.as_ref().map(Hold::text))
         }
         Need::Orders(_) => {
+dossier.findings.earlier_recovery = observed.recovery;
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now);
             let has_failed = dossier.findings.hold.take().is_some_and(|hold| !matches!(hold, Hold::Unchecked(_)));
             let warning = text!(

@@ -3,9 +3,11 @@
 //! [`observe`] reads the cluster. All else has no I/O: [`need`] derives the next step, [`orders_for`] its orders, and
 //! [`advance`] is the state machine through which every change of a stored application goes.
 
+mod handover;
 mod holder;
 mod machine;
 mod needs;
+mod next_key;
 mod observed;
 mod obstacle;
 mod orders;
@@ -15,7 +17,8 @@ mod withdrawal;
 
 pub use holder::{Existing, Match, cards, has_card, has_licence, has_number, place, placement};
 pub use machine::{Checks, Event, Rejection, advance};
-pub use needs::{Changes, Need, Rules, need};
+pub use needs::{Changes, Need, Pause, Rules, need};
+pub use next_key::{is_handle_of, new_handle};
 pub use observed::{Observed, observe, open_entries, revocations};
 pub use obstacle::Obstacle;
 pub use orders::{carries_out, credentials_of, orders_for};

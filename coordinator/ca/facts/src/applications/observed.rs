@@ -1,13 +1,17 @@
 //! What the cluster shows of an application.
 
+use std::collections::BTreeMap;
+
+use warifu_protocol::handover::Handovers;
+use warifu_protocol::key_directory::KeysRow;
 use warifu_api::{ApiClient, RevocationsBody};
-use warifu_application::{Dossier, Stage};
+use warifu_application::{Dossier, Outlook, Stage, Task};
 use warifu_pki::Certificate;
 use warifu_protocol::directory::Annotation;
 use warifu_protocol::facts::{Answer, Cards, Question};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
-use warifu_protocol::{ClusterRecord, CredentialChange, InboxEntry, InboxQuery, InboxSelection};
+use warifu_protocol::{ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis};
 
 use super::orders::carries_out;
 use crate::directory::{DirectoryError, HolderRow, Lookup, look_up};
@@ -27,6 +31,14 @@ pub struct Observed {
     pub is_void: bool,
     /// True if the cluster was recovered after the application came in.
     pub was_recovered: bool,
+/// The time that names the cluster's latest recovery.
+pub recovery: Option<UnixMillis>,
+/// For an open renewal: the credential's keys, if the cluster knows next keys.
+pub keys: Option<Fact<KeysRow>>,
+/// For an open application with a handover: those of the credential.
+pub handovers: Handovers,
+/// For display, on a coordinator's word: the end of its card's notice period.
+pub notice_ends: Option<UnixMillis>,
     /// For a withdrawal, on a coordinator's word: true if an order for it is open.
     pub has_open_order: bool,
     /// Likewise: true if a CRL lists the certificate that the CA issued for it.
@@ -86,17 +98,34 @@ pub async fn observe(
     // The inbox is read first, so that an order which is applied meanwhile is not missed by both reads.
     let open = if dossiers.iter().any(withdraws) { open_entries(client).await? } else { Vec::new() };
     let open = Vec::from_iter(open.iter().filter_map(|entry| Some(&entry.order.as_ref()?.body.command)));
-    let questions = Vec::from_iter(dossiers.iter().flat_map(Observed::questions));
+    // Likewise, a handover must not be seen as used before its card is seen as bound.
+let with_code = open_credentials(dossiers, |one| one.application.handover.is_some());
+let signed = sites.handovers(&with_code).await?;
+let handovers = BTreeMap::from_iter(with_code.into_iter().zip(signed));
+let questions = Vec::from_iter(dossiers.iter().flat_map(Observed::questions));
     let answers = match sites.ask(&questions).await? {
         Some(answers) => answers,
         None => unsigned_answers(client, dossiers).await?,
     };
     let recovered_at = sites.recovered_at();
+let renewals = open_credentials(dossiers, |one| matches!(one.task, Task::Renewal { .. }));
+let keys = sites.keys(&renewals).await?.unwrap_or_default();
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
         let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
         observed.was_recovered = recovered_at > Some(dossier.standing.received_at);
-        if withdraws(dossier) {
+        observed.recovery = recovered_at;
+let binding = &dossier.application.binding;
+observed.keys = keys.get(&binding.credential).cloned();
+observed.handovers = handovers.get(&binding.credential).cloned().unwrap_or_default();
+if let Some(keys) = &observed.keys {
+// A switch between the two reads would otherwise look like a certificate for a foreign key.
+observed.row = Some(keys.holder_row());
+}
+if observed.row.iter().any(|row| row.pending_cards.contains(&binding.card)) {
+observed.notice_ends = notice_end(client, dossier).await;
+}
+if withdraws(dossier) {
             observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
             observed.is_issued_revoked =
                 revocations(client, &issued_queries(dossier, cluster)).await?.iter().any(|view| view.listed);
@@ -104,6 +133,17 @@ pub async fn observe(
         all.push(observed);
     }
     Ok(all)
+}
+
+fn open_credentials(dossiers: &[Dossier], is_wanted: fn(&Dossier) -> bool) -> Vec<CredentialId> {
+let open = dossiers.iter().filter(|one| one.standing.stage < Stage::Done && is_wanted(one));
+open.map(|one| one.application.binding.credential).collect()
+}
+
+async fn notice_end(client: &ApiClient, Dossier { standing, application, .. }: &Dossier) -> Option<UnixMillis> {
+if let Some(Outlook::From(known)) = standing.outlook { return Some(known); }
+let pending = client.credential(application.binding.credential).await.ok()?.pending;
+pending.iter().find(|one| one.card == application.binding.card).map(|one| one.effective_at)
 }
 
 /// Asks a coordinator whether the cluster's CRLs list these certificates.

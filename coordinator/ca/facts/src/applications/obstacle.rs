@@ -53,6 +53,15 @@ messages! {
         Suspended =>
             "加入者が一時停止中のため、カードをひも付けられません。再開するか、申請を却下してください。",
             "the credential is suspended, so no card can be bound; resume it, or refuse the application";
+        HandoverEnded =>
+            "この申請に使える引き継ぎがありません（無効、期限切れ、または使用済み）。申請を却下して、コードなしで申請し直してもらってください。",
+            "the sites show no valid handover for it; refuse the application, and have her apply without a code";
+        NoNextKeys =>
+            "クラスターが次の鍵に対応していません。クラスターを更新するか、登録局の設定で次の鍵を無効にしてください。",
+            "the cluster shows no next keys; upgrade it, or turn the registrar's `keys.next_keys` off";
+        SmallNextKey =>
+            "この加入者には、条件より短い次の鍵があります。セキュリティ責任者がそれを取り消してください。",
+            "the holder has a next key that is too small; security officers must cancel it";
         Held { reason: Text } => "{reason}", "{reason}";
         SignerUntrusted { reason: Text } =>
             "この端末のトラストアンカーでは署名者を確認できません（{reason}）。認証局の設定漏れでなければ、却下してください。",

@@ -3,15 +3,17 @@
 use warifu_application::{Application, Dossier, Doubt, Issued, Leftover};
 use warifu_protocol::directory::Naming;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, ObjectVersion, OrderCommand};
+use warifu_protocol::{CertificateHash, CredentialId, ObjectVersion, OrderCommand};
 
+use super::next_key::is_handle_of;
 use super::needs::{Changes, Need, has_ended};
 use crate::directory::HolderRow;
 
 const UNVERSIONED: ObjectVersion = ObjectVersion(0);
 
 /// Returns the orders that meet a need on an existing credential. Each is written for the version that the one before
-/// will leave, so that an officer approves them at once. A card that is not the first needs a bound card, or notice.
+/// will leave, so that an officer approves them at once. A card that is not the first needs a bound card, a
+/// handover, or notice.
 #[must_use]
 pub fn orders_for(dossier: &Dossier, need: &Need, is_first_card: bool) -> Vec<(OrderCommand, ObjectVersion)> {
     let credential = dossier.application.binding.credential;
@@ -19,21 +21,17 @@ pub fn orders_for(dossier: &Dossier, need: &Need, is_first_card: bool) -> Vec<(O
         Need::Rename(row, subject) => {
             vec![(OrderCommand::Rename { credential, subject: subject.clone() }, row.version)]
         }
-        Need::Orders(Changes { annotate, install, unbind, bind, row }) => {
+        Need::Orders(Changes { annotate, install, switch, unbind, bind, old_card, row }) => {
             let mut orders = Vec::new();
             if *annotate {
                 orders.extend(has_new_names(dossier, row).then(|| (names(&dossier.application), UNVERSIONED)));
                 orders.push((OrderCommand::Annotate { credential, note: dossier.note() }, row.version));
             }
-            let installation = |Issued { certificate, intermediates }| OrderCommand::InstallCertificate {
-                credential,
-                certificate,
-                intermediates,
-            };
+            let installation = |Issued { certificate, intermediates }| match *switch { Some(key) => OrderCommand::SwitchKey { credential, key, certificate, intermediates }, None => OrderCommand::InstallCertificate { credential, certificate, intermediates } };
             let versioned = [
                 dossier.issued.clone().filter(|_| *install).map(installation),
                 unbind.map(|card| OrderCommand::UnbindAuthenticator { credential, card }),
-                bind.then(|| binding(&dossier.application, is_first_card)),
+                bind.then(|| binding(&dossier.application, is_first_card, *old_card)),
             ];
             orders.extend(versioned.into_iter().flatten().zip((row.version.0..).map(ObjectVersion)));
             orders
@@ -62,10 +60,10 @@ fn names(Application { name, kana, binding, .. }: &Application) -> OrderCommand 
     OrderCommand::RecordNames { names, with_keys: false }
 }
 
-fn binding(application: &Application, is_first: bool) -> OrderCommand {
-    let Application { binding, card_certificate: certificate, intermediates, card_signature, bound_card, .. } =
+fn binding(application: &Application, is_first: bool, old_card: Option<CertificateHash>) -> OrderCommand {
+    let Application { binding, card_certificate: certificate, intermediates, card_signature, bound_card, handover, .. } =
         application.clone();
-    if is_first || bound_card.is_some() {
+    if let Some((handover, old_card)) = handover.zip(old_card) { OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover } } else if is_first || bound_card.is_some() {
         OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card }
     } else {
         OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature }
@@ -108,10 +106,11 @@ pub fn carries_out(command: &OrderCommand, dossier: &Dossier) -> bool {
             OrderCommand::Rename { subject, .. } => {
                 subject.common_name() == application.latin_name && dossier.doubts.contains(&Doubt::NewName)
             }
-            OrderCommand::InstallCertificate { certificate, .. } => {
+            OrderCommand::GenerateNextKeys { keys, .. } => keys.iter().any(|one| is_handle_of(one.key, dossier)),
+OrderCommand::InstallCertificate { certificate, .. } | OrderCommand::SwitchKey { certificate, .. } => {
                 dossier.issued.as_ref().is_some_and(|issued| issued.certificate == *certificate)
             }
-            OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
+            OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } | OrderCommand::BindByHandover { binding, .. } => {
                 *binding == application.binding
             }
             _ => command.ordered_keys().is_some(),
@@ -124,7 +123,8 @@ pub fn credentials_of(command: &OrderCommand) -> Vec<CredentialId> {
     let named = |naming: &Naming| if let Naming::Holder { credential, .. } = naming { Some(*credential) } else { None };
     match (command, command.ordered_keys()) {
         (_, Some(enrolments)) => enrolments.iter().map(|enrolment| enrolment.credential).collect(),
-        (OrderCommand::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
+        (OrderCommand::GenerateNextKeys { keys, .. }, _) => keys.iter().map(|one| one.credential).collect(),
+(OrderCommand::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
         (OrderCommand::RecordNames { names, .. }, _) => names.iter().filter_map(named).collect(),
         _ => command.credential().into_iter().collect(),
     }

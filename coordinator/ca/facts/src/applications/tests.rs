@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod renewals;
+
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -9,6 +11,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use serde_json::json;
+use warifu_protocol::facts::{Answer, Question};
 use warifu_application::{
     Decision, Dossier, Hold, Issued, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision, Stage, Task,
     Verdict,
@@ -18,6 +21,7 @@ use warifu_core::registry::Registry as _;
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, ObjectVersion, OrderBody, OrderCommand, SubjectFields};
 use warifu_testkit::{Card, DAY, World, name, trial_key_pair};
 
+use crate::Fact;
 use super::{
     Checks, Event, Existing, Match, Need, Observed, Obstacle, Rules, advance, cards, carries_out, need, orders_for,
 };
@@ -59,7 +63,7 @@ struct Model {
     world: World,
     rules: Rules,
     rng: StdRng,
-    card: Card,
+    card: Card, old: Card,
     dossier: Dossier,
     licence: LicenceVerdict,
     revoked: Vec<u64>,
@@ -107,14 +111,12 @@ impl Model {
             at_ca: None,
             signed: Vec::new(),
             inbox: Vec::new(),
-            world,
-            card,
-        };
+            world, card, old };
         if let Some((earlier, _)) = earlier {
             model.world.generate_as_if(enrolment(earlier), 0);
             let Issued { certificate, intermediates } = model.issue(21);
             model.world.must_order(OrderCommand::InstallCertificate { credential: ID, certificate, intermediates });
-            model.world.must_order(old.binding(model.world.cluster(), ID, None));
+            model.world.must_order(model.old.binding(model.world.cluster(), ID, None));
         }
         model
     }
@@ -131,22 +133,23 @@ impl Model {
             index.build(&self.world.store).unwrap();
         }
         let answers = answer_all(&self.world.store, &index, &Observed::questions(&self.dossier)).unwrap().unwrap();
-        Observed {
-            has_open_order: self.inbox.iter().any(|(command, _)| carries_out(command, &self.dossier)),
+        let further = answer_all(&self.world.store, &index, &[Question::Keys(ID), Question::Handovers(ID)]).unwrap().unwrap();
+let [Answer::Keys(keys), Answer::Handovers(handovers)] = &further[..] else { panic!("{further:?}") };
+Observed { keys: keys.as_deref().cloned().map(Fact), handovers: handovers.clone(), has_open_order: self.inbox.iter().any(|(command, _)| carries_out(command, &self.dossier)),
             is_issued_revoked: self.revoked.contains(&ISSUED_SERIAL),
             ..Observed::of(&answers).unwrap()
         }
     }
 
     fn check(&mut self) {
-        let Observed { row, cards, .. } = self.observe();
+        let Observed { row, cards, handovers, .. } = self.observe();
         let (is_used, is_revoked) = (row.is_some(), self.revoked.contains(&self.card.serial));
         let checks = Checks {
             signer: Ok(self.dossier.signer.clone()),
             card: if is_revoked { Err(Hold::Failed(Reason::CardRefused.into())) } else { Ok(()) },
             licence: LicenceAnswer { verdict: self.licence, ..self.dossier.licence.clone() },
             holder: Some((
-                row.map(|row| Existing { row: row.into_inner(), cards: cards.cards, how: Match::Licence }),
+                row.map(|row| Existing { row: row.into_inner(), cards: cards.cards, handovers, how: Match::Licence }),
                 is_used,
             )),
         };

@@ -168,7 +168,8 @@ impl Sites {
     }
 
     /// Returns the time of the last recovery in the known roster.
-    pub(crate) fn recovered_at(&self) -> Option<UnixMillis> {
+    #[must_use]
+pub fn recovered_at(&self) -> Option<UnixMillis> {
         let trust = self.trust()?;
         let first = trust.roster.orders().iter().rfind(|order| warifu_core::recovery::begins_recovery(order))?;
         Some(first.body.not_after)

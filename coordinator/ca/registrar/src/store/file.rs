@@ -40,6 +40,9 @@ const SCHEMA_2: &str = "
     CREATE TABLE notices (id TEXT NOT NULL UNIQUE, queued_at INTEGER NOT NULL, due_at INTEGER, sealed BLOB);
     CREATE INDEX by_due ON notices (due_at);";
 
+/// Earlier releases ignore this table, so it needs no new version.
+const MARKS: &str = "CREATE TABLE IF NOT EXISTS marks (kind INTEGER PRIMARY KEY, at INTEGER NOT NULL);";
+
 impl Store {
     /// Opens the store in `data`. Without a store and a sealing key, it creates both.
     pub(crate) fn open(data: &Path, sealing_key: &Path, cluster: ClusterId) -> Result<Self, StartError> {
@@ -96,7 +99,8 @@ pub(super) fn connect(path: &Path, sealer: &Sealer) -> Result<Connection, Box<dy
     if checked_version(&transaction, sealer)? == 1 {
         transaction.execute_batch(&format!("{SCHEMA_2} PRAGMA user_version = 2;"))?;
     }
-    transaction.commit()?;
+    transaction.execute_batch(MARKS)?;
+transaction.commit()?;
     Ok(database)
 }
 

@@ -10,8 +10,9 @@ use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
+use warifu_client::handover::HandoverCode;
 use warifu_application::{
-    Applicant, FieldError, Licence, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
+    Applicant, FieldError, Licence, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
 };
 use warifu_client::card::{CardError, Pin};
 use warifu_client::clock::now;
@@ -40,6 +41,7 @@ messages! {
         Number => "登録番号", "Registration number";
         Registered => "登録年月日", "Date of registration";
         Born => "生年月日", "Date of birth";
+        Code => "引き継ぎコード", "Handover code";
         Pin => "利用者証明用の暗証番号", "PIN for user authentication";
         Password => "署名用パスワード", "Signature password";
     }
@@ -63,7 +65,7 @@ pub(crate) struct Fields {
     licence: String,
     number: String,
     registered: String,
-    born: String,
+    born: String, code: Zeroizing<String>,
     pin: Zeroizing<String>,
     password: Zeroizing<String>,
 }
@@ -128,13 +130,16 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
         Some(text.trim()).filter(|text| !text.is_empty()).map(str::parse).transpose().map_err(|_| wrong(field))
     };
     let (kana, contact) = (optional(&fields.kana, Label::Kana)?, optional(&fields.contact, Label::Contact)?);
-    let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
+    let code = Some(fields.code.trim()).filter(|text| !text.is_empty()).map(str::parse::<HandoverCode>);
+let code = code.transpose().map_err(|error| error.localize(language))?;
+let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
     let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(Label::Password))?;
     // The registrar is asked first, so that no PIN is tried while it is unreachable.
     let registrar = registrar(app, language)?;
     let credential = registrar.credential_of(applicant.licence, &applicant.registration_number).await;
     let credential = credential.map_err(|error| failure(language, &error))?;
-    let of_card = |field: Label, error: &CardError| {
+    if code.is_some() && credential.is_none() { return Err(failure(language, &Refusal::from(Reason::HandoverUnknown).into())); }
+let of_card = |field: Label, error: &CardError| {
         format!("{}: {}", field.localize(language), localized(language, &ErrorBody::from(error)))
     };
     let application = block_in_place(|| {
@@ -144,6 +149,7 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     });
     let mut application = application.map_err(|error| of_card(Label::Pin, &error))?;
     application.kana = kana;
+application.handover = code.map(|code| code.approve(&application.binding));
     let file = application.to_bytes();
     let signed = block_in_place(|| cms::sign(&file, choice.open_for_signature(&password)?.as_mut(), &password));
     let signed = signed.map_err(|error| match error {
@@ -182,6 +188,7 @@ pub(crate) async fn standing(
             p { (language.pick("登録局にお問い合わせください。", "Please contact the registration authority.")) }
         } @else {
             p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
+            @if let Some(outlook) = standing.outlook { p { strong { (outlook.text().get(language)) } } }
             p { (language.pick(
                 "ほかに手続きは要りません。完了すると、同じカードでログインして署名できます。",
                 "You need do nothing more. When it is ready, log in with the same card and sign.",
@@ -242,6 +249,10 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             (input(Label::Registered, text!("例：平成22年4月1日、2010/4/1", "For example, 2010-04-01"), "registered", &fields.registered))
             (input(Label::Born, text!("HPKI カードの場合のみ", "Only with an HPKI card"), "born", &fields.born))
             (input(Label::Contact, text!("任意。お知らせを受け取るメールアドレス", "Optional: an e-mail address for notices"), "contact", &fields.contact))
+            label {
+                (caption(&Label::Code, text!("マイナンバーカードを更新した方のみ。コードはこの端末の外には送られません", "Only with a renewed My Number Card. The code does not leave this machine")))
+                input name="code" maxlength="100" autocomplete="off" spellcheck="false";
+            }
             (secret(Label::Pin, text!("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
             (secret(Label::Password, text!("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
             p.quiet { (Texts::of(language).take_card) }

@@ -19,7 +19,6 @@ use zeroize::Zeroizing;
 use crate::agent::app::App;
 use crate::shared::cards::{card_end, read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody, Retry};
-use crate::shared::error_texts::CARD_STOPPED;
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
 use crate::shared::server::run_to_completion;
@@ -83,7 +82,7 @@ async fn obstacle(app: &App, holder: &Name) -> Option<ErrorBody> {
     rehearsal
         .await
         .err()
-        .filter(|failure| failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.en == CARD_STOPPED.1)
+        .filter(|failure| failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.is_card_stopped())
 }
 
 /// The parts of a PIN page that depend on the card.

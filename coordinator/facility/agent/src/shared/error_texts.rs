@@ -60,6 +60,17 @@ pub(crate) const CARD_STOPPED: Message = (
     "This card cannot be used at present. Use another registered card, or contact the certification authority.",
 );
 
+/// It follows the time from which the card can be used.
+pub(crate) const CARD_PENDING: Message = (
+"それまでは、別の登録済みカードを使うか、紙での運用に切り替えてください。",
+"Until then, use another registered card, or work on paper.",
+);
+
+pub(crate) const CARD_UNKNOWN: Message = (
+"このカードではログインできません。登録済みのカードを使ってください。更新したカードは、申請して承認されると使えます。",
+"This card cannot log in. Use a card that is registered for the signer. A renewed card works once you have applied with it and the CA has approved.",
+);
+
 pub(crate) const fn of_card(error: &CardError) -> Option<Message> {
     Some(match error {
         CardError::NoModule { .. } => (

@@ -20,7 +20,6 @@ use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::CARD_STOPPED;
 use crate::shared::holder_state::{HolderState, has_logged_out};
 use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
 use crate::shared::obstacles::answer;
@@ -157,12 +156,12 @@ impl Agent {
         let (identified, terminal, checked, _) = tokio::join!(
             self.identify(state, &card),
             self.check_terminal(),
-            answer(self.coordinators.check_card(&card)),
+            answer(self.coordinators.card_details(&card)),
             self.roster.check_now(&self.coordinators)
         );
         let ((signer, found), checked) = (terminal.and(identified)?, checked.unwrap_or_default());
         if let Some(problem) = checked.problem {
-            return Err(ErrorBody::with_detail(Code::CardRefused, problem).with_message(CARD_STOPPED));
+            return Err(ErrorBody::card_stopped(problem, checked.usable_from));
         }
         self.check_holder(found.as_ref()).await?;
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
