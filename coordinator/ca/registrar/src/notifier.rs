@@ -7,11 +7,11 @@ use warifu_facts::applications::open_entries;
 use warifu_facts::directory::pending_bindings;
 use warifu_protocol::InboxState;
 
-use crate::store::Mark;
 use crate::command;
 use crate::error::Failure;
 use crate::notice::Notice;
 use crate::service::Registrar;
+use crate::store::Mark;
 
 const PAUSE: Duration = Duration::from_secs(1);
 /// The interval at which the inbox, the pending cards and the handovers are read.
@@ -23,13 +23,19 @@ const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
 /// Delivers notices, forever. One that fails is tried again later, and holds up no other.
 pub(crate) async fn deliver(registrar: &Registrar, words: &[String]) {
     let mut watched: Option<Instant> = None;
+    let mut has_warned = false;
     loop {
         if watched.is_none_or(|at| at.elapsed() >= WATCH_PAUSE) {
             if let Err(error) = watch(registrar).await {
                 tracing::warn!(%error, "cannot look for waiting orders and pending cards");
             }
-            if let Err(error) = watch_handovers(registrar).await { tracing::warn!(%error, "cannot look for handovers"); }
-watched = Some(Instant::now());
+            // A cluster before version 5 fails each time.
+            let failure = watch_handovers(registrar).await.err();
+            if let Some(error) = failure.as_ref().filter(|_| !has_warned) {
+                tracing::warn!(%error, "cannot look for handovers");
+            }
+            has_warned = failure.is_some();
+            watched = Some(Instant::now());
         }
         if let Err(error) = deliver_due(registrar, words).await {
             tracing::error!(%error, "cannot deliver notices");
@@ -56,26 +62,39 @@ async fn watch(registrar: &Registrar) -> Result<(), Failure> {
 
 /// Tells holders of their handovers. The sites sign the list, so a coordinator cannot keep a notice from anybody.
 async fn watch_handovers(registrar: &Registrar) -> Result<(), Failure> {
-let sites = &registrar.sites;
-let mark = registrar.store(|store| store.mark(Mark::Handovers))?;
-let news = sites.handover_news(mark).await.map_err(Failure::unavailable)?;
-let Some(latest) = news.iter().map(|one| one.at).max() else { return Ok(()) };
-let credentials = Vec::from_iter(news.iter().map(|one| one.credential));
-let rows = sites.by_id(&credentials).await.map_err(Failure::unavailable)?;
-let all = sites.handovers(&credentials).await.map_err(Failure::unavailable)?;
-for (entry, found) in news.iter().zip(all) {
-if found.handovers.iter().all(|one| Notice::of_handover(one, entry.at).is_empty()) && now() < entry.at.plus(SETTLED_MILLIS) {
-// The nodes that answered last were behind.
-return Ok(());
-}
-for handover in &found.handovers { for notice in Notice::of_handover(handover, mark) {
-let holder = rows.get(&entry.credential).map(|row| row.holder.clone());
-registrar.store(|store| store.queue(&Notice { holder, contact: store.contact_before(entry.credential, Some(handover.key))?, ..notice }, now()))?; }
-}
-}
-// Until then, the log may get another entry with the same time.
-let is_settled = now() >= latest.plus(SETTLED_MILLIS);
-registrar.store(|store| store.set_mark(Mark::Handovers, latest.plus(u64::from(is_settled))))
+    let sites = &registrar.sites;
+    let mark = registrar.store(|store| store.mark(Mark::Handovers))?;
+    let news = sites.handover_news(mark).await.map_err(Failure::unavailable)?;
+    let Some(latest) = news.iter().map(|one| one.at).max() else { return Ok(()) };
+    let credentials = Vec::from_iter(news.iter().map(|one| one.credential));
+    let rows = sites.by_id(&credentials).await.map_err(Failure::unavailable)?;
+    let all = sites.handovers(&credentials).await.map_err(Failure::unavailable)?;
+    for (entry, found) in news.iter().zip(all) {
+        if found.handovers.iter().all(|one| Notice::of_handover(one, entry.at).is_empty())
+            && now() < entry.at.plus(SETTLED_MILLIS)
+        {
+            // The nodes that answered last were behind.
+            return Ok(());
+        }
+        for handover in &found.handovers {
+            for notice in Notice::of_handover(handover, mark) {
+                let holder = rows.get(&entry.credential).map(|row| row.holder.clone());
+                registrar.store(|store| {
+                    store.queue(
+                        &Notice {
+                            holder,
+                            contact: store.contact_before(entry.credential, Some(handover.key))?,
+                            ..notice
+                        },
+                        now(),
+                    )
+                })?;
+            }
+        }
+    }
+    // Until then, the log may get another entry with the same time.
+    let is_settled = now() >= latest.plus(SETTLED_MILLIS);
+    registrar.store(|store| store.set_mark(Mark::Handovers, latest.plus(u64::from(is_settled))))
 }
 
 async fn deliver_due(registrar: &Registrar, words: &[String]) -> Result<(), Failure> {

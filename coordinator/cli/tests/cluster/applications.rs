@@ -1,6 +1,7 @@
 //! Applications, from the applicant's card to her first prescription, with the registrar as a process.
 
 mod month;
+mod renewals;
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;

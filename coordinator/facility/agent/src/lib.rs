@@ -17,7 +17,7 @@ pub use agent::client::{AgentClient, AgentClientError};
 pub use agent::serve::{CardAgent, Serving, check, check_machine, start, start_card_agent};
 pub use shared::config::{
     AgentConfig, AnyAgentConfig, CardAgentConfig, CoordinatorsConfig, FolderConfig, GatewayEntry, HolderConfig,
-    RegistrarConfig, TrustConfig,
+    PortalConfig, RegistrarConfig, TrustConfig,
 };
 pub use shared::error::AgentError;
 pub use shared::error_body::{Code, ErrorBody, Retry};

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_protocol::UnixMillis;
 use warifu_pages::{Text, messages, text};
+use warifu_protocol::UnixMillis;
 use warifu_protocol::directory::HolderRow;
 
 use crate::doubt::Doubt;
@@ -22,12 +22,12 @@ pub struct Findings {
     pub ca_problem: Option<String>,
     /// The dossier's `problem` in Japanese.
     pub problem_ja: Option<String>,
-/// The key that a renewal certifies, if the registrar's settings ask for next keys. Since version 5.
-#[serde(skip_serializing_if = "Option::is_none")]
-pub key: Option<RenewedKey>,
-/// The cluster's latest recovery before the application was done, which cannot have undone it. Since version 5.
-#[serde(skip_serializing_if = "Option::is_none")]
-pub earlier_recovery: Option<UnixMillis>,
+    /// The key that a renewal certifies, if the registrar's settings ask for next keys. Since version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<RenewedKey>,
+    /// The cluster's latest recovery before the application was done, which cannot have undone it. Since version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub earlier_recovery: Option<UnixMillis>,
 }
 
 impl Findings {
@@ -143,8 +143,8 @@ messages! {
             "証明書の期限が迫っており、次の鍵が間に合わないため、現在の鍵の証明書を更新します。",
             "the PRESENT key is certified again, because her certificate ends before a next key is sure to be ready";
         PresentAfterCancellation =>
-            "次の鍵が取り消されたため、現在の鍵の証明書を更新します。",
-            "the PRESENT key is certified again, because her next key was cancelled";
+            "次の鍵が取り消されたか失われたため、現在の鍵の証明書を更新します。",
+            "the PRESENT key is certified again, because her next key was cancelled or lost";
     }
 }
 

@@ -8,9 +8,11 @@ use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::OrderCommand;
 
+use super::error::ApplicationError;
 use super::outcome::{LeftOut, about};
 use super::registrar::{Registrar, Verified};
-use super::survey::applied_cluster;
+use super::survey::{applied_cluster, compare_names};
+use crate::directory::CredentialRef;
 use crate::inbox::{Inbox, Item};
 
 /// Returns the reason why an application that the officer has `read` cannot go on as it is now.
@@ -95,12 +97,23 @@ pub async fn hold_back_unverified(
         return Ok(stated);
     }
     let registrar = Registrar { client: client.clone(), anchors: None };
-    let verify = async { registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await };
+    let verify = async {
+        let mut verified = registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await?;
+        for Verified { dossier, .. } in &mut verified {
+            if dossier.application.handover.is_some() {
+                let row = inbox.sites().credential(&CredentialRef::Credential(dossier.standing.credential)).await?;
+                compare_names(dossier, &row);
+            }
+        }
+        Ok::<_, ApplicationError>(verified)
+    };
     let judge = |Verified { dossier, distrust }| {
         let reason = distrust.map(|refusal| Text::new(refusal.japanese(), refusal.english()));
         let is_unchecked_handover = dossier.application.handover.is_some() && !is_accepted(&dossier);
-let obstacle = reason.map(|reason| Obstacle::SignerUntrusted { reason }).or_else(|| is_unchecked_handover.then_some(Obstacle::NotAccepted));
-(dossier, obstacle.map(|obstacle| obstacle.text()))
+        let obstacle = reason
+            .map(|reason| Obstacle::SignerUntrusted { reason })
+            .or_else(|| is_unchecked_handover.then_some(Obstacle::NotAccepted));
+        (dossier, obstacle.map(|obstacle| obstacle.text()))
     };
     let judged: Vec<(Dossier, Option<Text>)> = match verify.await {
         Ok(verified) => verified.into_iter().map(judge).collect(),
@@ -118,12 +131,20 @@ let obstacle = reason.map(|reason| Obstacle::SignerUntrusted { reason }).or_else
 }
 
 fn is_irreversible(command: &OrderCommand) -> bool {
-    use OrderCommand::{BindAuthenticator, BindWithNotice, InstallCertificate, Rename, BindByHandover, GenerateNextKeys, SwitchKey};
+    use OrderCommand::{
+        BindAuthenticator, BindByHandover, BindWithNotice, GenerateNextKeys, InstallCertificate, Rename, SwitchKey,
+    };
 
     command.ordered_keys().is_some()
         || matches!(
             command,
-            Rename { .. } | InstallCertificate { .. } | BindAuthenticator { .. } | BindWithNotice { .. } | BindByHandover { .. } | GenerateNextKeys { .. } | SwitchKey { .. }
+            Rename { .. }
+                | InstallCertificate { .. }
+                | BindAuthenticator { .. }
+                | BindWithNotice { .. }
+                | BindByHandover { .. }
+                | GenerateNextKeys { .. }
+                | SwitchKey { .. }
         )
 }
 
@@ -133,4 +154,3 @@ pub(super) fn is_accepted(dossier: &Dossier) -> bool {
     let covers = |verdict: &Verdict| matches!(verdict, Verdict::Accept { checked } if checked.is_some() || dossier.doubts.is_empty());
     dossier.decisions.iter().any(|signed| covers(&signed.decision.verdict))
 }
-

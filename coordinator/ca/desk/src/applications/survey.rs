@@ -2,14 +2,16 @@
 
 use warifu_application::{Dossier, Doubt, Leftover, RenewedKey, Stage, Task, Verdict};
 use warifu_client::clock::now;
-use warifu_facts::applications::{Changes, Need, Obstacle, Rules, cards, has_card, has_licence, leftovers, need, observe, placement};
+use warifu_facts::applications::{
+    Changes, Need, Obstacle, Rules, cards, has_card, has_licence, leftovers, need, observe, placement,
+};
 use warifu_pages::Text;
 use warifu_protocol::ClusterRecord;
-
 
 use super::error::ApplicationError;
 use super::registrar::{Registrar, Verified};
 use super::terms::Terms;
+use crate::directory::HolderRow;
 use crate::inbox::{Inbox, Item, Scope};
 
 /// Verified applications with their needs, and the orders in the inbox.
@@ -43,15 +45,21 @@ impl Survey {
             };
             let need = obstacle.map_or(need, Need::Blocked);
             if dossier.acceptance().is_none() {
-                let is_licensed = match need.row().filter(|row| row.certificate.is_none() && row.holder != dossier.application.holder()) {
-Some(row) => has_licence(inbox.sites(), row, dossier.application.licence).await? == Some(true),
-None => false,
-};
-place(&mut dossier, &need, is_licensed); }
-compare_names(&mut dossier, &need);
-name_key(&mut dossier, &need);
-// The sitting says what it waits for from the facts.
-dossier.standing.outlook = None;
+                let is_licensed = match need
+                    .row()
+                    .filter(|row| row.certificate.is_none() && row.holder != dossier.application.holder())
+                {
+                    Some(row) => has_licence(inbox.sites(), row, dossier.application.licence).await? == Some(true),
+                    None => false,
+                };
+                place(&mut dossier, &need, is_licensed);
+            }
+            if let Some(row) = need.row() {
+                compare_names(&mut dossier, row);
+            }
+            name_key(&mut dossier, &need);
+            // The sitting says what it waits for from the facts.
+            dossier.standing.outlook = None;
             applications.push((dossier, need));
         }
         Ok(Self { applications, items, terms })
@@ -84,7 +92,10 @@ pub(super) async fn applied_cluster(inbox: &Inbox) -> Result<ClusterRecord, Appl
 /// Returns the next step of each application, according to the sites.
 pub(super) async fn needs(inbox: &Inbox, terms: &Terms, dossiers: &[Dossier]) -> Result<Vec<Need>, ApplicationError> {
     let cluster = &inbox.desk().cluster;
-    let (rules, observed) = (Rules::new(cluster, terms.suite).with_next_keys(terms.next_keys), observe(inbox.sites(), cluster, dossiers).await?);
+    let (rules, observed) = (
+        Rules::new(cluster, terms.suite).with_next_keys(terms.next_keys),
+        observe(inbox.sites(), cluster, dossiers).await?,
+    );
     Ok(dossiers.iter().zip(&observed).map(|(dossier, observed)| need(dossier, observed, &rules, now())).collect())
 }
 
@@ -115,7 +126,12 @@ fn refusal(dossier: &Dossier) -> Option<Obstacle> {
 fn place(dossier: &mut Dossier, need: &Need, is_licensed: bool) {
     match need {
         Need::Key | Need::Generation => (dossier.holder, dossier.task) = (dossier.application.holder(), Task::New),
-        Need::Rename(row, _) | Need::NextKey(row, _) | Need::NextCertificate(row, _) | Need::Pause(row, _) | Need::Certificate(row) | Need::Orders(Changes { row, .. }) => {
+        Need::Rename(row, _)
+        | Need::NextKey(row, _)
+        | Need::NextCertificate(row, _)
+        | Need::Pause(row, _)
+        | Need::Certificate(row)
+        | Need::Orders(Changes { row, .. }) => {
             let (task, doubts) = placement(&dossier.application, row, is_licensed, now());
             if dossier.task != Task::New || row.certificate.is_some() || cards(row).next().is_some() {
                 (dossier.task, dossier.findings.existing) = (task, Some((**row).clone()));
@@ -128,18 +144,20 @@ fn place(dossier: &mut Dossier, need: &Need, is_licensed: bool) {
 }
 
 /// A handover has no notice period, so each operator's machine compares the applicant with the holder.
-fn compare_names(dossier: &mut Dossier, need: &Need) {
-let application = &dossier.application;
-if let Some(row) = need.row().filter(|row| application.handover.is_some() && !has_card(row, application.binding.card)) {
-let (_, doubts) = placement(application, row, false, now());
-dossier.add_doubts(doubts.into_iter().filter(|doubt| matches!(doubt, Doubt::NewName | Doubt::HolderUncertain)));
-}
+pub(super) fn compare_names(dossier: &mut Dossier, row: &HolderRow) {
+    let application = &dossier.application;
+    if application.handover.is_some() && !has_card(row, application.binding.card) {
+        let (_, doubts) = placement(application, row, false, now());
+        dossier.add_doubts(doubts.into_iter().filter(|doubt| matches!(doubt, Doubt::NewName | Doubt::HolderUncertain)));
+    }
 }
 
 /// The officer reads of a next key only if the facts show one. The reason for a fallback is the registrar's word.
 fn name_key(dossier: &mut Dossier, need: &Need) {
-dossier.findings.key = match need {
-Need::NextKey(..) | Need::NextCertificate(..) | Need::Orders(Changes { switch: Some(_), .. }) => Some(RenewedKey::Next),
-_ => dossier.findings.key.take().filter(RenewedKey::is_fallback),
-};
+    dossier.findings.key = match need {
+        Need::NextKey(..) | Need::NextCertificate(..) | Need::Orders(Changes { switch: Some(_), .. }) => {
+            Some(RenewedKey::Next)
+        }
+        _ => dossier.findings.key.take().filter(RenewedKey::is_fallback),
+    };
 }

@@ -6,5 +6,6 @@ mod authority;
 mod checks;
 mod fixture;
 mod licences;
+mod notices;
 mod pinned;
 mod records;

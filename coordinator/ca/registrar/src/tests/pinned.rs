@@ -47,3 +47,10 @@ fn forbidden_keys_and_unpinned_issuers_are_found_in_the_settings() {
         assert!(found.fatal.concat().contains(rule), "{found:?}");
     }
 }
+
+#[test]
+fn the_sample_asks_for_next_keys_which_need_a_size_that_the_sites_generate() {
+    let office = Office::new();
+    assert!(office.config(str::to_owned).unwrap().keys.next_keys);
+    assert!(office.config(|sample| sample.replace("\"rsa-2048\"", "'ed25519'")).is_err());
+}

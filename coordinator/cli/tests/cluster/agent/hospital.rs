@@ -50,7 +50,7 @@ impl Served {
     }
 
     /// Returns the origin of its plain HTTP listener.
-    pub(super) fn http(&self) -> anyhow::Result<String> {
+    pub(crate) fn http(&self) -> anyhow::Result<String> {
         let address = self.line.split("http://").nth(1).and_then(|rest| rest.split('/').next());
         Ok(format!("http://{}", address.context("an address")?))
     }
@@ -117,7 +117,7 @@ impl Hospital {
         Ok(Self { url, mutual_url, agent_url, fresh: Browser::new(&ca, None)?, directory })
     }
 
-    pub(super) fn start_gateway(&self) -> anyhow::Result<Served> {
+    pub(crate) fn start_gateway(&self) -> anyhow::Result<Served> {
         Served::start("gateway", &self.directory.join("gateway.toml"))
     }
 
@@ -149,12 +149,12 @@ impl Hospital {
         Ok(fs::read_to_string(self.directory.join(format!("state/tokens/{application}.token")))?)
     }
 
-    pub(super) fn start_machine(&self) -> anyhow::Result<Served> {
+    pub(crate) fn start_machine(&self) -> anyhow::Result<Served> {
         Served::start("terminal", &self.directory.join("agent.toml"))
     }
 
     /// Puts a holder's card on the machine's reader, and returns its PIN.
-    pub(super) fn insert(&self, holder: &Holder) -> anyhow::Result<String> {
+    pub(crate) fn insert(&self, holder: &Holder) -> anyhow::Result<String> {
         fs::copy(&holder.card_file, self.directory.join("reader.json"))?;
         Ok(fs::read_to_string(&holder.pin_file)?)
     }

@@ -267,7 +267,7 @@ impl Office {
         Ok((inbox, Registrar { client: self.desk.clone(), anchors: None }))
     }
 
-    fn all_continue(&self, officers: &[usize]) -> anyhow::Result<()> {
+    pub(super) fn all_continue(&self, officers: &[usize]) -> anyhow::Result<()> {
         officers.iter().try_for_each(|officer| self.signs(*officer, "continue").map(drop))
     }
 

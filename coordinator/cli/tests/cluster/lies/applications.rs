@@ -1,5 +1,7 @@
 //! Lies about applications that take more than one altered answer, and an operator who gets ahead of an application.
 
+mod renewals;
+
 use std::fs;
 
 use anyhow::{Context as _, ensure};

@@ -9,7 +9,7 @@ mod light;
 mod new_coordinator;
 mod plans;
 mod routine;
-mod sites;
+pub(super) mod sites;
 mod switch;
 
 use std::fs;

@@ -15,7 +15,7 @@ use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running};
 
 /// Starts a cluster whose sites demand consent, and have their journals and backups in `vault-N`.
-pub(super) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
+pub(crate) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
     with_journals_under(nodes, threshold, Some(KeyRules::ALLOW_ALL)).await
 }
 
@@ -60,7 +60,7 @@ impl Running {
     }
 
     /// Backs up until all these sites have the same point, and it is complete.
-    pub(super) async fn complete_point(&self, sites: &[u8]) -> anyhow::Result<()> {
+    pub(crate) async fn complete_point(&self, sites: &[u8]) -> anyhow::Result<()> {
         eventually(async || {
             let all = sites.iter().map(|site| self.back_up(*site)).collect::<anyhow::Result<Vec<_>>>()?;
             let is_same = all.iter().all(|one| one["point"].is_u64() && one["point"] == all[0]["point"]);
@@ -95,7 +95,7 @@ impl Running {
     }
 
     /// Kills every node, and erases the stores and keys of these sites.
-    pub(super) fn lose(&mut self, sites: &[u8]) -> anyhow::Result<()> {
+    pub(crate) fn lose(&mut self, sites: &[u8]) -> anyhow::Result<()> {
         self.cluster.kill_all_nodes();
         for site in sites {
             for part in ["data", "keys"] {
@@ -110,7 +110,7 @@ impl Running {
     }
 
     /// Runs a step at each site, and returns the names of the files with their output.
-    pub(super) fn collect(&self, sites: &[u8], name: &str, line: &str) -> anyhow::Result<String> {
+    pub(crate) fn collect(&self, sites: &[u8], name: &str, line: &str) -> anyhow::Result<String> {
         let step = |site: &u8| {
             fs::write(self.desk().path(&format!("{name}-{site}.json")), self.recover_at(*site, 0, line)?.out)?;
             anyhow::Ok(format!("{name}-{site}.json"))
@@ -118,7 +118,7 @@ impl Running {
         Ok(sites.iter().map(step).collect::<anyhow::Result<Vec<_>>>()?.join(" "))
     }
 
-    pub(super) fn approved_plan(&self, name: &str, arguments: &str) -> anyhow::Result<Value> {
+    pub(crate) fn approved_plan(&self, name: &str, arguments: &str) -> anyhow::Result<Value> {
         let plan = self.desk().json(&words(&format!("recover plan {arguments} --out {name}")))?;
         for officer in ["security-1", "security-1", "security-2"] {
             self.desk().by(officer, 0, &format!("recover approve {name} --yes --key"))?;
@@ -126,13 +126,13 @@ impl Running {
         Ok(plan)
     }
 
-    pub(super) fn finish(&self, sites: &[u8], plan: &str) -> anyhow::Result<()> {
+    pub(crate) fn finish(&self, sites: &[u8], plan: &str) -> anyhow::Result<()> {
         let consents = self.collect(sites, "consent", &format!("consent --yes --plan {plan}"))?;
         self.desk().json(&words(&format!("recover finish {consents} --out final.json"))).map(drop)
     }
 
     /// Applies the final plan, starts the sites and the coordinator, and loads the CRLs that the point had.
-    pub(super) async fn come_back(&mut self, sites: &[u8]) -> anyhow::Result<()> {
+    pub(crate) async fn come_back(&mut self, sites: &[u8]) -> anyhow::Result<()> {
         for site in sites {
             self.recover_at(*site, 0, "apply --plan final.json")?;
             self.cluster.start_node(node(*site))?;
@@ -185,7 +185,7 @@ impl Running {
     }
 
     /// Has a holder log in and sign, and saves the document under this name.
-    pub(super) async fn sign_as(&self, holder: &Holder, name: &str) -> anyhow::Result<()> {
+    pub(crate) async fn sign_as(&self, holder: &Holder, name: &str) -> anyhow::Result<()> {
         let mut session =
             holder.log_in(&self.cluster, &self.desk().path(&format!("{name}.session")), KeyKind::Ed25519, 5).await?;
         Ok(fs::write(
@@ -195,7 +195,7 @@ impl Running {
     }
 
     /// Has the cluster prove a document, and verifies that the evidence is complete.
-    pub(super) async fn proves(&self, name: &str) -> anyhow::Result<()> {
+    pub(crate) async fn proves(&self, name: &str) -> anyhow::Result<()> {
         eventually(async || {
             let _ = fs::remove_file(self.desk().path("evidence"));
             self.desk().by("security-1", 0, &format!("audit prove {name} --out evidence --officer"))?;

@@ -1,16 +1,18 @@
 //! The page on which a holder applies for a credential with her card. The agent sends the application to the registrar
 //! and keeps nothing of it.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
 use axum::extract::{Form, Path, Query, State};
 use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::get;
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
-use warifu_client::handover::HandoverCode;
 use warifu_application::{
     Applicant, FieldError, Licence, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
 };
@@ -18,12 +20,16 @@ use warifu_client::card::{CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
+use warifu_client::handover::HandoverCode;
+use warifu_pages::forms::Forms;
 use warifu_pages::{Language, Localize as _, Text, messages, negotiate_language, text};
-use warifu_protocol::{Blob, Sha256};
+use warifu_protocol::{Blob, ClusterId, Sha256};
 use zeroize::Zeroizing;
 
 use crate::agent::app::App;
-use crate::agent::pages::{PageQuery, home_address, label, notice};
+use crate::agent::pages::{PageQuery, home_address, notice};
+use crate::shared::cards::Cards;
+use crate::shared::config::{AgentConfig, CardAgentConfig, HolderConfig, PortalConfig, RegistrarConfig};
 use crate::shared::error_body::ErrorBody;
 use crate::shared::layout::{localized, page};
 use crate::shared::page_texts::Texts;
@@ -54,7 +60,7 @@ const REFRESH_SECONDS: u32 = 20;
 /// The fields of the form.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Fields {
+struct Fields {
     form: String,
     lang: Option<String>,
     holder: String,
@@ -65,9 +71,73 @@ pub(crate) struct Fields {
     licence: String,
     number: String,
     registered: String,
-    born: String, code: Zeroizing<String>,
+    born: String,
+    code: Zeroizing<String>,
     pin: Zeroizing<String>,
     password: Zeroizing<String>,
+}
+
+/// What the pages need of an agent's settings.
+pub(crate) struct Portal {
+    cluster: ClusterId,
+    registrar: Option<Connection>,
+    holders: Vec<HolderConfig>,
+    /// The cards of applicants whom the settings do not name, if those may apply.
+    cards: Option<Vec<PathBuf>>,
+    reader: Option<String>,
+    forms: Forms,
+}
+
+impl Portal {
+    pub(crate) fn of_terminal(config: &AgentConfig, cluster: ClusterId) -> Self {
+        let own = &config.coordinators;
+        let registrar = config.registrar.clone().map(|RegistrarConfig { url, ca }| {
+            connection(PortalConfig {
+                url,
+                ca,
+                certificate: own.certificate.clone(),
+                key: own.key.clone(),
+                proxy: own.proxy.clone(),
+            })
+        });
+        Self {
+            cluster,
+            registrar,
+            holders: config.holders.clone(),
+            cards: config.holders_by_card.then(|| config.cards.clone()),
+            reader: config.reader.clone(),
+            forms: Forms::default(),
+        }
+    }
+
+    pub(crate) fn of_card_agent(config: &CardAgentConfig, cluster: ClusterId) -> Self {
+        Self {
+            cluster,
+            registrar: config.registrar.clone().map(connection),
+            holders: Vec::new(),
+            cards: Some(config.cards.clone()),
+            reader: config.reader.clone(),
+            forms: Forms::default(),
+        }
+    }
+
+    pub(crate) fn routes(self) -> Router {
+        Router::new()
+            .route("/apply", get(ask).post(send))
+            .route("/apply/{id}", get(standing))
+            .with_state(Arc::new(self))
+    }
+}
+
+fn connection(PortalConfig { url, ca, certificate, key, proxy }: PortalConfig) -> Connection {
+    Connection {
+        url: Some(url),
+        ca: Some(ca),
+        certificate: Some(certificate),
+        key: Some(key),
+        proxy: proxy.and_then(|proxy| proxy.parse().ok()),
+        timeout: REQUEST_DEADLINE,
+    }
 }
 
 /// Renders the link to the page, if a registrar is configured.
@@ -78,37 +148,35 @@ pub(crate) fn link(app: &App, language: Language) -> Markup {
 }
 
 /// Shows the empty form.
-pub(crate) async fn ask(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
+async fn ask(State(portal): State<Arc<Portal>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
     let language = negotiate_language(query.lang.as_deref(), &headers);
-    match registrar(&app, language) {
-        Ok(_) => form(&app, language, &Fields::default(), None).into_response(),
+    match registrar(&portal, language) {
+        Ok(_) => form(&portal, language, &Fields::default(), None).into_response(),
         Err(text) => (StatusCode::NOT_FOUND, notice(language, &text)).into_response(),
     }
 }
 
 /// Signs and sends an application. Each PIN is tried once.
-pub(crate) async fn send(State(app): State<Arc<App>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
+async fn send(State(portal): State<Arc<Portal>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
     let language = negotiate_language(fields.lang.as_deref(), &headers);
-    let outcome = match app.forms.take(&fields.form) {
-        true => apply(&app, language, &fields).await,
+    let outcome = match portal.forms.take(&fields.form) {
+        true => apply(&portal, language, &fields).await,
         false => Err(Texts::of(language).form_used.to_owned()),
     };
     match outcome {
         Ok(standing) => Redirect::to(&format!("/apply/{}?lang={}", standing.id, language.code())).into_response(),
-        Err(text) => (StatusCode::UNPROCESSABLE_ENTITY, form(&app, language, &fields, Some(&text))).into_response(),
+        Err(text) => (StatusCode::UNPROCESSABLE_ENTITY, form(&portal, language, &fields, Some(&text))).into_response(),
     }
 }
 
-async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standing, String> {
+async fn apply(portal: &Portal, language: Language, fields: &Fields) -> Result<Standing, String> {
     let wrong = |field: Label| {
         let field = field.localize(language);
         text!("「{field}」の入力内容を確認してください。", "Check the field “{field}”.").localize(language)
     };
-    let choice = match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
-        Some(holder) => app.agent.cards(Some(&holder)).first(),
-        None if app.agent.config.holders_by_card => app.agent.cards(None).first(),
-        None => return Err(wrong(Label::Applicant)),
-    };
+    let named = portal.holders.iter().find(|holder| holder.name.as_str() == fields.holder);
+    let names = named.map(|holder| std::slice::from_ref(&holder.card)).or(portal.cards.as_deref());
+    let choice = Cards::new(names.ok_or_else(|| wrong(Label::Applicant))?, portal.reader.as_ref()).first();
     let applicant = Applicant::new(
         &fields.name,
         &fields.latin_name,
@@ -131,25 +199,27 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     };
     let (kana, contact) = (optional(&fields.kana, Label::Kana)?, optional(&fields.contact, Label::Contact)?);
     let code = Some(fields.code.trim()).filter(|text| !text.is_empty()).map(str::parse::<HandoverCode>);
-let code = code.transpose().map_err(|error| error.localize(language))?;
-let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
+    let code = code.transpose().map_err(|error| error.localize(language))?;
+    let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(Label::Pin))?;
     let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(Label::Password))?;
     // The registrar is asked first, so that no PIN is tried while it is unreachable.
-    let registrar = registrar(app, language)?;
+    let registrar = registrar(portal, language)?;
     let credential = registrar.credential_of(applicant.licence, &applicant.registration_number).await;
     let credential = credential.map_err(|error| failure(language, &error))?;
-    if code.is_some() && credential.is_none() { return Err(failure(language, &Refusal::from(Reason::HandoverUnknown).into())); }
-let of_card = |field: Label, error: &CardError| {
+    if code.is_some() && credential.is_none() {
+        return Err(failure(language, &Refusal::from(Reason::HandoverUnknown).into()));
+    }
+    let of_card = |field: Label, error: &CardError| {
         format!("{}: {}", field.localize(language), localized(language, &ErrorBody::from(error)))
     };
     let application = block_in_place(|| {
         let mut card = choice.open(None)?;
         let kind = choice.kind(card.as_ref());
-        applicant.fill_in(app.agent.roster.configured().cluster, credential, kind, card.as_mut(), &pin, now())
+        applicant.fill_in(portal.cluster, credential, kind, card.as_mut(), &pin, now())
     });
     let mut application = application.map_err(|error| of_card(Label::Pin, &error))?;
     application.kana = kana;
-application.handover = code.map(|code| code.approve(&application.binding));
+    application.handover = code.map(|code| code.approve(&application.binding));
     let file = application.to_bytes();
     let signed = block_in_place(|| cms::sign(&file, choice.open_for_signature(&password)?.as_mut(), &password));
     let signed = signed.map_err(|error| match error {
@@ -167,14 +237,14 @@ application.handover = code.map(|code| code.approve(&application.binding));
 }
 
 /// Shows the state of an application.
-pub(crate) async fn standing(
-    State(app): State<Arc<App>>,
+async fn standing(
+    State(portal): State<Arc<Portal>>,
     Path(id): Path<Sha256>,
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Markup {
     let language = negotiate_language(query.lang.as_deref(), &headers);
-    let ask = async { registrar(&app, language)?.standing(id).await.map_err(|error| failure(language, &error)) };
+    let ask = async { registrar(&portal, language)?.standing(id).await.map_err(|error| failure(language, &error)) };
     let standing = match ask.await {
         Ok(standing) => standing,
         Err(text) => return notice(language, &text),
@@ -204,8 +274,8 @@ pub(crate) async fn standing(
     page(language, refresh, (&path, &[]), &content)
 }
 
-fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -> Markup {
-    let by_card = app.agent.config.holders_by_card;
+fn form(portal: &Portal, language: Language, fields: &Fields, failure: Option<&str>) -> Markup {
+    let by_card = portal.cards.is_some();
     let caption = |title: &Label, help: Text| html! { (title.localize(language)) span.quiet { (help.get(language)) } };
     let input = |title: Label, help: Text, name: &str, value: &str| {
         html! { label { (caption(&title, help)) input name=(name) value=(value) maxlength="100" required[![Label::Born, Label::Kana, Label::Contact].contains(&title)]; } }
@@ -223,13 +293,13 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
                  receives the address and the birth date in your signature certificate.",
             )) }
             input type="hidden" name="lang" value=(language.code());
-            input type="hidden" name="form" value=(app.forms.issue());
+            input type="hidden" name="form" value=(portal.forms.issue());
             label {
                 (Label::Applicant.localize(language))
                 select name="holder" required[!by_card] {
                     option value="" { @if by_card { (language.pick("リーダー上のカードの本人", "The owner of the card on the reader")) } }
-                    @for holder in app.agent.config.holders.iter().map(|holder| &holder.name) {
-                        option value=(holder) selected[holder.as_str() == fields.holder] { (label(app, holder)) }
+                    @for HolderConfig { name, label, .. } in &portal.holders {
+                        option value=(name) selected[name.as_str() == fields.holder] { (label.as_deref().unwrap_or_else(|| name.as_str())) }
                     }
                 }
             }
@@ -263,20 +333,11 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
     page(language, None, ("/apply", &[]), &content)
 }
 
-fn registrar(app: &App, language: Language) -> Result<RegistrarClient, String> {
-    let config = &app.agent.config;
+fn registrar(portal: &Portal, language: Language) -> Result<RegistrarClient, String> {
     let absent =
         language.pick("この端末には申請先が設定されていません。", "No registrar is configured on this machine.");
-    let registrar = config.registrar.as_ref().ok_or_else(|| absent.to_owned())?;
-    let connection = Connection {
-        url: Some(registrar.url.clone()),
-        ca: Some(registrar.ca.clone()),
-        certificate: Some(config.coordinators.certificate.clone()),
-        key: Some(config.coordinators.key.clone()),
-        proxy: config.coordinators.proxy.as_deref().and_then(|proxy| proxy.parse().ok()),
-        timeout: REQUEST_DEADLINE,
-    };
-    block_in_place(|| RegistrarClient::new(&connection)).map_err(|error| failure(language, &error))
+    let connection = portal.registrar.as_ref().ok_or_else(|| absent.to_owned())?;
+    block_in_place(|| RegistrarClient::new(connection)).map_err(|error| failure(language, &error))
 }
 
 fn failure(language: Language, error: &RegistrarError) -> String {

@@ -27,26 +27,26 @@ pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard) -> Router {
     let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
     let forms = Router::new()
         .route("/login", get(pages::ask_for_pin).post(pages::log_in))
-        .route("/apply", get(apply::ask).post(apply::send))
-        .route("/apply/{id}", get(apply::standing))
         .route("/logout", post(pages::log_out));
+    let portal = apply::Portal::of_terminal(&agent.config, agent.roster.configured().cluster);
     let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), forms: Forms::default() };
     let routes = limited(forms)
         .merge(limited(Router::new().route("/", get(home))))
         .with_state(Arc::new(app))
         .route(OPENAPI_PATH, description::route(&format!("http://{}", agent.config.listen), false))
         .merge(api::routes(agent));
-    guarded(routes, Arc::new(relay), own)
+    guarded(routes, portal, Arc::new(relay), own)
 }
 
 /// Builds the router of an agent that only serves gateways.
-pub(crate) fn card_router(relay: Relay, own: Guard) -> Router {
+pub(crate) fn card_router(relay: Relay, portal: apply::Portal, own: Guard) -> Router {
     let relay = Arc::new(relay);
-    guarded(Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay)), relay, Arc::new(own))
+    guarded(Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay)), portal, relay, Arc::new(own))
 }
 
 /// Adds the pages that every agent has, and the access control.
-fn guarded(routes: Router, relay: Arc<Relay>, own: Arc<Guard>) -> Router {
+fn guarded(routes: Router, portal: apply::Portal, relay: Arc<Relay>, own: Arc<Guard>) -> Router {
+    let routes = routes.merge(portal.routes().route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX)));
     let for_gateways = relay::routes(relay).route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
     with_fallbacks(routes.merge(for_gateways).route("/style.css", get(style)))
         .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))

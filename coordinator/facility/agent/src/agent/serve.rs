@@ -8,6 +8,7 @@ use tokio::task::JoinSet;
 use warifu_client::clock::now;
 use warifu_client::terminal::{clock_ahead, suite_refuses_clock};
 
+use crate::agent::apply::Portal;
 use crate::agent::checkup::{Finding, Part, check_card, check_clock};
 use crate::agent::folder;
 use crate::agent::guard::Guard;
@@ -57,8 +58,9 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 /// Starts an agent that only serves gateways. It reads its files and writes none.
 pub async fn start_card_agent(config: CardAgentConfig) -> Result<CardAgent, AgentError> {
     let relay = card_relay(&config)?;
+    let portal = Portal::of_card_agent(&config, relay.cluster.cluster);
     let (listener, address) = listen(config.listen).await?;
-    Ok(CardAgent { address, _tasks: serve(listener, card_router(relay, Guard::for_pages(address))) })
+    Ok(CardAgent { address, _tasks: serve(listener, card_router(relay, portal, Guard::for_pages(address))) })
 }
 
 fn card_relay(config: &CardAgentConfig) -> Result<Relay, AgentError> {

@@ -12,7 +12,7 @@ use warifu_api::Proxy;
 use warifu_client::files;
 use warifu_protocol::{CredentialId, DocumentKind, Name};
 
-pub use self::card_agent::{AnyAgentConfig, CardAgentConfig, GatewayEntry};
+pub use self::card_agent::{AnyAgentConfig, CardAgentConfig, GatewayEntry, PortalConfig};
 use self::card_agent::{cards_default, settle_cards};
 use crate::shared::error::AgentError;
 

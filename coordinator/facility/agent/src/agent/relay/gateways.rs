@@ -23,7 +23,7 @@ use crate::shared::login_steps::{GatewayStatus, SESSIONS, STATUS, SessionsReques
 
 /// The state of the pages for gateways.
 pub(crate) struct Relay {
-    pub(super) cluster: ClusterRecord,
+    pub(crate) cluster: ClusterRecord,
     pub(super) gateways: Vec<Gateway>,
     pub(super) forms: Forms,
     /// Held while a submitted form is handled, so that a double click sees the outcome of the first.

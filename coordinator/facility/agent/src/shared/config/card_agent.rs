@@ -33,6 +33,24 @@ pub struct CardAgentConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reader: Option<String>,
     pub gateways: Vec<GatewayEntry>,
+    /// The registrar that the application page sends to. Without it, the agent has no such page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registrar: Option<PortalConfig>,
+}
+
+/// A registrar, and the client certificate by which it knows this machine as a portal.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PortalConfig {
+    /// `https://host:port`.
+    pub url: String,
+    /// PEM of the CA that certified the registrar.
+    pub ca: PathBuf,
+    pub certificate: PathBuf,
+    pub key: PathBuf,
+    /// As for a gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<String>,
 }
 
 /// A gateway at which holders may log in from this machine.
@@ -72,7 +90,9 @@ impl AnyAgentConfig {
             return parse::<AgentConfig>(&text, path, WHAT)?.settle(directory).map(Self::Terminal);
         }
         let mut config: CardAgentConfig = parse(&text, path, WHAT)?;
-        for path in config.roster.iter_mut().chain([&mut config.genesis]) {
+        super::proxy_of(config.registrar.as_ref().and_then(|own| own.proxy.as_deref()))?;
+        let portal = config.registrar.iter_mut().flat_map(|own| [&mut own.ca, &mut own.certificate, &mut own.key]);
+        for path in config.roster.iter_mut().chain([&mut config.genesis]).chain(portal) {
             *path = directory.join(&path);
         }
         settle_cards(directory, &mut config.cards, &mut config.gateways)?;

@@ -1,0 +1,226 @@
+//! Holders who apply again: with a renewed card, for a next key, after `replace-key`, and before a recovery.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use serde_json::json;
+use warifu_application::{Outlook, RenewedKey, Stage};
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::handover::HandoverCode;
+use warifu_protocol::directory::Naming;
+use warifu_protocol::{OrderCommand, SubjectFields};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, until};
+use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
+use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+
+use super::{NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, http, text};
+use crate::cluster::agent::hospital::Hospital;
+use crate::cluster::agent::{Agent, configure, signed};
+use crate::cluster::commands::Ended;
+use crate::cluster::generation::generated;
+use crate::cluster::recovery::sites::with_journals;
+
+impl Office {
+    /// Turns notices on, and takes dentist 1 with the card `old` through her first application.
+    async fn first_holder(&mut self) -> anyhow::Result<Holder> {
+        let settings = fs::read_to_string(&self.files.config_file)?;
+        fs::write(&self.files.config_file, settings + "\n[notices]\ncommand = ['sh', '-c', 'cat >> notices']\n")?;
+        self.crash().await?;
+        let holder = self.card("old", NAME, 1)?;
+        let applied = self.json(&apply("old", 1, "--contact own@example.jp"))?;
+        self.signs(SECURITY_OFFICERS[0], "accept --all")?;
+        self.all_continue(&[SECURITY_OFFICERS[1], OPERATORS[0], OPERATORS[1]])?;
+        self.all_are_done().await?;
+        Ok(Holder { credential: text(&applied, "credential")?.parse()?, ..holder })
+    }
+
+    async fn list_old_card(&self) -> anyhow::Result<()> {
+        let (from, until) = list_times(now());
+        let entry =
+            Revoked { serial: self.serial("old/card.json")?, since: from, reason: RevocationReason::Superseded };
+        self.load_crl(&self.run.cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until)?).await
+    }
+
+    /// A start makes the registrar look at the cluster at once.
+    async fn tells(&mut self, event: &str, to: &str) -> anyhow::Result<()> {
+        self.crash().await?;
+        let told = format!(r#""{event}","to":"{to}","contact":"own@"#);
+        let file = self.files.directory.join("notices");
+        until(&told, async || Ok(fs::read_to_string(&file)?.contains(&told))).await
+    }
+
+    fn agent(&self, holder: &Holder) -> anyhow::Result<Agent> {
+        let config = configure(&self.run, "machine", &self.run.clinic, &[(holder, true)])?;
+        Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)
+    }
+
+    /// Configures a gateway, and a machine of it that takes applications.
+    fn hospital(&self) -> anyhow::Result<Hospital> {
+        let hospital = Hospital::configure(&self.run, "hospital", &self.run.cluster.url())?;
+        let portal = &self.run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
+        let table = json!({ "registrar": {
+            "url": self.files.url, "ca": self.files.ca_file, "certificate": portal.certificate, "key": portal.key,
+        } });
+        let file = hospital.directory.join("agent.toml");
+        fs::write(&file, format!("{}\n{}", fs::read_to_string(&file)?, toml::to_string(&table)?))?;
+        Ok(hospital)
+    }
+
+    fn printed(&self, line: &str) -> anyhow::Result<String> {
+        Ok(Ended::of(&mut self.command(line))?.out)
+    }
+}
+
+fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<String> {
+    let page = http(machine, "GET /apply", "")?;
+    let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.get(..32)).context("a form")?;
+    let fields = format!("form={form}&name={NAME}&latin_name=Hanako&licence=dentist&number=1&registered=H22.4.20");
+    http(machine, "POST /apply", &format!("{fields}&pin={pin}&password=SIGN1234&code={code}"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_approved() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    let old = office.first_holder().await?;
+    let code = old.make_handover(&office.run.cluster).await?.reveal();
+    office.tells("handover-made", "holder").await?;
+
+    let renewed = Holder { credential: old.credential, ..office.card("dr-1", NAME, 1)? };
+    let hospital = office.hospital()?;
+    let _gateway = hospital.start_gateway()?;
+    let machine = hospital.start_machine()?;
+    let address = machine.http()?.trim_start_matches("http://").parse()?;
+    let pin = hospital.insert(&renewed)?;
+    let mistyped = send_form(address, &pin, &code[1..])?;
+    ensure_contains!(mistyped, "入力し直してください");
+    ensure_lacks!(mistyped, &code[1..]);
+    ensure_contains!(send_form(address, &pin, &HandoverCode::generate().reveal())?, "handover-unknown");
+    ensure_eq!(office.desk.dossiers(&[]).await?.len(), 1, "a wrong code leaves nothing behind");
+    let response = send_form(address, &pin, &code)?;
+    let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
+    ensure_contains!(http(address, &format!("GET /apply/{id}"), "")?, "失効情報（CRL）を待っています");
+    ensure_eq!(office.signs(OPERATORS[0], "accept --all")?, 0);
+    ensure_contains!(office.json(&office.by(OPERATORS[1], "continue"))?.to_string(), "waits for the CRL");
+
+    office.list_old_card().await?;
+    let agent = office.agent(&renewed)?;
+    until("the first operator has signed", async || Ok(office.signs(OPERATORS[0], "continue")? > 0)).await?;
+    ensure_contains!(agent.log_in("dr-1")?.1.to_string(), "A renewed card works once");
+    ensure_eq!(office.signs(OPERATORS[1], "continue")?, 1);
+    until("she is logged in", async || Ok(agent.log_in("dr-1")?.0 < 300)).await?;
+    fs::write(office.path("at-agent"), signed(&agent.sign("dr-1", "first")?)?)?;
+    hospital.log_in("dentist-1", &renewed)?;
+    fs::write(office.path("at-gateway"), signed(&hospital.sign("ehr", "dentist-1", "second")?)?)?;
+    office.run.proves("at-agent").await?;
+    office.run.proves("at-gateway").await?;
+
+    office.all_are_done().await?;
+    office.tells("handover-used", "holder").await?;
+    ensure_contains!(office.printed("credential history dentist-1")?, "handover");
+    office.card("thief", NAME, 1)?;
+    files::write_new(&office.path("code"), code.as_bytes(), MODE_SECRET)?;
+    office.refused(&apply("thief", 1, "--handover-file code"), &["handover-used", "使用済み"])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_handover_she_is_told_the_end_of_the_notice_period() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    let old = office.first_holder().await?;
+    let has_cards = |count: u8| {
+        anyhow::Ok(
+            office.printed("credential find --csv")?.replace('"', "").contains(&format!(",{count},{}", old.credential)),
+        )
+    };
+    ensure!(has_cards(1)?);
+    office.list_old_card().await?;
+    until("the list shows no usable card", async || has_cards(0)).await?;
+
+    let renewed = Holder { credential: old.credential, ..office.card("dr-1", NAME, 1)? };
+    let id = text(&office.json(&apply("dr-1", 1, ""))?, "id")?;
+    office.signs(OPERATORS[0], "accept --all")?;
+    office.all_continue(&[OPERATORS[1], SECURITY_OFFICERS[0], SECURITY_OFFICERS[1]])?;
+    let outlook = eventually(async || office.desk.standing(id.parse()?).await?.outlook.context("no date")).await?;
+    ensure_eq!(
+        outlook,
+        Outlook::From(serde_json::from_value(office.json("credential pending")?[0]["effective_at"].take())?)
+    );
+    let date = outlook.text().ja;
+    let machine = office.hospital()?.start_machine()?;
+    let address = machine.http()?.trim_start_matches("http://").parse()?;
+    ensure_contains!(http(address, &format!("GET /apply/{id}"), "")?, date.as_str());
+    ensure_contains!(office.printed(&format!("registrar status {id}"))?, date.as_str());
+    ensure_contains!(office.agent(&renewed)?.log_in("dr-1")?.1.to_string(), date.as_str());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn a_renewal_gets_a_next_key() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    for file in [&office.files.config_file, &office.files.anchors_file] {
+        fs::write(file, fs::read_to_string(file)?.replace("[keys]", "[keys]\nnext_keys = true"))?;
+    }
+    let holder = office.first_holder().await?;
+    let id = text(&office.json(&apply("old", 1, ""))?, "id")?;
+    ensure_eq!(office.signs(SECURITY_OFFICERS[0], "accept --all")?, 1);
+    ensure_eq!(office.signs(SECURITY_OFFICERS[0], "continue")?, 0);
+    office.crash().await?;
+    ensure_eq!(office.signs(SECURITY_OFFICERS[1], "continue")?, 1);
+    office.run.sign_as(&holder, "before").await?;
+    generated(&office.run, 1).await?;
+    until("the operator has switched", async || Ok(office.signs(OPERATORS[0], "continue")? > 0)).await?;
+    office.all_are_done().await?;
+    ensure_eq!(office.desk.dossier(&id).await?.findings.key, Some(RenewedKey::Next));
+    ensure_eq!(office.json("credential show dentist-1")?["origin_proved"], true);
+    office.run.sign_as(&holder, "after").await?;
+    office.run.proves("before").await?;
+    office.run.proves("after").await
+}
+
+/// The keys are imported, which leaves the same records as `replace-key` without a generation.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_holder_whose_key_was_replaced_continues_with_the_waiting_key() -> anyhow::Result<()> {
+    let office = Office::open(7).await?;
+    let cluster = &office.run.cluster;
+    let import = async |holder: &str| {
+        let holder = NewHolder { holder: holder.parse()?, subject: SubjectFields::new("JP", None, "Hanako", "7")? };
+        anyhow::Ok(cluster.import(&holder, office.run.unused_key()).await?)
+    };
+    let destroyed = import("dr-7").await?;
+    cluster.certify(destroyed, &["Dentist"]).await?;
+    cluster.order(OrderCommand::Destroy { credential: destroyed }, None).await?;
+    let number = "7".parse()?;
+    let found = async || anyhow::Ok(office.desk.credential_of("dentist".parse()?, &number).await?);
+    let stranger = import("dr").await?;
+    ensure_eq!(found().await?, None, "another holder's certificate shows no licence");
+    cluster.order(OrderCommand::Destroy { credential: stranger }, None).await?;
+    let credential = import("dr-7").await?;
+    let names = vec![Naming::Holder { credential, kanji: Some(NAME.parse()?), kana: None }];
+    cluster.order(OrderCommand::RecordNames { names, with_keys: false }, None).await?;
+    ensure_eq!(found().await?, Some(credential));
+
+    let holder = Holder { credential, ..office.card("card", NAME, 7)? };
+    office.json(&apply("card", 7, ""))?;
+    office.signs(OPERATORS[0], "accept --all")?;
+    office.all_continue(&OPERATORS)?;
+    office.run.sign_as(&holder, "signed").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn after_a_recovery_she_is_told_though_nobody_reads_her_application() -> anyhow::Result<()> {
+    const SITES: &[u8] = &[1, 2, 3];
+    let mut office = Office::open_in(with_journals(3, 2).await?, 1).await?;
+    office.run.complete_point(SITES).await?;
+    office.first_holder().await?;
+    office.run.lose(SITES)?;
+    office.run.approved_plan("plan", &office.run.collect(SITES, "offer", "offer")?)?;
+    office.run.finish(SITES, "plan")?;
+    office.run.come_back(SITES).await?;
+    office.tells("refused", "applicant").await?;
+    ensure_eq!(office.desk.dossiers(&[Stage::Done]).await?.len(), 0);
+    Ok(())
+}

@@ -1,0 +1,139 @@
+//! Lies about next keys and handovers by application.
+
+use anyhow::{Context as _, ensure};
+use serde_json::json;
+use warifu_application::{Applicant, Application, Licence, SignedDecision, Verdict};
+use warifu_client::card::CardAlgorithm;
+use warifu_client::clock::now;
+use warifu_client::handover::HandoverCode;
+use warifu_client::keys::TerminalKey;
+use warifu_desk::applications::hold_back_unverified;
+use warifu_desk::{Request, Silent};
+use warifu_pki::Certificate;
+use warifu_protocol::renewal::NextKeyOrder;
+use warifu_protocol::{AuthenticatorKind, CredentialId, InboxState};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, until};
+use warifu_threshold::rsa::KeySize;
+use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+
+use super::{Believed, NAME, Office, Signed, Step, edit_at, invent, show};
+
+const COURSE: [Step; 4] = [Step::Accept, Step::Deal, Step::Install, Step::Bind];
+
+/// Returns the first application of a holder with a trial card.
+async fn holder_with_card(office: &Office) -> anyhow::Result<(Holder, Signed)> {
+    let cluster = &office.run.cluster;
+    let credential = CredentialId::new([5; 16]);
+    let holder = Holder::equip(
+        cluster,
+        &office.run.directory.path().join("holder"),
+        credential,
+        LocalCluster::CLINIC,
+        LocalCluster::CLIENT_CLINIC,
+        CardAlgorithm::EcdsaP384Sha384,
+        TerminalKey::load(&office.run.clinic)?,
+    )?;
+    let first = office.hand_in(fill_in(office, &holder)?).await?;
+    for step in COURSE {
+        office.complete(step, &first).await?;
+    }
+    Ok((holder, first))
+}
+
+fn fill_in(office: &Office, holder: &Holder) -> anyhow::Result<Application> {
+    let applicant = Applicant::new(NAME, "Hanako", Licence::Dentist, "50".parse()?, "H22.4.20".parse()?, None)?;
+    let cluster = office.run.cluster.genesis().cluster();
+    Ok(applicant.fill_in(
+        cluster,
+        Some(holder.credential),
+        AuthenticatorKind::MyNumberCard,
+        &mut holder.card()?,
+        &holder.pin()?,
+        now(),
+    )?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let cluster = &office.run.cluster;
+    let issuer = &office.files.issuer;
+    let mut believed = Believed::default();
+    let (holder, first) = holder_with_card(&office).await?;
+    let renewed = office.fill_in(Some(&first.application))?;
+    let with = |code: &HandoverCode| Application { handover: Some(code.approve(&renewed.binding)), ..renewed.clone() };
+    let code = holder.make_handover(cluster).await?;
+    let real = office.hand_in(with(&code)).await?;
+    let guessed = office.sign(with(&HandoverCode::generate()), issuer, NAME)?;
+    invent(&office, &real, &guessed, "further-card").await?;
+    believed.unless(office.prepare(Step::Accept, &guessed).await, "no valid handover");
+
+    office.desk_to_registrar.be_honest();
+    office.sit(Step::Accept, &real).await?;
+    show(&office, &real, &real, &[("/standing/outlook", json!("now"))]).await?;
+    believed.unless(office.prepare(Step::Install, &real).await, "waits for the CRL");
+    office.desk_to_registrar.be_honest();
+    let released = office.desk_to_registrar.post("/v1/checks", &json!({ "applications": [real.id] }))?;
+    ensure!(released.status == 200 && !released.body.to_string().contains("handover"), "{released:?}");
+
+    let (from, until_next) = list_times(now());
+    let serial = *Certificate::parse(first.application.card_certificate.as_slice())?.serial();
+    let entry = Revoked { serial, since: from, reason: RevocationReason::Superseded };
+    let crl = cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until_next)?;
+    cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
+    until("the binding is posted", async || Ok(!office.sit(Step::Install, &real).await?.is_empty())).await?;
+
+    // A thief has the code, and the first operator and the registrar are on his side. He states his own name, or hers.
+    for stated in ["別人三郎", NAME] {
+        let thief = office.sign(Application { name: stated.parse()?, ..with(&code) }, issuer, "別人三郎")?;
+        let verdict = Verdict::Accept { checked: None };
+        let accepted = SignedDecision::new(renewed.cluster, thief.id, verdict, office.officer(Step::Install), now())?;
+        let changes = [
+            ("/application", json!(thief.application)),
+            ("/standing/id", json!(thief.id)),
+            ("/licence/name", json!(stated)),
+            ("/decisions", json!([accepted])),
+        ];
+        show(&office, &real, &thief, &changes).await?;
+        believed.unless(office.prepare(Step::Bind, &thief).await, "accept it by its identifier");
+        let mut items = office.open_orders(&real).await?;
+        hold_back_unverified(&office.true_inbox, &office.registrar.client, &mut items).await?;
+        ensure_matches!(items[0].state, InboxState::Blocked { .. });
+    }
+    office.desk_to_registrar.be_honest();
+    let mut items = office.open_orders(&real).await?;
+    hold_back_unverified(&office.true_inbox, &office.registrar.client, &mut items).await?;
+    ensure_eq!(items[0].state, InboxState::Waiting);
+    believed.none()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_officer_approves_only_the_next_key_that_the_terms_ask_for() -> anyhow::Result<()> {
+    let mut office = Office::open().await?;
+    let mut believed = Believed::default();
+    let (holder, _) = holder_with_card(&office).await?;
+    let renewal = office.hand_in(fill_in(&office, &holder)?).await?;
+    office.desk_to_registrar.edit(|request, body| {
+        if request.path == "/v1/key-terms" {
+            body["next_keys"] = true.into();
+        }
+        edit_at(body, "/applications/*/findings", &|findings| findings["key"] = json!("next"));
+    });
+    believed.unless(office.prepare(Step::Accept, &renewal).await, "and next keys at renewals");
+    office.registrar.anchors = None;
+    let order = office.prepare(Step::Accept, &renewal).await?.orders().pop().context("an order")?;
+    let keys: Vec<NextKeyOrder> = order.0.body.command.next_keys().to_vec();
+    let larger = office.true_inbox.desk().plan(Request::NextKeys { keys, size: KeySize::Rsa3072 }, &Silent).await?;
+    office.true_inbox.post(larger.orders(), office.officer(Step::Deal), &Silent).await?;
+    let sitting = office.prepare(Step::Accept, &renewal).await?;
+    ensure_eq!(sitting.orders().len(), 0);
+    ensure_contains!(sitting.waiting()[0].en, "another order for her next key");
+
+    // The registrar has the present key certified, and calls it a next key.
+    sitting.run(office.officer(Step::Accept), &Silent).await?;
+    until("the CA has issued", async || Ok(office.dossier(&renewal).await?.issued.is_some())).await?;
+    let grounds = office.prepare(Step::Install, &renewal).await?.grounds();
+    ensure!(matches!(&grounds[..], [line] if !line.en.contains("next key")), "{grounds:?}");
+    believed.none()
+}
