@@ -38,12 +38,16 @@ async fn find(State(app): State<Arc<App>>, page: Page) -> Reply {
         )
         .await?)
     };
-    let content = view(&page, &found.await);
+    let mut found: Result<HolderPage, Failure> = found.await;
+    if let Ok(found) = &mut found {
+        directory::drop_ended_cards(&app.client, &mut found.holders).await;
+    }
+    let content = view(&page, &found);
     Ok(page.show(Tab::Holders, page.t("加入者", "Holders"), &content))
 }
 
 async fn export(State(app): State<Arc<App>>, query: Fields) -> Reply {
-    let found =
+    let mut found =
         directory::find_all_filtered(&app.client, &search(&query)?, &keys::filter(&query)?, EXPORTED_MAX).await?;
     if found.next.is_some() {
         return Err(Failure::input(text!(
@@ -51,6 +55,7 @@ async fn export(State(app): State<Arc<App>>, query: Fields) -> Reply {
             "One file takes at most {EXPORTED_MAX} holders. Narrow the search.",
         )));
     }
+    directory::drop_ended_cards(&app.client, &mut found.holders).await;
     Ok(download(Download { name: "holders.csv".to_owned(), bytes: directory::csv(&found.holders).into() }))
 }
 
@@ -108,7 +113,11 @@ fn results(page: &Page, HolderPage { holders, total, next }: &HolderPage) -> Mar
             },
             whole(&row.holder),
             whole(&row.subject.serial_number()),
-            words::state_badge(page.language, row.state),
+            if row.state == CredentialState::Active && row.cards.is_empty() {
+                badge(Tone::Warning, page.t("使えるカードなし", "No usable card"))
+            } else {
+                words::state_badge(page.language, row.state)
+            },
             whole(&row.suite.as_deref().unwrap_or_default()),
             html! {
                 @if let Some(end) = row.certificate_ends { (day(end)) }

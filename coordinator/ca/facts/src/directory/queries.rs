@@ -3,7 +3,6 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question};
 use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, ApiError, ProblemCode};
 use warifu_client::clock::now;
@@ -11,6 +10,7 @@ use warifu_protocol::directory::{
     CardRow, DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup,
     PAGE_ROWS_MAX, PendingRow, Search, SessionRow, TerminalRow,
 };
+use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question};
 use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysPage};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Challenge, Name, TerminalId, UnixMillis};
@@ -269,18 +269,20 @@ pub async fn terminals(client: &ApiClient, facility: Option<&Name>) -> Result<Ve
 
 /// Removes the revoked and expired cards from rows that are only shown. Like the rows, that is a coordinator's word, and
 /// they stay as they are if it cannot say.
-pub async fn drop_ended_cards(client: &ApiClient, rows: Vec<&mut HolderRow>) {
-let mut rows = Vec::from_iter(rows.into_iter().filter(|row| !row.cards.is_empty()));
-for part in rows.chunks_mut(QUESTIONS_MAX) {
-let questions = part.iter().map(|row| Question::Cards(row.credential)).collect();
-let Ok(mut reply) = client.facts(&FactQuery { nonce: Challenge::new(rand::random()), questions }).await else { return };
-let Some(signed) = reply.signed.pop() else { return };
-for (row, answer) in part.iter_mut().zip(signed.body.answers) {
-if let Answer::Cards(found) = answer {
-row.cards.retain(|card| !found.cards.iter().any(|one| one.card == *card && one.has_ended(now())));
-}
-}
-}
+pub async fn drop_ended_cards(client: &ApiClient, rows: &mut [HolderRow]) {
+    let mut rows = Vec::from_iter(rows.iter_mut().filter(|row| !row.cards.is_empty()));
+    for part in rows.chunks_mut(QUESTIONS_MAX) {
+        let questions = part.iter().map(|row| Question::Cards(row.credential)).collect();
+        let Ok(mut reply) = client.facts(&FactQuery { nonce: Challenge::new(rand::random()), questions }).await else {
+            return;
+        };
+        let Some(signed) = reply.signed.pop() else { return };
+        for (row, answer) in part.iter_mut().zip(signed.body.answers) {
+            if let Answer::Cards(found) = answer {
+                row.cards.retain(|card| !found.cards.iter().any(|one| one.card == *card && one.has_ended(now())));
+            }
+        }
+    }
 }
 
 /// Lists the cards whose binding has not taken effect yet, the earliest first.

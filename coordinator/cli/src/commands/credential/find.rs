@@ -2,7 +2,7 @@
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde::Serialize;
-use warifu_desk::directory::{HolderRow, Search, find_all_filtered};
+use warifu_desk::directory::{HolderRow, Search, drop_ended_cards, find_all_filtered};
 use warifu_protocol::UnixMillis;
 use warifu_protocol::key_directory::{KeyFilter, NextKeyStage, OriginKind};
 use warifu_protocol::wire::CredentialState;
@@ -34,7 +34,7 @@ pub(crate) struct FindArgs {
     /// Show only certificates that end before this day in Japan (2027-04-01) or within this many days (30d)
     #[arg(long, value_name = "DATE", value_parser = start_time)]
     ends_before: Option<UnixMillis>,
-    /// Show only credentials that have no usable card
+    /// Show only credentials whose cards are all unbound or suspended; `credential cards` lists revoked and expired ones
     #[arg(long)]
     without_card: bool,
     /// Maximum number of credentials to show; by default 100 in a table, and all in CSV or JSON
@@ -100,7 +100,12 @@ pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), Command
         Stage::Generated => NextKeyStage::Generated,
     });
     let filter = KeyFilter { origin: origin.map(Into::into), next, past_2030, ..KeyFilter::default() };
-    let page = find_all_filtered(&connection.client()?, &search, &filter, limit).await?;
+    let client = connection.client()?;
+    let mut page = find_all_filtered(&client, &search, &filter, limit).await?;
+    // The JSON lists the bound cards, and the other forms count the usable ones.
+    if !console.is_json() {
+        drop_ended_cards(&client, &mut page.holders).await;
+    }
     let footer = match page.next {
         Some(_) => format!(
             "{} of {} found are shown: narrow the search, or pass --limit or --csv",
