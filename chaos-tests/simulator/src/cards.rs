@@ -2,10 +2,11 @@
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::handover::HandoverApproval;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::{
-    AuthenticatorKind, Binding, BoundCardApproval, Challenge, CredentialId, OrderCommand, Purpose, SessionOpening,
-    Statement, UnixMillis,
+    AuthenticatorKind, Binding, BoundCardApproval, CertificateHash, Challenge, CredentialId, OrderCommand, Purpose,
+    SessionOpening, Statement, UnixMillis,
 };
 
 use super::attack::Stolen;
@@ -32,7 +33,9 @@ impl World {
 
     /// Remembers a card for what may be done with it.
     pub(super) fn know_card(&mut self, card: &Card) {
-        self.known.cards.insert(card.hash(), CardLife { serial: card.serial, ends: card.ends, listed_at: None });
+        self.known
+            .cards
+            .insert(card.hash(), CardLife { serial: card.serial, ends: card.ends, listed_at: None, is_renewed: false });
     }
 
     /// Binds a card: a first one, a further one with the word of a bound one, or one with notice.
@@ -52,12 +55,17 @@ impl World {
             How::First | How::Further => {
                 OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card }
             }
+            How::ByHandover { old_card, key } => {
+                let code = self.people.session(key);
+                let handover = HandoverApproval { key: public(&code), signature: sign(&code, &binding.message()) };
+                OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover }
+            }
             How::WithNotice => OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature },
         };
         self.order(Some(number), order);
     }
 
-    /// The holder's card is lost: its CA lists it, and the holder gets another.
+    /// The holder's card is lost or renewed: its CA lists it, and the holder gets another.
     pub(super) fn lose_card(&mut self, number: usize) {
         let Some(card) = self.new_card(EPOCH.plus(YEAR)) else { return };
         let Some(holder) = self.workload.holders.get_mut(number) else { return };
@@ -81,7 +89,7 @@ impl World {
         self.bind(number, &card, How::Further);
     }
 
-    /// Whether the holder's card opens sessions; if it is not bound and not announced, binds it with notice.
+    /// Whether the holder's card opens sessions; if it is not bound and not announced, has it bound.
     pub(super) fn has_card(&mut self, number: usize, record: &CredentialRecord) -> bool {
         let Some(card) = self.workload.holders.get(number).map(|holder| holder.card.clone()) else { return false };
         let hash = card.hash();
@@ -93,7 +101,7 @@ impl World {
             if self.is_quiet && self.make_room_for_card(number, record) {
                 return false;
             }
-            let how = if record.ever_bound { How::WithNotice } else { How::First };
+            let how = if record.ever_bound { self.way_to_bind(number) } else { How::First };
             self.bind(number, &card, how);
         }
         false
@@ -186,7 +194,9 @@ impl World {
 
     /// The list that the CA made, and what is on it.
     pub(super) fn make_list(&mut self, wanted: &WantedList) -> Option<Vec<u8>> {
-        let der = TrialPki::get().list(wanted.of_cards, wanted.number, &wanted.revoked).ok()?;
+        let is_renewed = |serial| self.known.cards.values().any(|life| life.serial == serial && life.is_renewed);
+        let revoked = Vec::from_iter(wanted.revoked.iter().map(|serial| (*serial, is_renewed(*serial))));
+        let der = TrialPki::get().list(wanted.of_cards, wanted.number, &revoked).ok()?;
         if wanted.of_cards {
             self.known.lists.insert(sha256(der.as_slice()), wanted.revoked.clone());
         }
@@ -203,4 +213,6 @@ pub(super) enum How {
     Further,
     /// Of officers, with a delay.
     WithNotice,
+    /// Of the key with this number, which the old card has signed.
+    ByHandover { old_card: CertificateHash, key: u64 },
 }

@@ -41,6 +41,8 @@ pub struct Counters {
     pub rsa_generated: u64,
     /// Void attempts at these, by cause.
     pub rsa_generations_void: BTreeMap<&'static str, u64>,
+    /// Applied changes of keys and cards by kind, and the documents that were signed after a switch.
+    pub renewals: BTreeMap<&'static str, u64>,
     pub faults: BTreeMap<&'static str, u64>,
     /// Longest time without a signature while faults were on, in virtual milliseconds: from their beginning where
     /// holders could sign by then, otherwise from the first signature or, when there was none, all of it; to their end.
@@ -78,6 +80,9 @@ impl Counters {
         self.rsa_generated += other.rsa_generated;
         for (cause, times) in &other.rsa_generations_void {
             *self.rsa_generations_void.entry(cause).or_default() += times;
+        }
+        for (kind, times) in &other.renewals {
+            *self.renewals.entry(kind).or_default() += times;
         }
         for (fault, times) in &other.faults {
             *self.faults.entry(fault).or_default() += times;

@@ -435,6 +435,8 @@ pub struct CardLife {
     pub ends: UnixMillis,
     /// The log index at which a list that names it became active.
     pub listed_at: Option<u64>,
+    /// True if its CA lists it as superseded, and not as lost.
+    pub is_renewed: bool,
 }
 
 /// A signature that a coordinator gave out.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_core::registry::{CredentialRecord, Registry as _, RsaRefreshReads as _, StoreNumbers};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _, RsaRefreshReads as _, StoreNumbers};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Epoch, NodeId, StopId, StopKind, StopObject};
 
@@ -215,7 +215,7 @@ impl World {
         };
         let voters = self.voters();
         let left = others.iter().filter(|(node, _)| voters.contains(node)).count();
-        others.len() >= threshold && left * 2 > voters.len() && self.credentials.iter().all(is_sparing)
+        others.len() >= threshold && left * 2 > voters.len() && self.keys.iter().all(is_sparing)
     }
 
     /// Starts a second process on a copy of a node's disk, with the same keys, beside the first. Which of them messages
@@ -262,7 +262,7 @@ impl World {
         let truth = self.truth();
         let Some(site) = self.sites.get(&place).filter(|site| !site.is_lost) else { return };
         let is_held_by_all = |credential, epoch| {
-            let Ok(Some(record)) = truth.credential(credential) else { return false };
+            let Ok(Some(record)) = truth.key_record(credential) else { return false };
             let is_only_epoch = record.epoch == epoch && record.previous.is_none();
             is_only_epoch && record.needs_shares() && stores.share_nodes(&record.share_nodes).len() == ids
         };
@@ -362,7 +362,7 @@ impl World {
             }
         }
         let truth = self.truth();
-        let credentials = truth.credentials(None, usize::MAX).unwrap_or_default();
+        let credentials = truth.key_records(None, usize::MAX).unwrap_or_default();
         let stores = StoreNumbers::of(self.log.cluster());
         for (id, record) in &credentials {
             if record.needs_shares() && stores.share_nodes(&record.share_nodes).len() < self.reached.len() {

@@ -136,6 +136,7 @@ impl World {
 
     /// An entry took effect at an index.
     pub(super) fn learn(&mut self, command: &Command, index: u64) {
+        self.count_renewal(command);
         match command {
             Command::Order(order) => {
                 self.known.orders.insert(order.body.id);

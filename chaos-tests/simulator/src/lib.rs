@@ -35,6 +35,7 @@ mod people;
 mod pki;
 mod plan;
 mod recovery;
+mod renewal;
 mod replay;
 mod report;
 mod roster;

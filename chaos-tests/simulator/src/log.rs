@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use warifu_core::registry::{
-    self, ApplyError, CeremonyStep, ClusterRecord, ImportStep, MembershipPlans, MemoryStore, Overlay, Registry as _,
-    state_root, table,
+    self, ApplyError, CeremonyStep, ClusterRecord, ImportStep, KeyReads as _, MembershipPlans, MemoryStore, Overlay,
+    Registry as _, state_root, table,
 };
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderReply, Verdict};
@@ -301,8 +301,8 @@ impl World {
         if changes.contains_key(&[table::MEMBERSHIP_PLAN][..]) {
             self.log.plans = self.log.truth.membership_plans().expect("a log that was founded has a membership");
         }
-        if changes.keys().any(|key| key.first() == Some(&table::CREDENTIAL)) {
-            self.credentials = self.truth().credentials(None, usize::MAX).unwrap_or_default();
+        if changes.keys().any(|key| matches!(key.first(), Some(&(table::CREDENTIAL | table::OTHER_KEY)))) {
+            self.keys = self.truth().key_records(None, usize::MAX).unwrap_or_default();
         }
         let bytes = if let Payload::Command(bytes) = &payload { bytes.to_vec() } else { Vec::new() };
         self.log.entries.push((self.now, payload));

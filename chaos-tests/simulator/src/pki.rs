@@ -26,7 +26,7 @@ const SIGNING_CA_KEY: usize = 13;
 const CARD_CA_KEY: usize = 14;
 
 /// Whether it is the cards' list, its number, and the serials in it.
-type ListKey = (bool, u64, Vec<u64>);
+type ListKey = (bool, u64, Vec<(u64, bool)>);
 
 /// The CAs that every trial cluster pins, and the key that all trial cards have.
 pub(super) struct TrialPki {
@@ -120,15 +120,22 @@ impl TrialPki {
         Ok(cost::of(Of::Signatures, || self.signing.issue(&params, &key)))
     }
 
-    /// The revocation list of that number, of the signing CA or of the cards' one, with these serials.
-    pub(super) fn list(&self, of_cards: bool, number: u64, revoked: &[u64]) -> anyhow::Result<Blob> {
+    /// The revocation list of that number, of the signing CA or of the cards' one, with these serials. Those that
+    /// are marked are listed as superseded.
+    pub(super) fn list(&self, of_cards: bool, number: u64, revoked: &[(u64, bool)]) -> anyhow::Result<Blob> {
         let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (of_cards, number, revoked.to_vec());
         if let Some(der) = lists.get(&key) {
             return Ok(der.clone());
         }
         let ca = if of_cards { &self.cards } else { &self.signing };
-        let der = Blob(cost::of(Of::Signatures, || ca.crl(number, EPOCH, revoked)));
+        let serials = Vec::from_iter(revoked.iter().map(|(serial, _)| *serial));
+        let give_reasons = |list: &mut rcgen::CertificateRevocationListParams| {
+            for (entry, _) in list.revoked_certs.iter_mut().zip(revoked).filter(|(_, (_, is_renewed))| *is_renewed) {
+                entry.reason_code = Some(rcgen::RevocationReason::Superseded);
+            }
+        };
+        let der = Blob(cost::of(Of::Signatures, || ca.crl_with(number, EPOCH, &serials, give_reasons)));
         lists.insert(key, der.clone());
         Ok(der)
     }

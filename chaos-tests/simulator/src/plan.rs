@@ -40,6 +40,9 @@ const GENERATING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (3, 2), (3, 2), (4, 2), (5, 
 const GENERATION_CALM: u64 = 8;
 /// Time for a silent attempt to end, for the shortest pauses, and for refreshes to give way.
 const GENERATION_MILLIS_MAX: u64 = 600_000;
+/// n and t in runs that renew, and the chance in a thousand that such a run has a recovery.
+const RENEWING_CLUSTERS: [(u8, u8); 2] = [(3, 2), (5, 3)];
+const RENEWAL_RECOVERS: u32 = 400;
 /// n and t in runs that recover.
 const RECOVERING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (4, 3), (5, 3), (5, 3), (5, 3)];
 
@@ -107,6 +110,8 @@ pub enum Focus {
     Generation,
     /// Recoveries from backups, and old machines that come back. No seed chooses it, because it runs several clusters.
     Recovery,
+    /// Switches to next keys and handovers of cards, in some runs with backups and a recovery. No seed chooses it.
+    Renewal,
 }
 
 impl Focus {
@@ -148,6 +153,12 @@ impl Focus {
                 faults.attack_every *= GENERATION_CALM;
                 faults.leader_forges = faults.leader_forges.max(1);
                 faults.generation_struck = dice.between(300, 800) as u32;
+            }
+            Self::Renewal => {
+                // A next key needs every node, and a change of nodes sends its order back for approval.
+                faults.replace_every *= 2;
+                faults.roster_every *= 2;
+                faults.rot_every = dice.between(5_000, 15_000);
             }
             Self::Recovery => {
                 // A disk that is set back or copied counts as one of the f liars, and the corrupt site is that one.
@@ -282,11 +293,31 @@ impl Plan {
     /// Makes it a small cluster with RSA keys in its first point, mostly with f liars.
     fn for_recovery(self, dice: &mut Dice) -> Self {
         let (nodes, threshold) = *dice.pick(&RECOVERING_CLUSTERS).expect("the list is not empty");
+        let plan = self.with_liars(nodes, threshold, dice);
+        Self { recoveries: dice.between(1, 2) as u8, rsa_holders: 2, ..plan }
+    }
+
+    /// Gives it this size, mostly f liars, and three holders who have logged in before the faults.
+    fn with_liars(self, nodes: u8, threshold: u8, dice: &mut Dice) -> Self {
         let liars = u8::from(nodes >= 5);
         let liar = NodeId::new(dice.between(1, nodes.into()) as u8).zip(dice.pick(&Misbehaviour::ALL).copied());
         let corrupt = liar.into_iter().filter(|_| liars > 0 && dice.permille(700)).collect();
-        let recoveries = dice.between(1, 2) as u8;
-        Self { nodes, threshold, liars, corrupt, recoveries, holders: 3, rsa_holders: 2, warms_up: true, ..self }
+        Self { nodes, threshold, liars, corrupt, holders: 3, warms_up: true, ..self }
+    }
+
+    /// Whether holders change their keys and cards.
+    pub(super) fn renews(&self) -> bool {
+        self.focus == Some(Focus::Renewal)
+    }
+
+    /// Makes it a small cluster that can generate keys, with one RSA key and two Ed25519 keys to change.
+    fn for_renewal(mut self, dice: &mut Dice) -> Self {
+        let (nodes, threshold) = *dice.pick(&RENEWING_CLUSTERS).expect("the list is not empty");
+        let recovers = dice.permille(RENEWAL_RECOVERS);
+        if recovers {
+            Focus::Recovery.sharpen(&mut self.faults, dice);
+        }
+        Self { recoveries: recovers.into(), rsa_holders: 1, ..self.with_liars(nodes, threshold, dice) }
     }
 
     /// Draws a run: about `focus`, or about what is drawn too.
@@ -345,6 +376,7 @@ impl Plan {
         match focus {
             Some(Focus::Generation) => plan.for_generation(&mut lens),
             Some(Focus::Recovery) => plan.for_recovery(&mut lens),
+            Some(Focus::Renewal) => plan.for_renewal(&mut lens),
             _ => plan,
         }
     }

@@ -202,6 +202,8 @@ impl Report {
                     counters.rsa_generations_void.values().sum::<u64>()
                 ),
             ),
+            ("switches of keys", counters.renewals.get("key-switched").unwrap_or(&0).to_string()),
+            ("cards handed over", counters.renewals.get("authenticator-handed-over").unwrap_or(&0).to_string()),
             ("signatures a virtual second", format!("{:.2}", signed as f64 / virtual_seconds as f64)),
             ("signature shares", counters.shares.to_string()),
             (

@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     fn rsa_key(world: &World) -> (CredentialId, CredentialRecord) {
-        let mut keys = world.credentials.iter().filter(|(_, record)| record.is_rsa() && record.needs_shares());
+        let mut keys = world.keys.iter().filter(|(_, record)| record.is_rsa() && record.needs_shares());
         keys.next().cloned().expect("an RSA key")
     }
 

@@ -185,7 +185,7 @@ fn sites_say_that_they_have_shares_that_the_log_takes_for_lost_and_no_old_word_o
 fn no_more_sites_are_lost_before_there_is_a_key_than_leave_t_to_let_each_other_in() {
     let mut world = World::found(faultless(5, 4, 1), false).expect("a world");
     let [one, other] = [1, 2].map(|number| NodeId::new(number).expect("a node"));
-    assert!(world.credentials.is_empty() && world.can_spare(one));
+    assert!(world.keys.is_empty() && world.can_spare(one));
     world.suspects.insert(one);
     assert!(!world.can_spare(other), "three of five are a majority, and too few");
 }
@@ -252,9 +252,9 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
     nodes.push(world.people.entry(new, 0));
     world.order_sites(nodes);
     run_without_refreshes(&mut world, 10_000);
-    let living = world.credentials.iter().filter(|(_, record)| record.needs_shares());
+    let living = world.keys.iter().filter(|(_, record)| record.needs_shares());
     let keys: Vec<(CredentialId, Epoch)> = living.map(|(id, record)| (*id, record.epoch)).collect();
-    assert!(!keys.is_empty() && world.credentials.iter().all(|(_, record)| record.epoch_made.given.contains(&removed)));
+    assert!(!keys.is_empty() && world.keys.iter().all(|(_, record)| record.epoch_made.given.contains(&removed)));
     // It asks for them whatever it should do.
     let place = Place { node: new, copy: 0 };
     let site = world.sites.get(&place).expect("it is set up");
@@ -279,7 +279,7 @@ fn a_site_on_a_new_disk_and_a_new_site_each_get_shares_of_rsa_keys_in_a_new_epoc
     let mut world = quiet_with_rsa(1);
     let [replaced, new] = [2, 6].map(|number| NodeId::new(number).expect("a node"));
     let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
-    let key = world.credentials.iter().find(is_rsa).map(|(id, record)| (*id, record.epoch)).expect("an RSA key");
+    let key = world.keys.iter().find(is_rsa).map(|(id, record)| (*id, record.epoch)).expect("an RSA key");
     let store = |world: &World| world.sites.get(&Place { node: replaced, copy: 0 }).map(|site| site.store_number);
     let before = store(&world);
     world.replace_site(replaced);
@@ -305,7 +305,7 @@ fn a_site_on_a_new_disk_and_a_new_site_each_get_shares_of_rsa_keys_in_a_new_epoc
 fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_has_not_heard_of_it() {
     let mut world = quiet_with_rsa(1);
     let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
-    let (credential, record) = world.credentials.iter().find(is_rsa).cloned().expect("an RSA key");
+    let (credential, record) = world.keys.iter().find(is_rsa).cloned().expect("an RSA key");
     let number = world.workload.holders.iter().position(|holder| holder.credential == credential).expect("its holder");
     let holder = &world.workload.holders[number];
     let session = holder.session.clone().filter(|session| session.is_open).expect("an open session");
@@ -375,7 +375,7 @@ fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_
         if tool_dies {
             world.workload.dealings.clear();
         }
-        let in_use = |world: &World| world.credentials.iter().any(|(_, record)| record.is_rsa());
+        let in_use = |world: &World| world.keys.iter().any(|(_, record)| record.is_rsa());
         let is_in_use = (0..DEALING_MILLIS_MAX / 1_000 + 60).any(|_| {
             world.run_for(1_000);
             in_use(&world)

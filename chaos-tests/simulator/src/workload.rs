@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use warifu_core::registry::{CredentialRecord, Registry as _, SessionRecord, crls_after};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _, SessionRecord, crls_after};
 use warifu_pki::{Certificate, assemble_csr, verify_csr};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
@@ -339,6 +339,9 @@ impl World {
             let enrolments = std::iter::once(enrolment).chain(self.others_to_enrol(number)).collect();
             return self.order(Some(number), OrderCommand::Enrol { enrolments });
         };
+        if self.renew_key(number, credential, &record) {
+            return;
+        }
         match record.state {
             CredentialState::Generating => {
                 // A ceremony that was given up leaves nothing behind: the holder is enrolled anew.
@@ -399,7 +402,7 @@ impl World {
     fn key_of(&self, number: usize) -> Option<CredentialId> {
         let name = self.workload.holders.get(number)?.enrolment()?.holder;
         let is_theirs = |record: &CredentialRecord| record.holder == name && record.state != CredentialState::Destroyed;
-        self.credentials.iter().find(|(_, record)| is_theirs(record)).map(|(id, _)| *id)
+        self.keys.iter().find(|(_, record)| is_theirs(record)).and_then(|(id, _)| self.truth().owner_of_key(*id).ok())
     }
 
     pub(super) fn begin_anew(&mut self, number: usize, credential: CredentialId) {
@@ -450,6 +453,9 @@ impl World {
         }
         if !self.has_card(number, record) {
             return self.resume_card(number, credential, record);
+        }
+        if self.renew_card(number) {
+            return;
         }
         let session = self.workload.holders.get(number).and_then(|holder| holder.session.as_ref());
         let is_usable = session.is_some_and(|session| {
@@ -660,8 +666,14 @@ impl World {
             (Wish::KeyTest { order, credential, .. }, Some(Ok((_, signature)))) => {
                 self.key_has_signed(order, credential, signature)
             }
-            (Wish::Document(..), Some(Ok(_))) => holder.has_signed |= is_quiet,
-            (Wish::Document(..) | Wish::KeyTest { .. }, _) => {}
+            (Wish::NextCsr { key, .. }, Some(Ok((info, signature)))) => {
+                self.certify_next_key(number, key, &info, &signature)
+            }
+            (Wish::Document(credential, _), Some(Ok(_))) => {
+                holder.has_signed |= is_quiet;
+                self.count_document(credential);
+            }
+            (Wish::Document(..) | Wish::KeyTest { .. } | Wish::NextCsr { .. }, _) => {}
         }
     }
 

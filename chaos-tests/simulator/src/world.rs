@@ -19,6 +19,7 @@ use super::people::People;
 use super::pki::EPOCH;
 use super::plan::{DELAY_USUAL, Faults, Plan};
 use super::recovery::Recovering;
+use super::renewal::Renewing;
 use super::site::Site;
 use super::timeline::Timeline;
 use super::trace::Trace;
@@ -65,6 +66,7 @@ pub(super) struct World {
     pub(super) adversary: Adversary,
     pub(super) known: Knowledge,
     pub(super) generating: Generating,
+    pub(super) renewing: Renewing,
     pub(super) recovering: Recovering,
     pub(super) trace: Trace,
     invariants: Invariants,
@@ -80,7 +82,7 @@ pub(super) struct World {
     pub(super) is_quiet: bool,
     /// Every node that is, or was, in the roster.
     pub(super) sites_ever: BTreeSet<NodeId>,
-    pub(super) credentials: Vec<(CredentialId, CredentialRecord)>,
+    pub(super) keys: Vec<(CredentialId, CredentialRecord)>,
 }
 
 impl World {
@@ -120,6 +122,7 @@ impl World {
             adversary: Adversary::new(&tree),
             known: Knowledge::default(),
             generating: Generating::default(),
+            renewing: Renewing::default(),
             recovering: Recovering::default(),
             trace: Trace::new(keep_facts),
             invariants: Invariants::all(),
@@ -131,7 +134,7 @@ impl World {
             is_warming: true,
             is_quiet: false,
             sites_ever: BTreeSet::new(),
-            credentials: Vec::new(),
+            keys: Vec::new(),
             plan,
             tree,
             people,
@@ -291,7 +294,7 @@ impl World {
             truth: self.log.truth(),
             secrets: &self.secrets,
             cards: &self.known.cards,
-            credentials: &self.credentials,
+            keys: &self.keys,
         };
         let found = self.invariants.check(&fact, &ground);
         self.counters.checks += self.invariants.count();

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use warifu_coordinator_core::{Commitments, Fleet, GroupKey, MonotonicMillis, NodeNote, Signing, StopProgress};
+use warifu_core::registry::CredentialRecord;
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{CredentialView, OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{Blob, Command, CredentialId, Epoch, Name, NodeId, OrderId, SignedRequest, StopId};
 use warifu_testkit::{Dice, SeedTree};
@@ -49,6 +51,12 @@ pub(crate) struct Coordinator {
 pub(crate) enum Wish {
     Document(CredentialId, SignedRequest),
     Csr(CredentialId),
+    NextCsr {
+        credential: CredentialId,
+        key: KeyHandle,
+        /// The next key's record, with the version of the credential.
+        seen: Box<CredentialRecord>,
+    },
     /// The first signature of a dealt key.
     KeyTest {
         order: OrderId,
@@ -83,7 +91,10 @@ struct Reading {
 impl Wish {
     pub(crate) const fn credential(&self) -> CredentialId {
         match self {
-            Self::Document(credential, _) | Self::Csr(credential) | Self::KeyTest { credential, .. } => *credential,
+            Self::Document(credential, _)
+            | Self::Csr(credential)
+            | Self::KeyTest { credential, .. }
+            | Self::NextCsr { credential, .. } => *credential,
         }
     }
 
@@ -91,7 +102,7 @@ impl Wish {
     pub(crate) fn asked_for(&self) -> Option<AskedFor> {
         match self {
             Self::Document(_, signed) => Some(asked_for(&signed.request)),
-            Self::Csr(_) | Self::KeyTest { .. } => None,
+            Self::Csr(_) | Self::KeyTest { .. } | Self::NextCsr { .. } => None,
         }
     }
 }

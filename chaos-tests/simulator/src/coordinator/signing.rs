@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use warifu_coordinator_core::{Effect, GroupKey, Job, NodeNote, Rules, SignFailure, Signed, Signing, is_view_due};
+use warifu_core::registry::{ClusterRecord, CredentialRecord, StoreNumbers};
 use warifu_pki::{CertificateKey, render_csr};
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, View};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, Refusal, Threshold};
 use warifu_threshold::rsa::KeyState;
@@ -53,6 +55,11 @@ impl World {
             let made = cost::of(Of::Threshold, || key_test(*credential, *epoch, state, cluster.threshold));
             return self.gather(number, job, made);
         }
+        if let Wish::NextCsr { credential, key, seen } = &pursuit.wish {
+            pursuit.views_left = 0;
+            let made = cost::of(Of::Threshold, || next_csr(*credential, *key, seen, &cluster));
+            return self.gather(number, job, made);
+        }
         let is_due = |cached: &CachedView| {
             is_view_due(now.saturating_sub(cached.asked_at), false, cached.key.share_nodes(), &cluster.node_ids())
         };
@@ -71,8 +78,8 @@ impl World {
                 let info = render_csr(&view.subject, &CertificateKey::of_threshold(&key.public_key())).info;
                 Some((Job::csr(*credential, view.version, info.clone(), view.epoch, key), info))
             }
-            // A key that is tested has no view yet.
-            Wish::KeyTest { .. } => None,
+            // These bring their key with them.
+            Wish::KeyTest { .. } | Wish::NextCsr { .. } => None,
         };
         self.gather(number, job, made);
     }
@@ -275,6 +282,19 @@ impl World {
             coordinator.views.remove(&credential);
         }
     }
+}
+
+fn next_csr(
+    credential: CredentialId,
+    handle: KeyHandle,
+    seen: &CredentialRecord,
+    cluster: &ClusterRecord,
+) -> Option<(Job, Vec<u8>)> {
+    let public = seen.key.as_ref()?;
+    let holders = StoreNumbers::of(cluster).share_nodes(&seen.share_nodes);
+    let key = GroupKey::parse(public.public_key_package.as_slice(), cluster.threshold).ok()?.held_by(&holders).ok()?;
+    let info = render_csr(&seen.subject, &public.public_key()).info;
+    Some((Job::next_csr(credential, handle, seen.version, info.clone(), seen.epoch, Arc::new(key)), info))
 }
 
 /// The signature by which a dealt key comes into use, with the line that it is of.

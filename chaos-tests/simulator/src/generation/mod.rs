@@ -1,15 +1,16 @@
 //! RSA keys that the nodes generate together: the officers' orders, and what the observer sees of the attempts.
 
 mod seeds;
+mod stand_in;
 mod trouble;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::ceremony::GenerationEffect;
 use warifu_core::origin::parameters;
 use warifu_core::registry::{CredentialRecord, GenerationReads as _};
 use warifu_protocol::generation::GenerationStep;
-use warifu_protocol::{AuditEntry, Command, CredentialId, Epoch, NodeId, OrderCommand, OrderId};
+use warifu_protocol::{AuditEntry, Command, CredentialId, Epoch, NodeId, OrderCommand, OrderId, Sha256};
 
 use self::seeds::Seeds;
 use self::trouble::Trouble;
@@ -30,6 +31,8 @@ pub(super) struct Generating {
     is_open: bool,
     trouble: Trouble,
     seeds: Seeds,
+    /// The keys of the stand-in, by the context of their attempt.
+    dealings: BTreeMap<Sha256, stand_in::TrialDealing>,
     /// The nodes that a fork may have cost their shares.
     pub(super) deceived: BTreeSet<NodeId>,
 }
@@ -71,7 +74,7 @@ impl World {
         let (is_step, is_open) = (matches!(command, Command::RsaGeneration(_)), record.attempt.is_some());
         match (std::mem::replace(&mut self.generating.is_open, is_open), is_open) {
             (false, true) => self.generating.trouble = Trouble::draw(&mut self.dice, self.faults.generation_struck),
-            (true, true) if is_step => self.fork_generation(&record),
+            (true, true) if is_step && self.plan.generates() => self.fork_generation(&record),
             (true, false) => {
                 if std::mem::replace(&mut self.counters.rsa_generated, record.generated) == record.generated {
                     let cause = record.void.filter(|_| is_step).map_or("order", |void| void.cause.as_str());

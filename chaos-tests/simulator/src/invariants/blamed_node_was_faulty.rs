@@ -2,7 +2,7 @@
 //! contradiction in a repair expels it from a ceremony. The exception is a node that does not prove its RSA partial
 //! signature in time, which is excluded although it may be honest and merely late.
 
-use warifu_core::registry::{CeremonyKind, CeremonyRecord, Registry as _, RepairRecord};
+use warifu_core::registry::{CeremonyKind, CeremonyRecord, KeyReads as _, Registry as _, RepairRecord};
 use warifu_protocol::{CeremonyId, Command, CredentialId, LogEntry, NodeId};
 
 use super::{Fact, Ground, Invariant};
@@ -49,7 +49,7 @@ fn expelled(command: &Command, ground: &Ground<'_>) -> Vec<NodeId> {
 fn can_take_part(record: &CeremonyRecord, site: NodeId, ground: &Ground<'_>) -> bool {
     let stores = ground.truth.store_numbers().unwrap_or_default();
     let holds = |id: &CredentialId| {
-        ground.truth.credential(*id).ok().flatten().is_some_and(|key| stores.holds(&key.share_nodes, site))
+        ground.truth.key_record(*id).ok().flatten().is_some_and(|key| stores.holds(&key.share_nodes, site))
     };
     record.kind == CeremonyKind::Generate || record.credentials.iter().all(holds)
 }

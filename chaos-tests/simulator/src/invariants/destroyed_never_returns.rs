@@ -18,7 +18,7 @@ impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
         match fact {
             Fact::Committed { .. } => {
-                for (id, record) in ground.credentials {
+                for (id, record) in ground.keys {
                     if record.state == CredentialState::Destroyed {
                         self.destroyed.insert(*id);
                     } else if self.destroyed.contains(id) {

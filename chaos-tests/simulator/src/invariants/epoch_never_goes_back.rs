@@ -16,7 +16,7 @@ impl Invariant for Promise {
         if !matches!(fact, Fact::Committed { .. }) {
             return Ok(());
         }
-        for (id, record) in ground.credentials {
+        for (id, record) in ground.keys {
             if self.epochs.insert(*id, record.epoch).is_some_and(|before| before > record.epoch) {
                 return Err(format!("credential {id} went back to epoch {}", record.epoch.0));
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use warifu_core::origin::verify_origin;
-use warifu_core::registry::{CredentialRecord, GenerationReads as _, MemoryStore, Registry as _};
+use warifu_core::registry::{CredentialRecord, GenerationReads as _, KeyReads as _, MemoryStore, Registry as _};
 use warifu_protocol::{CredentialId, Origin, Sha256};
 
 use super::{Fact, Ground, Invariant};
@@ -17,10 +17,13 @@ pub(super) struct Promise {
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
+        if matches!(fact, Fact::Recovered(_)) {
+            self.seen.extend(ground.keys.iter().filter(|(_, record)| record.key.is_some()).map(|(id, _)| *id));
+        }
         if !matches!(fact, Fact::Committed { .. }) {
             return Ok(());
         }
-        for (id, record) in ground.credentials {
+        for (id, record) in ground.keys {
             if record.origin == Origin::Generated && record.key.is_some() && self.seen.insert(*id) && record.is_rsa() {
                 verify(*id, record, ground.truth).map_err(|error| format!("the proof of origin of {id}: {error}"))?;
             }
@@ -31,7 +34,12 @@ impl Invariant for Promise {
 
 fn verify(id: CredentialId, record: &CredentialRecord, truth: &MemoryStore) -> anyhow::Result<()> {
     let (proof, key) = truth.latest_origin_proof()?.zip(record.key.as_ref()).context("there is none")?;
-    verify_origin(&[truth.cluster()?], &proof, (id, Some(&record.holder)), Sha256::new(key.group_key))?;
+    verify_origin(
+        &[truth.cluster()?],
+        &proof,
+        (truth.owner_of_key(id)?, Some(&record.holder)),
+        Sha256::new(key.group_key),
+    )?;
     ensure!(truth.origin_digest(id)? == Some(proof.digest()), "the state has the hash of another");
     Ok(())
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::CredentialRecord;
+use warifu_core::registry::{CredentialRecord, KeyReads as _};
 use warifu_protocol::{CredentialId, Epoch, NodeId};
 
 use super::rsa_key_is_never_lost::check_signs;
@@ -26,12 +26,16 @@ impl Invariant for Promise {
             Fact::Recovered(inherited) => {
                 for (id, key) in &inherited.keys {
                     self.try_key(*id, *key, ground).map_err(|reason| format!("the point's key {id}: {reason}"))?;
-                    self.silent.insert(*id);
+                    self.silent.extend(ground.truth.owner_of_key(*id).ok());
                 }
             }
             Fact::Signed(released) => _ = self.silent.remove(&released.credential),
             Fact::Healed { .. } => {
-                if let Some(id) = self.silent.iter().find(|id| in_use(**id, ground).is_some()) {
+                if let Some(id) = self
+                    .silent
+                    .iter()
+                    .find(|id| ground.truth.key_in_use(**id).is_ok_and(|key| in_use(key, ground).is_some()))
+                {
                     return Err(format!("the point's key {id} has not signed since the recovery"));
                 }
             }
@@ -52,5 +56,5 @@ impl Promise {
 }
 
 fn in_use<'a>(id: CredentialId, ground: &Ground<'a>) -> Option<&'a CredentialRecord> {
-    ground.credentials.iter().find(|(other, record)| *other == id && record.needs_shares()).map(|(_, record)| record)
+    ground.keys.iter().find(|(other, record)| *other == id && record.needs_shares()).map(|(_, record)| record)
 }

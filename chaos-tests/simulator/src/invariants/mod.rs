@@ -25,6 +25,7 @@ mod forged_command_changes_nothing;
 mod forged_snapshot_yields_nothing;
 mod generated_key_has_a_proof;
 mod generation_closes_no_gate;
+mod handover_binds_only_a_renewed_card;
 mod held_order_survives_a_censoring_leader;
 mod key_of_the_point_signs;
 mod lost_command_stays_lost;
@@ -49,6 +50,7 @@ mod rsa_shares;
 mod share_only_for_rendered_bytes;
 mod shares_of_an_epoch_are_one_key;
 mod stopped_site_gives_no_share;
+mod switch_keeps_stops_and_backups;
 mod t_minus_one_learn_nothing;
 #[cfg(test)]
 mod testing;
@@ -59,11 +61,12 @@ mod unconfirmed_node_never_signs;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _};
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::SignWork;
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, StopObject, UnixMillis};
 
-use super::fact::{CardLife, Fact};
+use super::fact::{CardLife, Fact, ShareGiven};
 #[cfg(test)]
 pub(super) use rsa_key_is_never_lost::check_signs as check_rsa_signs;
 pub(super) use rsa_shares::shares_in as rsa_shares_in;
@@ -85,10 +88,21 @@ pub struct Ground<'a> {
     /// of, with the contributions to them.
     pub secrets: &'a BTreeSet<[u8; 32]>,
     pub cards: &'a BTreeMap<CertificateHash, CardLife>,
-    pub credentials: &'a [(CredentialId, CredentialRecord)],
+    /// Every key by its handle, with next and former keys.
+    pub keys: &'a [(CredentialId, CredentialRecord)],
 }
 
 impl Ground<'_> {
+    /// Returns the one key with which a node may sign this work for a credential, by the entries that it had applied.
+    fn key_for(&self, given: &ShareGiven, credential: CredentialId) -> KeyHandle {
+        if let SignWork::NextCsr { key, .. } = given.item.work {
+            return key;
+        }
+        let keys = self.truth.credential_keys(credential).expect("a map in memory does not fail");
+        let unswitched = keys.former.iter().find(|former| former.switch_index > given.checked.applied);
+        unswitched.map_or(keys.in_use, |former| former.handle)
+    }
+
     /// What a stop may name to end this work: its session, its credential, the card that opened the session.
     fn stop_objects(&self, work: &SignWork) -> Vec<StopObject> {
         let SignWork::Document { request, .. } = work else {
@@ -143,6 +157,7 @@ impl Invariants {
             forged_snapshot_yields_nothing,
             generated_key_has_a_proof,
             generation_closes_no_gate,
+            handover_binds_only_a_renewed_card,
             held_order_survives_a_censoring_leader,
             key_of_the_point_signs,
             lost_command_stays_lost,
@@ -164,6 +179,7 @@ impl Invariants {
             share_only_for_rendered_bytes,
             shares_of_an_epoch_are_one_key,
             stopped_site_gives_no_share,
+            switch_keeps_stops_and_backups,
             t_minus_one_learn_nothing,
             unconfirmed_node_never_signs,
         ])

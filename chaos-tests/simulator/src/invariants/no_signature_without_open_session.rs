@@ -150,7 +150,10 @@ mod tests {
     #[test]
     fn a_share_under_a_card_that_is_on_a_list_is_a_breach_once_the_site_has_the_list() {
         let truth = with_session();
-        let listed = BTreeMap::from([(CARD, CardLife { serial: 1, ends: NOW.plus(3_600_000), listed_at: Some(7) })]);
+        let listed = BTreeMap::from([(
+            CARD,
+            CardLife { serial: 1, ends: NOW.plus(3_600_000), listed_at: Some(7), is_renewed: false },
+        )]);
         let check = |applied| {
             let fact = in_session(1, |given| given.checked.applied = applied);
             Promise::default().check(&fact, &Ground { cards: &listed, ..ground(&truth) })

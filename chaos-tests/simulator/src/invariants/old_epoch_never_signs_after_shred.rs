@@ -30,7 +30,7 @@ impl Invariant for Promise {
                 let (site, epoch) = (given.site, given.item.epoch);
                 for object in ground.stop_objects(&given.item.work) {
                     if let StopObject::Credential(credential) = object
-                        && self.deleted.contains(&(site, given.store, credential, epoch))
+                        && self.deleted.contains(&(site, given.store, ground.key_for(given, credential), epoch))
                     {
                         return Err(format!("node {site} signed in the ended epoch {} of {credential}", epoch.0));
                     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use warifu_core::registry::KeyReads as _;
 use warifu_protocol::wire::CredentialState;
 
 use super::{Fact, Ground, Invariant};
@@ -15,7 +16,7 @@ impl Invariant for Promise {
             return Ok(());
         }
         let mut holders = BTreeSet::new();
-        for (id, record) in ground.credentials {
+        for (id, record) in ground.keys.iter().filter(|(id, _)| ground.truth.is_other_key(*id) == Ok(false)) {
             if record.state != CredentialState::Destroyed && !holders.insert(&record.holder) {
                 return Err(format!("holder {} has {id} beside another credential", record.holder));
             }

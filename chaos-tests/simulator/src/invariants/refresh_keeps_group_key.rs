@@ -1,4 +1,4 @@
-//! A credential's public key never changes once it is there.
+//! The public key under a handle never changes once it is there.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ impl Invariant for Promise {
         if !matches!(fact, Fact::Committed { .. }) {
             return Ok(());
         }
-        for (id, record) in ground.credentials {
+        for (id, record) in ground.keys {
             let Some(key) = &record.key else { continue };
             if self.keys.insert(*id, key.group_key).is_some_and(|before| before != key.group_key) {
                 return Err(format!("credential {id} has another key"));

@@ -1,7 +1,7 @@
-//! Every signature that a coordinator releases verifies strictly under the credential's key, or under the key that is
-//! being dealt to the credential.
+//! Every signature that a coordinator releases verifies strictly under a key of the credential, or under the key that is
+//! being dealt to it. A document never has the signature of a next key.
 
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{KeyReads as _, Registry as _};
 
 use super::{Ground, Invariant};
 use crate::cost::{self, Of};
@@ -13,9 +13,12 @@ pub(super) struct Promise;
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
         let Fact::Signed(released) = fact else { return Ok(()) };
-        let in_use = ground.truth.credential(released.credential).ok().flatten().and_then(|record| record.key);
-        let being_dealt = || ground.truth.key_being_dealt(released.credential).ok().flatten().map(|dealt| dealt.key());
-        let verifies = in_use.or_else(being_dealt).is_some_and(|key| {
+        let all = ground.truth.credential_keys(released.credential).map_err(|error| error.to_string())?;
+        let was_in_use = |key| all.in_use == key || all.former.iter().any(|former| former.handle == key);
+        let handles = all.handles().filter(|key| released.request.is_none() || was_in_use(*key));
+        let keys = handles.filter_map(|key| ground.truth.key_record(key).ok()??.key);
+        let being_dealt = ground.truth.key_being_dealt(released.credential).ok().flatten().map(|dealt| dealt.key());
+        let verifies = keys.chain(being_dealt).any(|key| {
             let key = key.public_key();
             cost::of(Of::Signatures, || key.verify_threshold(&released.message.0, released.signature.as_slice()))
                 .is_ok()

@@ -61,7 +61,7 @@ impl Invariant for Promise {
 }
 
 fn live_keys<'a>(ground: &Ground<'a>) -> impl Iterator<Item = &'a (CredentialId, CredentialRecord)> {
-    ground.credentials.iter().filter(|(_, record)| record.is_rsa() && record.needs_shares())
+    ground.keys.iter().filter(|(_, record)| record.is_rsa() && record.needs_shares())
 }
 
 impl Promise {

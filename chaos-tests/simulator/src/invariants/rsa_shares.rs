@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::origin::parameters;
-use warifu_core::registry::{CredentialKey, GenerationReads as _, Registry as _, RsaRefreshReads as _};
+use warifu_core::registry::{CredentialKey, GenerationReads as _, KeyReads as _, Registry as _, RsaRefreshReads as _};
 use warifu_protocol::{CredentialId, Epoch, NodeId};
 use warifu_threshold::rsa::{Members, SiteSet};
 
@@ -120,7 +120,7 @@ impl RsaShares {
     pub(super) fn check_left(&self, left: &[(NodeId, CredentialId, Epoch)], ground: &Ground<'_>) -> Result<(), String> {
         let is_kept = |(site, credential, epoch): &&(NodeId, CredentialId, Epoch)| {
             let is_over = |record| ground.truth.is_epoch_over(&record, *epoch) == Ok(true);
-            let is_over = || ground.truth.credential(*credential).is_ok_and(|record| record.is_none_or(is_over));
+            let is_over = || ground.truth.key_record(*credential).is_ok_and(|record| record.is_none_or(is_over));
             self.0.contains_key(&(*credential, *epoch)) && !ground.suspects.contains(site) && is_over()
         };
         match left.iter().find(is_kept) {
@@ -140,7 +140,7 @@ fn members(credential: CredentialId, epoch: Epoch, ground: &Ground<'_>) -> Optio
     if ground.truth.generation().ok()?.attempt.is_some_and(|open| open.epoch == epoch) {
         return Some(parameters(&ground.truth.cluster().ok()?, BITS).ok()?.members());
     }
-    let record = ground.truth.credential(credential).ok()??;
+    let record = ground.truth.key_record(credential).ok()??;
     let in_use = ground.truth.key_in_epoch(credential, &record, epoch).ok()?;
     let key = in_use.or_else(|| ground.truth.key_being_dealt(credential).ok()?.map(|dealt| dealt.key()));
     Some(key.as_ref().and_then(CredentialKey::rsa)?.members())

@@ -1,4 +1,5 @@
-//! A share fits the bytes that follow from the request and applied state, and no others.
+//! A share fits the bytes that follow from the request and applied state, and no others. It is of the key that was
+//! in use at that node, unless it is for the CSR of a next key.
 //!
 //! The bytes are rendered here once more. A signature share is checked against the node's public share, and a part of
 //! an RSA signature is computed anew with the shares that the node has stored; proofs are given for nothing else than
@@ -10,7 +11,7 @@ use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::round2::SignatureShare;
 use frost_ed25519::{Ed25519Sha512, Identifier, SigningPackage};
-use warifu_core::registry::{CredentialRecord, Registry as _};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _};
 use warifu_pki::render_csr;
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
@@ -50,9 +51,10 @@ impl Invariant for Promise {
             self.note_certificate(*index, &bytes.0, ground);
         }
         if let Fact::Recovered(inherited) = fact {
-            for (id, record) in ground.credentials {
+            for (id, record) in ground.keys {
                 let installed = record.certificate.iter().map(|certificate| (inherited.index, certificate.der.clone()));
-                self.certificates.insert(*id, installed.collect());
+                let credential = ground.truth.owner_of_key(*id).map_err(|error| error.to_string())?;
+                self.certificates.entry(credential).or_default().extend(installed);
             }
         }
         if let Fact::RsaSharesStored { site, credential, epoch, record } = fact {
@@ -72,7 +74,8 @@ impl Promise {
     fn note_certificate(&mut self, index: u64, bytes: &[u8], ground: &Ground<'_>) {
         let installed = match LogEntry::decode(bytes).map(|entry| entry.command) {
             Ok(Command::Order(order)) => match order.body.command {
-                OrderCommand::InstallCertificate { credential, certificate, .. } => Some((credential, certificate)),
+                OrderCommand::InstallCertificate { credential, certificate, .. }
+                | OrderCommand::SwitchKey { credential, certificate, .. } => Some((credential, certificate)),
                 _ => None,
             },
             Ok(Command::KeyTested(tested)) => {
@@ -90,14 +93,17 @@ impl Promise {
         let state = ground.truth;
         let unreadable = |error: warifu_core::registry::StateStoreError| error.to_string();
         let (credential, record, message): (CredentialId, CredentialRecord, Vec<u8>) = match &given.item.work {
-            SignWork::Csr { credential } | SignWork::CsrAt { credential, .. } => {
-                let record = state.credential(*credential).map_err(unreadable)?.ok_or("of an unknown credential")?;
+            SignWork::Csr { credential }
+            | SignWork::CsrAt { credential, .. }
+            | SignWork::NextCsr { credential, .. } => {
+                let handle = ground.key_for(given, *credential);
+                let record = state.key_record(handle).map_err(unreadable)?.ok_or("of an unknown credential")?;
                 let key = record.key.as_ref().ok_or("of a credential without a key")?.public_key();
                 let message = render_csr(&record.subject, &key).info;
-                (*credential, record, message)
+                (handle, record, message)
             }
             SignWork::KeyTest { credential } => {
-                let in_use = state.credential(*credential).map_err(unreadable)?.and_then(|record| record.key);
+                let in_use = state.key_record(*credential).map_err(unreadable)?.and_then(|record| record.key);
                 let dealt = state.key_being_dealt(*credential).map_err(unreadable)?.map(|dealt| dealt.key());
                 let key = in_use.or(dealt).and_then(|key| key.rsa()).ok_or("of a key that is not dealt")?;
                 if key.epoch() > given.item.epoch.0 {
@@ -114,13 +120,14 @@ impl Promise {
                 cost::of(Of::Signatures, || key.verify(&body.message(), request.signature.as_slice()))
                     .map_err(|_| "of a request that the session key has not signed")?;
                 let credential = session.statement.credential;
-                let record = state.credential(credential).map_err(unreadable)?.ok_or("of an unknown credential")?;
+                let handle = ground.key_for(given, credential);
+                let record = state.key_record(handle).map_err(unreadable)?.ok_or("of an unknown credential")?;
                 let is_named = |der: &&Blob| CertificateHash::new(sha256(der.as_slice())) == *certificate;
                 let der = self.certificate_at(credential, given.checked.applied).filter(is_named);
                 let der = der.ok_or("with another certificate")?;
                 let suite = record.key.as_ref().ok_or("of a credential without a key")?.suite();
                 let rendered = render_with(&fields(body, der), suite).map_err(|error| error.to_string())?;
-                (credential, record, rendered.signed_info)
+                (handle, record, rendered.signed_info)
             }
         };
         if given.item.epoch != record.epoch {

@@ -36,7 +36,7 @@ impl Invariant for Promise {
                 Ok(())
             }
             Fact::SharesLeft { shares } => {
-                ground.credentials.iter().filter(|(_, record)| record.needs_shares()).try_for_each(|(id, record)| {
+                ground.keys.iter().filter(|(_, record)| record.needs_shares()).try_for_each(|(id, record)| {
                     // A node that was left out of the attempt that counted may still have its share of an earlier one,
                     // until its own is repaired.
                     let holds = |site: &NodeId| record.share_nodes.iter().any(|held| held.node == *site);

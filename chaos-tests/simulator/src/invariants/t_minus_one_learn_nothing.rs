@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::KeyReads as _;
 use warifu_protocol::{CeremonyId, CredentialId, Epoch, NodeId};
 
 use super::evaluations::{self, Attempt, Part, ScalarBytes};
@@ -121,7 +121,7 @@ impl Invariant for Promise {
             Fact::SharesLeft { shares } => {
                 self.rsa.check_left(shares, ground)?;
                 for (site, credential, epoch) in shares {
-                    let record = ground.truth.credential(*credential).map_err(|error| error.to_string())?;
+                    let record = ground.truth.key_record(*credential).map_err(|error| error.to_string())?;
                     let is_over =
                         record.is_some_and(|record| *epoch < record.epoch && record.share_nodes_of(*epoch).is_none());
                     if is_over && !ground.suspects.contains(site) {

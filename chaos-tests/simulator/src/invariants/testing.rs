@@ -9,7 +9,7 @@ use frost_ed25519::SigningPackage;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, PublicKeyPackage, generate_with_dealer};
 use frost_ed25519::{aggregate, round1, round2};
 use warifu_core::registry::{
-    AuthenticatorRecord, CertificateRecord, ClusterRecord, CredentialKey, CredentialRecord, MemoryStore, Registry as _,
+    AuthenticatorRecord, CertificateRecord, ClusterRecord, CredentialKey, CredentialRecord, KeyReads as _, MemoryStore,
     SessionRecord, encode, key, table,
 };
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
@@ -50,11 +50,11 @@ pub(super) fn ground(truth: &MemoryStore) -> Ground<'_> {
     static SECRETS: BTreeSet<[u8; 32]> = BTreeSet::new();
     static CARDS: BTreeMap<CertificateHash, CardLife> = BTreeMap::new();
     // A test's state lives as long as the test.
-    let credentials = Box::leak(Box::new(truth.credentials(None, usize::MAX).expect("a map in memory does not fail")));
+    let keys = Box::leak(Box::new(truth.key_records(None, usize::MAX).expect("a map in memory does not fail")));
     let suspects = SUSPECTS.get_or_init(|| BTreeSet::from([node(SUSPECT)]));
     static SITES: OnceLock<BTreeSet<NodeId>> = OnceLock::new();
     let sites = SITES.get_or_init(|| (1..=5).map(node).collect());
-    Ground { sites, threshold: 3, liars: 1, now: NOW, suspects, truth, secrets: &SECRETS, cards: &CARDS, credentials }
+    Ground { sites, threshold: 3, liars: 1, now: NOW, suspects, truth, secrets: &SECRETS, cards: &CARDS, keys }
 }
 
 /// Feeds facts to a new invariant, over a state.

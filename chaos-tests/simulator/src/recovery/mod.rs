@@ -185,6 +185,10 @@ impl World {
             ("recovery: site without the point", named.len() - plan.share_holders().len()),
             ("recovery: journal hidden by a liar", liars),
             ("recovery: restriction carried", plan.restrictions.certain.len()),
+            (
+                "recovery: switch carried",
+                plan.restrictions.certain.iter().filter(|one| one.order.body.command.kind() == "key-switched").count(),
+            ),
             ("recovery: order lost", plan.lost.len()),
         ] {
             self.counters.injected(what, times as u64);

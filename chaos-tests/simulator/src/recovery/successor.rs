@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result};
 use warifu_core::recovery::{Plan, store_of};
-use warifu_core::registry::{Registry as _, state_root};
+use warifu_core::registry::{KeyReads as _, state_root};
 use warifu_protocol::{Command, CredentialId, NodeId, Order, OrderCommand, StopId, StopKind, StopObject};
 use warifu_testkit::SeedTree;
 
@@ -29,8 +29,9 @@ impl World {
         let mut next = Self::found_with(self.plan.clone(), tree, false)?;
         next.now = self.now;
         next.log = OrderedLog::beginning(plan.index(), truth.clone())?;
-        next.credentials = truth.credentials(None, usize::MAX)?;
+        next.keys = truth.key_records(None, usize::MAX)?;
         next.secrets.clone_from(&self.secrets);
+        next.renewing.clone_from(&self.renewing);
         next.known = self.known.after_recovery(plan.point.index);
         next.workload.continue_from(&self.workload);
         next.adversary.continue_from(&self.adversary);
@@ -122,11 +123,14 @@ impl World {
         let ended =
             BTreeSet::from_iter(plan.restrictions.certain.iter().filter_map(|one| match one.order.body.command {
                 OrderCommand::Revoke { credential } | OrderCommand::Destroy { credential } => Some(credential),
+                OrderCommand::CancelNextKey { key, .. } => Some(key),
                 _ => None,
             }));
         let holder = plan.share_holders().pop_first().context("no site has the point")?;
-        let mut credentials = self.volume(holder)?.points[&plan.point.index].registry.credentials(None, usize::MAX)?;
-        credentials.retain(|(id, record)| record.needs_shares() && !ended.contains(id));
+        let point = &self.volume(holder)?.points[&plan.point.index].registry;
+        let is_ended = |id| ended.contains(&id) || point.owner_of_key(id).is_ok_and(|owner| ended.contains(&owner));
+        let mut credentials = point.key_records(None, usize::MAX)?;
+        credentials.retain(|(id, record)| record.needs_shares() && !is_ended(*id));
         Ok(credentials.into_iter().filter_map(|(id, record)| Some((id, record.key?.group_key))).collect())
     }
 }

@@ -1,6 +1,6 @@
 //! The journal and the backup points of a running node, in runs that recover.
 
-use warifu_core::registry::{CredentialRecord, Registry as _, backups};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, backups};
 use warifu_core::signer::KeyShare;
 use warifu_protocol::backup::BackupStep;
 use warifu_protocol::{Command, CredentialId, NodeId};
@@ -75,6 +75,6 @@ fn has_all_shares(disk: &Disk, node: NodeId) -> bool {
             other => other.is_some(),
         }
     };
-    let credentials = disk.state.registry.credentials(None, usize::MAX).unwrap_or_default();
+    let credentials = disk.state.registry.key_records(None, usize::MAX).unwrap_or_default();
     credentials.iter().all(|(id, record)| !record.needs_shares() || has_share(*id, record))
 }

@@ -2,7 +2,9 @@
 
 use frost_ed25519::keys::dkg::round2;
 use warifu_core::ceremony::{CeremonyEffect, bind};
-use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _};
+use warifu_core::registry::{
+    CredentialRecord, KeyReads as _, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _,
+};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, InTurn, Parcel, Scans, StepBudget, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, CredentialState, OrderReply};
@@ -228,7 +230,7 @@ impl World {
             truth.is_epoch_over(&record, epoch) == Ok(false) && record.state != CredentialState::Destroyed
         };
         let mut shares = self.reached_sites().flat_map(|(_, site)| site.disk.local.shares.values());
-        shares.all(|share| match truth.credential(share.credential).ok().flatten() {
+        shares.all(|share| match truth.key_record(share.credential).ok().flatten() {
             Some(record) => is_kept(record, share.epoch),
             None => !is_rsa(share),
         })
@@ -238,7 +240,7 @@ impl World {
 /// A key that was dealt and given up is forgotten with its credential. Of a key generation that came to nothing shares
 /// may be left here: the next one has the same credential.
 fn is_over(state: &MemoryStore, share: &ShareRecord) -> bool {
-    match state.credential(share.credential).ok().flatten() {
+    match state.key_record(share.credential).ok().flatten() {
         Some(record) => state.is_epoch_over(&record, share.epoch) == Ok(true),
         None => is_rsa(share),
     }

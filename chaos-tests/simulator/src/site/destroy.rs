@@ -1,6 +1,6 @@
-//! Erasure of destroyed credentials, as the daemon does it.
+//! Erasure of destroyed keys. Unlike the daemon, it attests each under its handle.
 
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{KeyReads as _, Registry as _};
 use warifu_protocol::DestructionReceipt;
 
 use super::storage::LocalWait;
@@ -10,8 +10,6 @@ use crate::world::World;
 
 /// From the first deletion to the shredding.
 const SHRED_AFTER: u64 = 5_000;
-/// Credentials that one step deals with.
-const STEP: usize = 256;
 
 impl World {
     pub(super) fn destroy_tick(&mut self, place: Place) {
@@ -22,7 +20,11 @@ impl World {
         if !process.gate.is_open() || process.is_destroying {
             return;
         }
-        let destroyed = state.destroyed_after(local.destroyed_through, STEP).unwrap_or_default();
+        let mut destroyed = state.ended_keys(local.destroyed_through, usize::MAX).unwrap_or_default();
+        for (index, credential) in state.destroyed_after(local.destroyed_through, usize::MAX).unwrap_or_default() {
+            destroyed.extend(state.key_in_use(credential).ok().map(|key| (index, key)));
+        }
+        destroyed.sort_unstable();
         let write = if let Some((through, _)) = destroyed.last() {
             LocalWrite::Destroy(destroyed.iter().map(|(_, credential)| *credential).collect(), *through, clock)
         } else if local.unshredded.is_empty() {

@@ -22,6 +22,12 @@ const HELD: u32 = 50;
 impl World {
     /// Takes one step, unless a write of the last one is under way.
     pub(super) fn generation_step(&mut self, place: Place) {
+        if self.plan.renews()
+            && self.process(place).is_some_and(|process| process.gate.is_open() && process.generation_writes == 0)
+            && let Some(effect) = self.stand_in_step(place)
+        {
+            self.perform_for_generation(place, effect);
+        }
         if !self.plan.generates() {
             return;
         }

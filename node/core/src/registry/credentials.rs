@@ -111,6 +111,30 @@ pub(super) fn install_certificate<S: StateStore>(
     der: &Blob,
     intermediates: &[Blob],
 ) -> Result<Applied, ApplyAbort> {
+    install_under(state, context, id, (der, intermediates), Crls::Fresh)
+}
+
+/// The CRLs by which a certificate is judged.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Crls {
+    Fresh,
+    /// Those of a backup point, which may be stale or missing. Nobody signs until they are loaded again.
+    OfPoint,
+}
+
+pub(super) fn install_under<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    id: CredentialId,
+    (der, intermediates): (&Blob, &[Blob]),
+    crls: Crls,
+) -> Result<Applied, ApplyAbort> {
+    let is_listed = |finding: Result<bool, ApplyAbort>| match finding {
+        Err(ApplyAbort::Refused(Refusal::CrlStale { .. } | Refusal::CrlMissing { .. })) if crls == Crls::OfPoint => {
+            Ok(false)
+        }
+        other => other,
+    };
     let mut credential = existing(state, id)?;
     let Some(group_key) = credential.key.as_ref().map(CredentialKey::public_key) else {
         return Err(wrong_state(&credential, "a generated key").into());
@@ -129,12 +153,12 @@ pub(super) fn install_certificate<S: StateStore>(
         let reason = "its subject or hcRole has more than the programs of some sites read: it can be installed once all sites are upgraded";
         return Err(Refusal::CertificateRefused { reason: reason.to_owned() }.into());
     }
-    if cards::intermediate_revoked(state, context, &checked.path)? {
+    if is_listed(cards::intermediate_revoked(state, context, &checked.path))? {
         return Err(Refusal::CertificateRefused { reason: "its CA's certificate is revoked".to_owned() }.into());
     }
     let issuer = checked.path.issuer();
     let serial_digest = cards::serial_digest(issuer.spki_hash(), certificate.serial());
-    if cards::is_revoked(state, context, &certificate, issuer, serial_digest)? {
+    if is_listed(cards::is_revoked(state, context, &certificate, issuer, serial_digest))? {
         return Err(Refusal::CertificateRevoked.into());
     }
     state.put(key(table::SERIAL, &[serial_digest.as_ref()]), encode(&SerialOwner::Certificate(id)));

@@ -12,6 +12,7 @@ use warifu_threshold::Suite;
 
 use super::backups::{backups, is_backed_up, makes_points};
 use super::context::{ApplyAbort, Context};
+use super::credentials::Crls;
 use super::crl::holds;
 use super::key_reads::{KeyReads as _, indexed_handle};
 use super::other_keys::{self, damaged};
@@ -31,7 +32,7 @@ pub(super) fn ordered<S: StateStore>(
     handle: KeyHandle,
     chain: (&Blob, &[Blob]),
 ) -> Result<Applied, ApplyAbort> {
-    let generated = switch(state, context, id, handle, chain)?;
+    let generated = switch(state, context, id, handle, chain, Crls::Fresh)?;
     // It comes last, so that nobody waits for a backup with a certificate that will be refused.
     if !is_backed_up(state, generated)? {
         return Err(Refusal::NextKeyNotBackedUp.into());
@@ -49,7 +50,7 @@ pub(super) fn recovered<S: StateStore>(
     let OrderCommand::SwitchKey { credential, key, certificate, intermediates } = &order.body.command else {
         return Err(Refusal::Malformed { what: "the order".to_owned(), reason: "it is no switch".to_owned() }.into());
     };
-    switch(state, context, *credential, *key, (certificate, intermediates)).map(|_| Applied::Done)
+    switch(state, context, *credential, *key, (certificate, intermediates), Crls::OfPoint).map(|_| Applied::Done)
 }
 
 /// Puts the next key into use, and returns the log index of its generation.
@@ -58,7 +59,8 @@ fn switch<S: StateStore>(
     context: &Context<'_>,
     id: CredentialId,
     handle: KeyHandle,
-    (certificate, intermediates): (&Blob, &[Blob]),
+    chain: (&Blob, &[Blob]),
+    crls: Crls,
 ) -> Result<u64, ApplyAbort> {
     let mut credential = credentials::existing(state, id)?;
     let mut keys = state.credential_keys(id)?;
@@ -70,7 +72,7 @@ fn switch<S: StateStore>(
     trade_keys(&mut credential, &mut other);
     other_keys::insert(state, former.handle, &other);
     credentials::write_unversioned(state, handle, &credential)?;
-    credentials::install_certificate(state, context, id, certificate, intermediates)?;
+    credentials::install_under(state, context, id, chain, crls)?;
 
     state.put(other_keys::retiring_key(&former), Vec::new());
     state.put(key(table::FORMER_SERIAL, &[serial.as_ref()]), encode(&former.handle));

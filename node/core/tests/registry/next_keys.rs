@@ -246,6 +246,17 @@ fn the_switch_and_then_the_destruction_wait_for_a_backup_point() {
 }
 
 #[test]
+fn a_switch_needs_a_fresh_crl_that_does_not_list_its_certificate() {
+    let (mut world, Holder { credential, .. }) = ready();
+    world.next_key_as_if(credential, NEXT, 0);
+    let command = world.signing_ca.switch_command(&world.store, credential, 77);
+    world.now = world.now.plus(100 * HOUR);
+    world.refuses_order("stale", "crl-stale", command.clone());
+    world.must_load_signing_list(2, &[77]);
+    world.refuses_order("listed", "certificate-revoked", command);
+}
+
+#[test]
 fn a_recovered_cluster_waits_for_its_first_point() {
     let (mut world, Holder { credential, .. }) = ready();
     world.put(table::RECOVERED, &[], encode(&world.now));
