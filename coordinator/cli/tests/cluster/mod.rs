@@ -11,6 +11,7 @@ mod coordinators;
 mod crls;
 mod daemon_checks;
 mod desk_reads;
+mod desk_renewal;
 mod evidence;
 mod generation;
 mod hammer;

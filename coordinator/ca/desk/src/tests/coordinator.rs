@@ -10,9 +10,9 @@ use axum::{Json, Router};
 use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
-    CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, KeyReceiptsAnswer,
-    OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer, StopReport,
-    StopReportState, paths,
+    CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, InboxChanged,
+    KeyReceiptsAnswer, OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer,
+    StopReport, StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -54,6 +54,7 @@ pub(super) struct Script {
     pub(super) key_receipts: KeyReceiptsAnswer,
     pub(super) proofs: Vec<OriginProof>,
     pub(super) queue: GenerationStatus,
+    /// Entries that it shows instead of its state's.
     pub(super) inbox: Vec<InboxEntry>,
     /// The paths of the requests so far.
     pub(super) calls: Vec<String>,
@@ -172,12 +173,8 @@ impl Coordinator {
                 paths::GENERATION,
                 get(async |State(script): Shared| Json(GenerationAnswer { status: Some(script.lock().queue.clone()) })),
             )
-            .route(
-                paths::INBOX_LOOKUP,
-                post(async |State(script): Shared| {
-                    Json(InboxPage { revision: 0, entries: script.lock().inbox.clone(), next: None })
-                }),
-            )
+            .route(paths::INBOX_LOOKUP, post(read_inbox))
+            .route(paths::INBOX, post(change_inbox))
             .layer(from_fn_with_state(Arc::clone(&script), count))
             .with_state(Arc::clone(&script));
         Self { url: tls.serve(routes), script }
@@ -224,8 +221,9 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
 }
 
 async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Json<InboxPage> {
-    let Script { store, pretended, .. } = &*script.lock();
-    Json(inbox_page(pretended.as_ref().unwrap_or(store), &query).expect("a state"))
+    let Script { store, pretended, inbox, .. } = &*script.lock();
+    let page = inbox_page(pretended.as_ref().unwrap_or(store), &query).expect("a state");
+    Json(if inbox.is_empty() { page } else { InboxPage { entries: inbox.clone(), ..page } })
 }
 
 async fn change_inbox(State(script): Shared, Json(command): Json<InboxCommand>) -> Json<InboxChanged> {

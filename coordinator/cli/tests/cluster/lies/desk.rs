@@ -38,7 +38,7 @@ const OTHER_ROUTES: [(&[&str], &str); 7] = [
         &[paths::ROSTER_CONSENTS, paths::ROSTER_PLANS],
         "forged in the tests of `warifu_desk::facts`, as it needs a replaced store",
     ),
-    (&[paths::AUDIT], "each node signs its answer, and nothing changes"),
+    (&[paths::AUDIT, paths::KEY_RECEIPTS], "each node signs its answer, and nothing changes"),
     (
         &[
             paths::ROSTER_HEAD,

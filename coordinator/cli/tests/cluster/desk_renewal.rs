@@ -1,0 +1,141 @@
+//! A change of key as officers make it, with commands and in the console.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use serde_json::json;
+use warifu_console::{ConsoleConfig, Serving};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, until};
+
+use super::commands::{Desk, words};
+use super::generation::by_both;
+use super::{READY, Running, running};
+
+const FORM: &str = "application/x-www-form-urlencoded";
+
+/// An officer's console, and her browser.
+struct Browser {
+    _console: Serving,
+    host: String,
+    cookie: String,
+    token: String,
+    passphrase: String,
+}
+
+fn after(text: &str, start: &str) -> anyhow::Result<String> {
+    let value = text.split(start).nth(1).and_then(|rest| rest.split([';', '"', '\r']).next());
+    value.map(str::to_owned).with_context(|| format!("no {start} in {text}"))
+}
+
+impl Browser {
+    async fn of(run: &Running, officer: usize) -> anyhow::Result<Self> {
+        let officers = &run.cluster.officers;
+        let officer_key = officers.files[officer].clone();
+        let config = ConsoleConfig { port: 0, desk: run.cluster.desk(READY), officer_key, registrar: None };
+        let console = warifu_console::start(config).await?;
+        let invitation = console.invite();
+        let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
+        let cookie = after(&http::send(host.parse()?, &format!("GET /{entrance}"), &[], "")?.text(), "set-cookie: ")?;
+        let passphrase = fs::read_to_string(&officers.passphrase_file)?.trim().to_owned();
+        let mut browser = Self { _console: console, host: host.to_owned(), cookie, token: String::new(), passphrase };
+        browser.token = after(&browser.get("/batches")?, r#"name="token" value=""#)?;
+        Ok(browser)
+    }
+
+    /// Follows redirects, and waits for a job.
+    fn send(&self, request: &str, kind: &str, body: &str) -> anyhow::Result<String> {
+        let origin = format!("origin: http://{}", self.host);
+        let cookie = format!("cookie: {}", self.cookie);
+        let content = format!("content-type: {kind}");
+        let text =
+            http::send(self.host.parse()?, request, &[&origin, &cookie, &content, "accept-language: ja"], body)?.text();
+        match after(&text, "location: ") {
+            Ok(path) => self.get(&path),
+            Err(_) if text.contains(r#"id="running""#) => self.send(request, kind, body),
+            Err(_) => Ok(text),
+        }
+    }
+
+    fn get(&self, path: &str) -> anyhow::Result<String> {
+        self.send(&format!("GET {path}"), FORM, "")
+    }
+
+    fn post(&self, path: &str, fields: &str) -> anyhow::Result<String> {
+        self.send(&format!("POST {path}"), FORM, &format!("token={}&{fields}", self.token))
+    }
+
+    fn upload(&self, path: &str, file: &str) -> anyhow::Result<String> {
+        let part = "--part\r\ncontent-disposition: form-data; name=";
+        let token = &self.token;
+        let body = format!(
+            "{part}\"token\"\r\n\r\n{token}\r\n{part}\"files\"; filename=\"file\"\r\n\r\n{file}\r\n--part--\r\n"
+        );
+        self.send(&format!("POST {path}"), "multipart/form-data; boundary=part", &body)
+    }
+
+    fn approve(&self, review: &str) -> anyhow::Result<String> {
+        let path = format!("/review/{}", after(review, r#"action="/review/"#)?);
+        self.post(&path, &format!("attempt=0&passphrase={}", self.passphrase))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
+    let run = running().await?;
+    let page = format!("/holders/{}", run.certified("doctor", "Dentist").await?);
+    run.certified("other", "Dentist").await?;
+    let desk = Desk { run: &run };
+    let operator = Browser::of(&run, 0).await?;
+    let security = Browser::of(&run, 2).await?;
+    desk.ends(0, &words("credential next-key --origin imported --dry-run"))?.out_has("2 planned")?;
+    desk.ends(1, &words("credential csr doctor --next"))?.err_has("next key")?;
+    ensure_contains!(security.post("/batches/next-keys", "origin=imported&size=rsa-3072")?, "rsa-2048 → rsa-3072");
+
+    // The second officer's command joins the order that the first has left in the inbox.
+    ensure_contains!(security.approve(&security.post(&format!("{page}/next-key"), "")?)?, "承認待ち");
+    let report = desk.by("security-2", 0, "credential next-key doctor --wait --yes --approve-with")?.json()?;
+    ensure_eq!(report["lines"][0]["status"], json!("done"));
+    by_both(&run, 1, "credential next-key doctor --suite rsa-3072")?.out_has("already has a next key")?;
+    ensure_contains!(security.post(&format!("{page}/cancel-next-key"), "")?, "次の鍵（rsa-2048）を取り消し");
+    desk.ends(0, &words("credential csr --next --out ."))?;
+    desk.ends(0, &words("credential csr other --out ."))?;
+    let request = fs::read_to_string(desk.path("doctor.csr"))?;
+    ensure!(operator.post(&format!("{page}/next-csr"), "")?.contains(&request));
+    ensure_contains!(operator.post("/batches/next-requests", "")?, "requests.zip");
+    for name in ["doctor", "other"] {
+        desk.ends(
+            0,
+            &words(&format!(
+                "trial-ca certify --dir cluster/trial-hpki --csr {name}.csr --role Dentist --out {name}.pem"
+            )),
+        )?;
+    }
+    desk.ends(1, &words("credential install doctor --certificate other.pem"))?
+        .err_has("neither the present nor the next")?;
+    let review = operator.upload(&format!("{page}/certificate"), &fs::read_to_string(desk.path("doctor.pem"))?)?;
+    ensure_contains!(review, "superseded");
+    ensure_contains!(operator.approve(&review)?, "完了しました");
+    desk.ends(0, &words("credential install doctor --certificate doctor.pem"))?.out_has("already done")?;
+
+    let show = || desk.json(&words("credential show doctor"));
+    until("the former key is attested", async || Ok(show()?["keys"]["former"][0]["attested_by"] == json!([1, 2, 3])))
+        .await?;
+    ensure_eq!(show()?["origin_proved"], json!(true));
+    let owed = desk.json(&words("credential revocations"))?;
+    let serial = owed[0]["serial"].as_str().context("a serial number")?;
+    for path in [page.as_str(), "/lists/revocations"] {
+        ensure!(operator.get(path)?.contains(serial), "{path}");
+    }
+    eventually(async || {
+        ensure_contains!(operator.get("/")?, "/lists/revocations");
+        desk.ends(0, &["status"])?.out_has("2 × rsa-2048 (1 imported or dealt)")
+    })
+    .await?;
+    let epoch = show()?["credential"]["epoch"].take();
+    by_both(&run, 0, "credential refresh doctor")?;
+    until("the key in use is refreshed", async || Ok(show()?["credential"]["epoch"] != epoch)).await?;
+    desk.ends(0, &words("credential csr doctor --out again.csr"))?;
+    ensure!(fs::read_to_string(desk.path("again.csr"))? == request);
+    Ok(())
+}
