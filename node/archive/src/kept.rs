@@ -2,9 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::Certificate;
+use warifu_protocol::handover::HandoverAction;
 use warifu_protocol::{Blob, Command, LogEntry, OrderCertificates, Period, RetentionRule};
 
 use crate::keys::KeyName;
+
+/// The longest life of a renewed My Number Card's certificate, which ends on the holder's fifth or sixth birthday.
+const RENEWED_CARD_MILLIS_MAX: u64 = 6 * 366 * 24 * 60 * 60 * 1000;
 
 /// The result of looking for a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,13 +45,18 @@ pub(crate) enum StoredRecord {
 pub(crate) fn has_card(command: &Command) -> bool {
     match command {
         Command::Order(order) => matches!(order.body.command.spec().certificates, OrderCertificates::Card { .. }),
-        other => matches!(other, Command::SessionOpened(_) | Command::SessionClosedByCard(_)),
+        other => matches!(other, Command::SessionOpened(_) | Command::SessionClosedByCard(_) | Command::Handover(_)),
     }
 }
 
 /// Returns the period from which an entry's retention counts. A binding or a holder's certificate supports signatures
-/// until its certificate expires, so it belongs to that month.
+/// until its certificate expires, so it belongs to that month. A handover supports those of the card that it may bind.
 pub(crate) fn period_of(entry: &LogEntry) -> Period {
+    if let Command::Handover(signed) = &entry.command
+        && let HandoverAction::Make { not_after, .. } = signed.statement.action
+    {
+        return Period::of(not_after.plus(RENEWED_CARD_MILLIS_MAX));
+    }
     let Command::Order(order) = &entry.command else { return Period::of(entry.at) };
     let expiry = match order.body.command.spec().certificates {
         OrderCertificates::Card { certificate, .. } | OrderCertificates::Holder { certificate, .. } => {

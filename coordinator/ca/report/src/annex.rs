@@ -2,14 +2,14 @@
 
 use warifu_protocol::{Name, UnixMillis};
 
-use crate::facts::{EndingKind, Holder};
+use crate::facts::{EndingKind, Holder, OwedRevocation, Switch};
 use crate::report::SignedReport;
 use crate::time::japan_time;
 
 pub const ANNEX_HEADER: [&str; 7] = ["time_jst", "event", "holder", "name", "credential", "officers", "detail"];
 
 impl SignedReport {
-    /// Returns a row for each ending of a key, binding, change and incident, by time.
+    /// Returns a row for each ending of a key, switch, owed revocation, binding, handover, change and incident, by time.
     #[must_use]
     pub fn annex(&self) -> Vec<[String; 7]> {
         let (facts, nobody, mut rows) = (&self.report.facts, &Holder::default(), Vec::new());
@@ -68,6 +68,18 @@ impl SignedReport {
                 one.application.map(|id| format!("application {id}")).unwrap_or_default(),
             );
         }
+        if let Some(renewals) = facts.renewals() {
+            for one in &renewals.switches {
+                add(Some(one.at), "key-switched", &one.holder, &[], former_key(one));
+            }
+            for OwedRevocation { holder, issuer, serial, not_after } in &renewals.owed_revocations {
+                let detail = format!("serial {serial} of {issuer}; valid until {}", japan_time(*not_after));
+                add(None, "revocation-owed", holder, &[], detail);
+            }
+            for one in &renewals.handovers {
+                add(Some(one.at), one.step.kind(), &one.holder, &one.officers, String::new());
+            }
+        }
         for one in &facts.changes {
             add(
                 one.at,
@@ -90,4 +102,17 @@ impl SignedReport {
         rows.sort_unstable();
         rows
     }
+}
+
+fn former_key(switch: &Switch) -> String {
+    let Switch { handle, key, suite, origin, erasures, .. } = switch;
+    let origin = serde_json::json!(origin);
+    let receipts = Vec::from_iter(erasures.iter().map(|one| format!("node {} entry {}", one.node, one.position)));
+    format!(
+        "{}; former key {handle} ({suite}, {}, public key {key}); destruction {}; receipts: {}",
+        if switch.is_routine { "routine" } else { "not routine" },
+        origin.as_str().unwrap_or_default(),
+        if switch.is_attested() { "attested" } else { "UNFINISHED" },
+        receipts.join(", ")
+    )
 }

@@ -3,8 +3,8 @@
 use serde_json::Value;
 use warifu_protocol::text;
 
-use crate::page::{v1, v2};
-use crate::report::{STRICT_FORMAT, SignedReport};
+use crate::page::{v1, v2, v3};
+use crate::report::{SignedReport};
 
 /// The largest file that is read. It has room for a year with 1,600,000 bindings and 160,000 revoked and destroyed keys.
 pub const REPORT_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
@@ -65,7 +65,7 @@ impl SignedReport {
     /// Renders one self-contained page, in both languages.
     #[must_use]
     pub fn to_html(&self) -> String {
-        self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more))
+        self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more, &v3::renewals(&self.report.facts)))
     }
 
     /// Returns the JSON form.
@@ -84,7 +84,7 @@ impl SignedReport {
         }
         // A newer page may keep its data in another place, so only its head is read.
         let format = claimed_format(bytes).ok_or(ReadError::NotAReport)?;
-        if is_newer_format(&format, STRICT_FORMAT) {
+        if is_newer_format(&format, v3::FORMAT) {
             return Err(ReadError::UnknownFormat { format });
         }
         let text = text::decode(bytes).ok_or_else(|| malformed(text::NO_TEXT))?;
@@ -108,7 +108,7 @@ impl SignedReport {
     fn from_json(json: &str) -> Result<Self, ReadError> {
         let found: Value = serde_json::from_str(json).map_err(malformed)?;
         let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
-        if ![v1::FORMAT, v2::FORMAT, STRICT_FORMAT].contains(&format) {
+        if ![v1::FORMAT, v2::FORMAT, v3::FORMAT].contains(&format) {
             return Err(malformed(format!("its data claim the format `{format:.64}`")));
         }
         // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.

@@ -8,7 +8,7 @@
 //! # Compatibility
 //! Signatures cover the JSON of a report, and [`verify`] renders that again to compare it with the page. So a release
 //! freezes the serialized types (also those of other crates among them), the rules for attestations, and the page
-//! in `page/v1` or `page/v2`; changing any of them takes a new format beside this one. The reports in `fixtures` enforce this.
+//! in `page`; changing any of them takes a new format beside this one. The reports in `fixtures` enforce this.
 //!
 //! The criteria, the wording of findings and the program's version are data in the file, and may change freely. So may
 //! [`plot`] and [`japan_time`], which the page does not use.

@@ -12,11 +12,8 @@ use crate::answers::Answers;
 use crate::attestation::{Attestation, AttestationBody, ChainError};
 use crate::criteria::{Criterion, Status, judge};
 use crate::facts::{Facts, LogGap, RosterFacts};
-use crate::page::{v1, v2};
+use crate::page::{v1, v2, v3};
 use crate::party::Party;
-
-/// The format of a strict cluster's report. It has the second page, and data that release 0.4.0 cannot read.
-pub(crate) const STRICT_FORMAT: &str = "warifu-report-v3";
 
 /// The judged criteria and their facts.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -46,7 +43,7 @@ impl fmt::Display for Tally {
 impl Report {
     pub(crate) const fn format(&self) -> &'static str {
         match &self.facts.supplement {
-            Some(more) if more.strict.is_some() => STRICT_FORMAT,
+            Some(more) if more.strict.is_some() || more.renewals.is_some() => v3::FORMAT,
             Some(_) => v2::FORMAT,
             None => v1::FORMAT,
         }
@@ -95,9 +92,12 @@ pub struct SignedReport {
 impl SignedReport {
     /// Judges the criteria. Nobody has signed the result.
     #[must_use]
-    pub fn new(facts: Facts, roster_orders: Vec<Order>) -> Self {
+    pub fn new(mut facts: Facts, roster_orders: Vec<Order>) -> Self {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let criteria = judge(&facts);
+        if let Some(more) = facts.supplement.as_mut().filter(|more| more.strict.is_none()) {
+            more.renewals.take_if(|renewals| renewals.has_no_renewal());
+        }
         // The result equals what is read back from its file.
         let facts = Facts {
             replacements_need_consent: None,

@@ -87,6 +87,7 @@ impl Check {
             "revocation" => "失効情報",
             "login" => "ログイン",
             "binding" => "カードのひも付け",
+            "handover" => "カードの引き継ぎ",
             "sites" => "拠点",
             "origin" => "鍵の由来",
             "erasure" => "記録の消去",

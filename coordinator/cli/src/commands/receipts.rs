@@ -1,11 +1,14 @@
-//! `warifu receipts`: checking and completing the receipts of a stop.
+//! `warifu receipts`: checking and completing the receipts of a stop, or of one key's destruction.
 
 use std::path::{Path, PathBuf};
 
 use warifu_client::cluster::Trust;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::directory::CredentialRef;
+use warifu_desk::facts::Sites;
 use warifu_desk::orders::{stop_report, stop_text};
-use warifu_desk::receipts::{ProofLevel, ReceiptsFile, prove};
+use warifu_desk::receipts::{KeyProofLevel, KeyReceiptsFile, ProofLevel, ReceiptsFile, prove};
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{ClusterRecord, StopKind, verify_roster_chain};
 
 use crate::args::{ConnectionArgs, RosterPinArg, TrustArgs};
@@ -16,7 +19,7 @@ use crate::error::CommandError;
 pub(crate) enum ReceiptsCommand {
     /// Verify a receipts file against the roster, offline
     #[command(after_help = "The command reports what the receipts prove: nothing, that the key CANNOT SIGN, or that \
-        the key is GONE. It exits with code 1 if they prove nothing.\n\n\
+        the key is GONE. A file from `receipts fetch` proves at most ONE KEY DESTROYED. The command exits with code 1 if they prove nothing.\n\n\
         Examples:\n  \
         warifu receipts verify receipts.json --genesis genesis.toml\n  \
         warifu receipts verify receipts.json --genesis genesis.toml --roster roster.json --revision 3")]
@@ -51,6 +54,25 @@ pub(crate) enum ReceiptsCommand {
         #[command(flatten)]
         connection: ConnectionArgs,
     },
+    /// Fetch the receipts for the destruction of a former or cancelled key
+    #[command(after_help = "These receipts are for one key, and do not show that its credential has ended. The file is \
+        written once every node has given one; until then the command exits with code 1.\n\n\
+        Example:\n  \
+        warifu receipts fetch dr-1 --out former-key.json")]
+    Fetch {
+        /// Credential ID or holder ID
+        credential: CredentialRef,
+        /// Handle of the key, from `warifu credential show` [default: the latest former key]
+        #[arg(long, value_name = "ID")]
+        handle: Option<KeyHandle>,
+        /// New file for the receipts
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+        #[command(flatten)]
+        trust: TrustArgs,
+        #[command(flatten)]
+        connection: ConnectionArgs,
+    },
 }
 
 /// Runs a subcommand. Returns false if the receipts prove nothing.
@@ -67,11 +89,23 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
                     "the nodes have changed since that roster: these receipts say nothing about the present ones",
                 );
             }
+            if let Some(file) = read_for_one_key(&file)? {
+                let proof = file.prove(&cluster)?;
+                console.data(&proof, || proof.words());
+                return Ok(proof.level != KeyProofLevel::Nothing);
+            }
             let proof = prove(&cluster, &read(&file)?)?;
             console.data(&proof, || proof.words());
             Ok(proof.level > ProofLevel::Nothing)
         }
+        ReceiptsCommand::Fetch { credential, handle, out, trust, connection } => {
+            fetch(&trust.sites(&connection)?, &credential, handle, &out, console).await
+        }
         ReceiptsCommand::Update { file: path, trust, connection } => {
+            if read_for_one_key(&path)?.is_some() {
+                let reason = "these receipts are for one key; get newer ones with `warifu receipts fetch`";
+                return Err(CommandError::Usage(reason.to_owned()));
+            }
             let file = read(&path)?;
             let sites = trust.sites(&connection)?;
             let (report, roster) = stop_report(&sites, &file.stop).await?;
@@ -106,6 +140,37 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
     }
 }
 
+async fn fetch(
+    sites: &Sites,
+    named: &CredentialRef,
+    handle: Option<KeyHandle>,
+    out: &Path,
+    console: Console,
+) -> Result<bool, CommandError> {
+    let credential = sites.credential(named).await?.credential;
+    let (Some(row), Some(trust)) = (sites.keys_of(credential).await?, sites.trust()) else {
+        let reason = "the sites' word on former keys needs --genesis, and nodes and a coordinator of version 0.5.0";
+        return Err(CommandError::Usage(reason.to_owned()));
+    };
+    let Some(mut file) = KeyReceiptsFile::of(credential, &row.keys, handle) else {
+        let wanted = handle.map_or_else(|| "former key".to_owned(), |handle| format!("former or cancelled key {handle}"));
+        return Err(CommandError::Usage(format!("credential {credential} has no {wanted}; see `warifu credential show`")));
+    };
+    file.key_receipts = sites.key_receipts(credential, file.handle).await?;
+    let proof = file.prove(trust.roster.cluster())?;
+    let is_proved = proof.level != KeyProofLevel::Nothing;
+    if is_proved {
+        files::write_new(out, &files::json_bytes(&file), MODE_PUBLIC)?;
+    } else {
+        console.warn(
+            "nothing was written; a node attests after the backup point that has the switch, its next KEK rotation and \
+             its next backup, which can take some days",
+        );
+    }
+    console.data(&proof, || proof.words());
+    Ok(is_proved)
+}
+
 /// Returns the receipts that count under this roster. If others do not, a copy of the file keeps them as evidence.
 fn retire(
     path: &Path,
@@ -133,6 +198,12 @@ fn at_revision(trust: &Trust, revision: Option<u64>) -> Result<ClusterRecord, Co
         return Err(CommandError::Usage(reason));
     };
     Ok(verify_roster_chain(&trust.genesis, beginning).expect("a beginning of a verified chain verifies"))
+}
+
+/// Returns `None` for any other kind of file.
+fn read_for_one_key(path: &Path) -> Result<Option<KeyReceiptsFile>, CommandError> {
+    let fields: serde_json::Value = files::read_json(path, "receipts", RECEIPTS_FILE_BYTES_MAX)?;
+    Ok(fields.get("key_receipts").map(|_| files::read_json(path, "receipts", RECEIPTS_FILE_BYTES_MAX)).transpose()?)
 }
 
 fn read(path: &Path) -> Result<ReceiptsFile, CommandError> {

@@ -29,11 +29,12 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     ensure!(SignedReport::read(written.out.as_bytes())?.0 == signed, "the JSON is the same report");
     check_facts(&signed.report.facts, super::audit_search::signatures_at_most(&run).await?)?;
     let met = with_status(&signed, Status::Met);
-    ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
+    ensure!(met == "K6 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
     let not_met = with_status(&signed, Status::NotMet);
     ensure!(not_met == "K5 A1 A3", "a backup is no defect: {not_met}");
     ensure_contains!(signed.to_html(), "strict since its genesis");
     ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
+    ensure_contains!(signed.to_html(), "Revocations that the CA owes: 1 ");
     ensure_lacks!(signed.to_html(), NAME);
     ensure_contains!(signed.to_html(), "=SUM(1) &lt;b&gt;");
     for (code, officer, words, expected) in [

@@ -74,8 +74,10 @@ impl Subjects {
             AuditEvent::CsrShare { credential, .. }
             | AuditEvent::KeyTestShare { credential, .. }
             | AuditEvent::ShareDamaged { credential, .. }
+            | AuditEvent::KeySharesDeleted { credential, .. }
             | AuditEvent::SharesDeleted { credential } => subjects.credentials.push(*credential),
             AuditEvent::GoneGiven { gone } => subjects.credentials.push(gone.credential),
+            AuditEvent::KeyGoneGiven { gone } => subjects.credentials.push(gone.credential),
             AuditEvent::StopHeld { object, .. } => subjects.add_stopped(*object),
             AuditEvent::ReceiptGiven { receipt } => subjects.add_stopped(receipt.object),
             AuditEvent::Consented { order, .. } => subjects.order = Some(*order),
@@ -100,7 +102,12 @@ impl Subjects {
             self.facility = Some(opening.statement.facility.clone());
             self.terminal = Some(opening.statement.terminal);
         }
+        if let Command::Handover(signed) = &command {
+            self.facility = Some(signed.statement.facility.clone());
+            self.terminal = Some(signed.statement.terminal);
+        }
         if let Command::Order(order) = &command {
+            self.credentials.extend(order.body.command.next_keys().iter().map(|next| next.credential));
             match &order.body.command {
                 OrderCommand::Refresh { credentials } => self.credentials.clone_from(credentials),
                 OrderCommand::AnnotateAll { notes } => self.credentials.extend(notes.iter().map(|one| one.credential)),
@@ -145,7 +152,10 @@ pub(super) fn kept_record(log: &dyn AuditLog, position: u64) -> Option<LogEntry>
 }
 
 /// The beginnings of the kinds of commands that concern a holder or a facility.
-const KINDS_WITH_SUBJECTS: [&str; 10] = [
+const KINDS_WITH_SUBJECTS: [&str; 13] = [
+    "next-key",
+    "key-switched",
+    "handover-",
     "new-keys-",
     "session-",
     "credential-",

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use rusqlite::params;
-use warifu_core::registry::{Registry as _, StateStore};
+use warifu_core::registry::{KeyReads as _, Registry as _, StateStore};
 use warifu_protocol::audit_query::{BUCKET_MILLIS_MIN, Cursor, kind_of, refusal_of};
 use warifu_protocol::limits::SESSION_MILLIS_MAX;
 use warifu_protocol::{
@@ -150,6 +150,10 @@ impl Writer<'_> {
         let (place, kind) = (Cursor { at: entry.at, position }, kind_of(&entry.event));
         let mut subjects = Subjects::of(self.log, position, &entry.event);
         self.learn(place, &entry.event, &subjects)?;
+        // A store knows a share only by its key's handle.
+        if let AuditEvent::ShareDamaged { credential: handle, .. } = entry.event {
+            subjects.credentials.push(self.state.owner_of_key(handle)?);
+        }
         if let Some(session) = subjects.session
             && subjects.facility.is_none()
             && let Some(opened) = self.session(session, entry.at)?

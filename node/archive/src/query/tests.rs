@@ -456,3 +456,38 @@ fn a_replayed_login_does_not_hide_an_erasure() {
     site.log.0.lock().first = before;
     assert!(site.found(&Filter { from: Some(NOW.plus(1)), ..Filter::default() }).1.contains(&Gap::Ended { before }));
 }
+
+#[test]
+fn a_holders_search_has_the_events_of_all_her_keys_and_handovers() {
+    let (mut world, [holder, _]) = World::ready();
+    world.upgrade();
+    let owner = holder.credential;
+    let key = credential(0xa1);
+    let before = world.entries.len();
+    world.switch_as_if(owner, key, 1);
+    world.must(world.handover(owner, &holder.card, None));
+    let site = Site { state: world.store.clone(), ..Site::new() };
+    let mut expected = Vec::new();
+    for entry in &world.entries[before..] {
+        let command = LogEntry::decode(entry).unwrap().command;
+        expected.extend(command.is_kept().then(|| site.apply(command)));
+    }
+    let gone = warifu_protocol::KeyDestructionReceipt {
+        credential: owner,
+        key,
+        key_id: None,
+        store: [1; 16].into(),
+        destroyed: Vec::new(),
+        proves_destruction: false,
+        at: NOW,
+    };
+    let events = [
+        AuditEvent::ShareDamaged { credential: key, epoch: Epoch(1) },
+        AuditEvent::KeySharesDeleted { credential: owner, key },
+        AuditEvent::KeyGoneGiven { gone },
+    ];
+    expected.extend(events.map(|event| site.add(NOW, event)));
+    assert_eq!(expected.len(), 6);
+    assert_eq!(site.found(&of_holder(world.credential(owner).holder.as_str())).0, expected);
+    assert_eq!(site.found(&filter(|filter| filter.facility = Some(name("clinic-1")))).0, [expected[2]]);
+}

@@ -1,10 +1,13 @@
 //! Authorization of audit queries by a single node.
 
+use warifu_core::directory::{keys_of_credentials, known_key};
+use warifu_core::registry::KeyReads as _;
 use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, CALL_BYTES_MAX, CallBody, Filter, Grant, Records, SignedCall, SignedGrant,
 };
-use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, UnixMillis};
+use warifu_protocol::wire::Read;
+use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
 use warifu_testkit::{Card, HOUR, Holder, Signer, World, name, node};
 
 use crate::support::Steps as _;
@@ -162,4 +165,60 @@ fn a_strict_clusters_administrator_counts_nothing() {
     assert_eq!(word(guard().admit(&world.store, world.now, &call)), "admitted");
     world.convert();
     assert_eq!(word(guard().admit(&world.store, world.now, &call)), "forbidden");
+}
+
+#[test]
+fn a_released_report_is_refused_once_it_would_miss_a_key_or_a_handover() {
+    let renewals: [fn(&mut World, &Holder); 2] = [
+        |world, holder| {
+            world.next_key_as_if(holder.credential, [0xa1; 16].into(), 1);
+        },
+        |world, holder| {
+            world.must(world.handover(holder.credential, &holder.card, Some(&key())));
+        },
+    ];
+    let words = |world: &World| {
+        [AuditCall::State(Read::Credentials { after: None, limit: 100 }), AuditCall::Keys { after: None }]
+            .map(|call| word(guard().admit(&world.store, world.now, &signed(&security_officer(world), world.now, call))))
+    };
+    for renew in renewals {
+        let (mut world, [holder, _]) = World::ready();
+        world.upgrade();
+        assert_eq!(words(&world), ["admitted", "admitted"]);
+        renew(&mut world, &holder);
+        assert_eq!(words(&world), ["forbidden", "admitted"]);
+    }
+}
+
+#[test]
+fn every_key_of_a_credential_is_known_with_its_own_origin_and_date_for_ever() {
+    let (mut world, [holder, _]) = World::ready();
+    world.upgrade();
+    let credential = holder.credential;
+    let imported = Origin::Imported { order: [1; 16].into(), officers: vec![name("so-1"), name("so-2")] };
+    let mut record = world.credential(credential);
+    record.origin = imported.clone();
+    world.put_credential(credential, &record);
+    let mut expected = vec![(world.group_key(credential).into(), imported, world.now)];
+    for number in 1..=3_u8 {
+        world.now = world.now.plus(MINUTE);
+        world.next_key_as_if(credential, [0xa0 + number; 16].into(), number.into());
+        let next = world.store.credential_keys(credential).unwrap().next.unwrap();
+        expected.push((next.generated.unwrap().key, Origin::Generated, world.now));
+        if number < 3 {
+            let switch = world.switch_command(credential);
+            world.must_order(switch);
+        }
+    }
+    let check = |world: &World| {
+        for (key, origin, since) in &expected {
+            let known = known_key(&world.store, *key).unwrap().unwrap();
+            assert_eq!((known.credential, &known.origin, known.since), (credential, origin, Some(*since)));
+        }
+        let page = keys_of_credentials(&world.store, None).unwrap();
+        assert_eq!(page.iter().map(|(_, keys)| keys.handles().count()).sum::<usize>(), 5);
+    };
+    check(&world);
+    world.must_order(OrderCommand::Destroy { credential });
+    check(&world);
 }

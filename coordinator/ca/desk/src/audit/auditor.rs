@@ -18,6 +18,7 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
     Blob, Checkpoint, ClusterRecord, ConsentsFile, CredentialId, Genesis, LogId, Name, NodeId, OfficerRole,
@@ -43,6 +44,16 @@ pub struct Auditor {
     remote: Option<Remote>,
     /// Beside a cluster, they are those of its retired stores.
     copies: Option<Arc<Copies>>,
+}
+
+/// What a proof of origin must be about.
+#[derive(Clone, Copy)]
+pub(super) struct OwnedKey<'a> {
+    pub(super) credential: CredentialId,
+    /// The holder, if she is known.
+    pub(super) holder: Option<&'a Name>,
+    /// The identifier of the public key.
+    pub(super) key: Sha256,
 }
 
 /// The numbers of entries in each log.
@@ -324,18 +335,18 @@ impl Auditor {
         Ok(answers.filter_map(|reply| if let AuditReply::Facts(facts) = reply { Some(*facts) } else { None }))
     }
 
-    /// Returns the valid proofs of origin for at most 100 keys, each given with its holder if that is known. A proof needs
+    /// Returns the valid proofs of origin for at most 100 keys. A proof needs
     /// nobody's word, so the first node that has it is enough.
     pub(super) async fn origin_proofs(
         &self,
-        mut keys: BTreeMap<CredentialId, (Option<&Name>, Sha256)>,
+        mut keys: BTreeMap<KeyHandle, OwnedKey<'_>>,
     ) -> Vec<OriginProof> {
         let (mut valid, nodes) = (Vec::new(), self.cluster.node_ids());
         // Usually the first node has them all.
         for asked in [&nodes[..1], &nodes[1..]] {
             let proofs = match self.copies.as_ref().filter(|_| !self.is_live()) {
                 _ if keys.is_empty() => break,
-                Some(copies) => keys.keys().flat_map(|credential| copies.origin_proofs(*credential)).collect(),
+                Some(copies) => keys.keys().flat_map(|handle| copies.origin_proofs(*handle)).collect(),
                 None => {
                     let call = AuditCall::State(Read::OriginProofs(keys.keys().copied().collect()));
                     let heard = self.call(&call, asked).await.map(|answers| answers.heard).unwrap_or_default();
@@ -346,8 +357,8 @@ impl Auditor {
                 }
             };
             for proof in proofs {
-                if let Some(&(holder, key)) = keys.get(&proof.credential)
-                    && verify_origin(&self.revisions.records, &proof, (proof.credential, holder), key).is_ok()
+                if let Some(&OwnedKey { credential, holder, key }) = keys.get(&proof.credential)
+                    && verify_origin(&self.revisions.records, &proof, (credential, holder), key).is_ok()
                 {
                     keys.remove(&proof.credential);
                     valid.push(proof);

@@ -9,7 +9,7 @@ use warifu_protocol::audit_query::{
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    AuditEvent, CallRefusal, CredentialChange, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash,
+    AuditEvent, CallRefusal, CertificateHash, CredentialChange, CredentialEvent, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash,
     Sha256, UnixMillis,
 };
 use warifu_report::japan_time;
@@ -142,6 +142,11 @@ impl Auditor {
                 let CredentialChange::CertificateListed { certificate } = event.change else { continue };
                 let (credential, holder, name) =
                     (Some(row.credential), Some(row.holder.clone()), Some(row.subject.common_name().to_owned()));
+                let effect = if is_of_former_key(&events, event, certificate) {
+                    "of a former key, which suspended nothing"
+                } else {
+                    "which suspended the key"
+                };
                 rows.push(EventRow {
                     at: event.at,
                     kind: KIND_CERTIFICATE_LISTED.to_owned(),
@@ -149,7 +154,7 @@ impl Auditor {
                     document_id: None,
                     digest: None,
                     refusal: None,
-                    detail: format!("a CRL revoked certificate {certificate}, which suspended the key"),
+                    detail: format!("a CRL revoked certificate {certificate}, {effect}"),
                     sources: Vec::new(),
                 });
             }
@@ -167,6 +172,15 @@ impl Auditor {
             _ => Vec::new(),
         }
     }
+}
+
+/// Returns true if a switch lies between a certificate's installation and its listing.
+fn is_of_former_key(history: &[CredentialEvent], listing: &CredentialEvent, listed: CertificateHash) -> bool {
+    let installation = history.iter().rfind(|event| {
+        matches!(event.change, CredentialChange::CertificateInstalled { certificate, .. } if certificate == listed)
+    });
+    let between = installation.map_or(0, |event| event.index + 1)..listing.index;
+    history.iter().any(|event| matches!(event.change, CredentialChange::KeySwitched { .. }) && between.contains(&event.index))
 }
 
 /// Entries that an export holds while it waits for the other sites' entries of their events: many minutes of a nation.
@@ -343,6 +357,8 @@ fn detail(event: &AuditEvent, labels: &Labels) -> String {
         AuditEvent::Alarm { text } => text.clone(),
         AuditEvent::Started { version, .. } => format!("version {version}"),
         AuditEvent::ReceiptGiven { receipt } => receipt.kind.to_string(),
+        AuditEvent::KeySharesDeleted { key, .. } => format!("only key {key}"),
+        AuditEvent::KeyGoneGiven { gone } => format!("only key {}", gone.key),
         AuditEvent::Consented { kind, .. } => kind.clone(),
         AuditEvent::SnapshotForged { from, .. } => format!("sent by node {from}"),
         AuditEvent::LogBroken { log, fault, .. } => format!("the log of {log} was {fault}"),

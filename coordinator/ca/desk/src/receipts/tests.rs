@@ -2,13 +2,13 @@ use std::collections::BTreeMap;
 
 use warifu_api::{StopReport, StopReportState};
 use warifu_protocol::{
-    BootId, ClusterId, ClusterRecord, CredentialId, DestructionReceipt, Genesis, NodeEntry, NodeId, NodeSigned,
+    BootId, ClusterId, ClusterRecord, CredentialId, DestructionReceipt, Genesis, KeyDestructionReceipt, NodeEntry, NodeId, NodeSigned,
     ObjectVersion, Order, OrderBody, OrderCommand, Receipt, ReceiptError, StopCommand, StoreId, UnixMillis,
     verify_roster_chain,
 };
 use warifu_testkit::{Officers, identity, node, node_entry, order_body};
 
-use super::{Proof, ProofLevel, ReceiptsFile, prove};
+use super::{KeyProofLevel, KeyReceiptsFile, Proof, ProofLevel, ReceiptsFile, prove};
 
 const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
 const HELD: UnixMillis = UnixMillis(5_000_000);
@@ -237,4 +237,49 @@ fn a_file_is_completed_by_what_nodes_say_later_and_keeps_what_it_has() {
     assert_eq!(by_node.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
     assert_eq!(file.gone, case.file(&[], &[(2, false), (5, true)]).gone, "what was said first stays");
     assert_eq!(prove(&founded, &file).expect("counts").level, ProofLevel::CannotSign);
+}
+
+/// The receipts of all nodes for a first key, whose handle is the credential's own identifier.
+fn key_receipts(cluster: ClusterId, proves_destruction: bool) -> KeyReceiptsFile {
+    let key_id = Some([7; 32].into());
+    let body = KeyDestructionReceipt {
+        credential: CREDENTIAL,
+        key: CREDENTIAL,
+        key_id,
+        store: StoreId::new([1; 16]),
+        destroyed: vec![4],
+        proves_destruction,
+        at: HELD,
+    };
+    let key_receipts = (1..=5).map(|number| sign(cluster, number, body.clone())).collect();
+    KeyReceiptsFile { key_receipts, credential: CREDENTIAL, handle: CREDENTIAL, key_id }
+}
+
+#[test]
+fn one_key_is_destroyed_only_if_every_node_attests_that_very_key() {
+    let cluster = ClusterRecord::founded(&genesis());
+    let level = |is_token, edit: fn(&mut KeyReceiptsFile)| {
+        let mut file = key_receipts(cluster.cluster, is_token);
+        edit(&mut file);
+        file.prove(&cluster).map(|proof| proof.level).ok()
+    };
+    assert_eq!(level(true, |_| {}), Some(KeyProofLevel::OneKeyDestroyedProvably));
+    assert_eq!(level(false, |_| {}), Some(KeyProofLevel::OneKeyDestroyed));
+    assert_eq!(level(true, |file| file.key_receipts.truncate(4)), Some(KeyProofLevel::Nothing));
+    assert_eq!(level(true, |file| file.key_receipts[4] = file.key_receipts[0].clone()), None);
+    assert_eq!(level(true, |file| file.handle = CredentialId::new([8; 16])), None);
+    assert_eq!(level(true, |file| file.key_id = Some([8; 32].into())), None);
+    assert_eq!(level(false, |file| file.key_receipts[0].body.proves_destruction = true), None);
+}
+
+#[test]
+fn the_receipts_for_one_key_never_pass_for_those_of_the_credential() {
+    let cluster = ClusterRecord::founded(&genesis());
+    let file = key_receipts(cluster.cluster, true);
+    let words = file.prove(&cluster).expect("valid receipts").words();
+    assert!(!words.contains("GONE") && !words.contains("CANNOT SIGN"), "{words}");
+    let case = Case::new(&cluster, OrderCommand::Destroy { credential: CREDENTIAL });
+    let gone = file.key_receipts.iter().map(|one| NodeSigned { signature: one.signature.clone(), ..case.gone(one.node.get(), true) });
+    let relabelled = ReceiptsFile { gone: gone.collect(), stop: case.stop.clone(), receipts: Vec::new() };
+    assert!(matches!(prove(&cluster, &relabelled), Err(ReceiptError::Signature { .. })));
 }

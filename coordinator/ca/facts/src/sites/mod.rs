@@ -345,7 +345,9 @@ pub fn recovered_at(&self) -> Option<UnixMillis> {
         self.shared.fallback.update(|memory| memory.remember(&self.client, &trust.genesis));
     }
 
-    pub(crate) fn trust(&self) -> Option<Arc<Trust>> {
+    /// Returns the genesis, and the roster of the latest fact.
+    #[must_use]
+    pub fn trust(&self) -> Option<Arc<Trust>> {
         self.shared.trust.lock().clone()
     }
 

@@ -1,13 +1,14 @@
 //! The criteria A1 to A5, which apply to custody and to remote signing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_pages::{Text, text};
+use warifu_protocol::key_directory::RSA_2048_ENDS;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CommandClass, OfficerRole, Period, UnixMillis};
+use warifu_protocol::{CommandClass, OfficerRole, Period};
 
 use super::finding::{Findings, Number, Outcome, listed};
-use super::strictness;
+use super::{renewal, strictness};
 use crate::facts::{Facts, IncidentKind};
 use crate::time::{DAY, duration};
 
@@ -25,8 +26,6 @@ const CRITICAL: [CommandClass; 9] = [
 ];
 /// The years for which records must outlive a certificate.
 const YEARS_AFTER_CERTIFICATE: u64 = 7;
-/// 2031-01-01 in Japan. CRYPTREC's strength requirements allow no new RSA-2048 signatures from then on.
-const RSA_2048_ENDS: UnixMillis = UnixMillis(1_924_959_600_000);
 
 pub(super) fn roles(facts: &Facts, found: &mut Findings) {
     let (officers, policy) = (&facts.cluster.officers, &facts.cluster.policy);
@@ -202,12 +201,15 @@ pub(super) fn algorithms(facts: &Facts, found: &mut Findings) {
     }
     if let Some(keys) = found.keys(facts) {
         let usable = keys.groups.iter().filter(|group| group.state < CredentialState::Revoked);
-        let suites: BTreeSet<&str> = usable.filter_map(|group| group.suite.as_deref()).collect();
-        if !suites.is_empty() {
-            let names = listed(&suites);
-            found.note(text!("使用中の署名方式: {names}。", "Signature suites in use: {names}."));
+        let mut suites = BTreeMap::<&str, u64>::new();
+        for (suite, count) in usable.filter_map(|group| Some((group.suite.as_deref()?, group.keys))) {
+            *suites.entry(suite).or_default() += count;
         }
-        if suites.contains("rsa-2048") {
+        if !suites.is_empty() {
+            let names = listed(suites.iter().map(|(suite, count)| format!("{suite} ({})", Number(*count))));
+            found.note(text!("使用中の署名方式と鍵の数: {names}。", "Signature suites in use, with their numbers of keys: {names}."));
+        }
+        if suites.contains_key("rsa-2048") {
             found.add(
                 if facts.prepared_at < RSA_2048_ENDS { Outcome::Note } else { Outcome::Failed },
                 text!(
@@ -217,6 +219,7 @@ pub(super) fn algorithms(facts: &Facts, found: &mut Findings) {
             );
         }
     }
+    renewal::past_2030(facts, found);
     found.attest(text!(
         "運用規程は署名方式、しきい値、シェアの更新方針を公開している。各拠点の時計は UTC に同期している。",
         "The practice statement publishes the suites, the threshold and the refresh policy. Each site's clock is synchronized with UTC."

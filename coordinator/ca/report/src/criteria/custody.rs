@@ -5,23 +5,25 @@ use std::collections::BTreeSet;
 use warifu_pages::{Text, text};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 
-use super::finding::{Findings, Number, Outcome, listed};
-use super::strictness;
-use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin};
-use crate::time::{DAY, duration, japan_time};
+use super::finding::{ATTESTATION_MILLIS_MAX, Findings, Number, Outcome, listed};
+use super::{renewal, strictness};
+use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin, Keys};
+use crate::time::{duration, japan_time};
 
-/// The time after which a strict cluster's destruction receipts are overdue: a day until the next KEK rotation, and two
-/// for a daily point.
-const ATTESTATION_MILLIS_MAX: u64 = 3 * DAY;
+/// Counts the keys of one origin, with the next and former ones.
+fn of_origin(facts: &Facts, keys: &Keys, origin: KeyOrigin) -> u64 {
+    keys.of_origin(origin) + facts.renewals().map_or(0, |renewals| renewals.of_origin(origin))
+}
 
 pub(super) fn origin(facts: &Facts, found: &mut Findings) {
     let Some(keys) = found.keys(facts) else { return };
     let [generated, dealt, imported] =
-        [KeyOrigin::Generated, KeyOrigin::Dealt, KeyOrigin::Imported].map(|origin| Number(keys.of_origin(origin)));
+        [KeyOrigin::Generated, KeyOrigin::Dealt, KeyOrigin::Imported].map(|origin| Number(of_origin(facts, keys, origin)));
     found.add(Outcome::Passed, text!(
         "登録簿に記録された鍵の由来: 拠点による分散生成 {generated} 件、認証局のツールで生成して分割 {dealt} 件、既存の鍵のインポート {imported} 件。",
         "The registry records the origin of each key: {generated} generated jointly by the sites, {dealt} generated and dealt by the CA's tool, {imported} imported."
     ));
+    renewal::origin(facts, found);
     if keys.generated_rsa > 0 {
         let (all, proved) = (Number(keys.generated_rsa), Number(keys.proved_origins));
         found.check(proved.0 == all.0, text!(
@@ -51,7 +53,7 @@ pub(super) fn origin(facts: &Facts, found: &mut Findings) {
 
 pub(super) fn imports(facts: &Facts, found: &mut Findings) {
     let Some(keys) = found.keys(facts) else { return };
-    let imported = Number(keys.of_origin(KeyOrigin::Imported));
+    let imported = Number(of_origin(facts, keys, KeyOrigin::Imported));
     if imported.0 == 0 {
         found.add(Outcome::Passed, text!("外部からインポートした鍵はない。", "No key was imported."));
         return;
@@ -75,7 +77,7 @@ pub(super) fn transport(facts: &Facts, found: &mut Findings) {
         "シェアの宛先は、署名付きの名簿にある {sites} 拠点である。互いに異なる暗号化鍵（X25519 と ML-KEM-768）: {sealing} 個、TLS 鍵: {tls} 個。",
         "Shares go to the {sites} sites of the signed roster. Distinct encryption keys (X25519 and ML-KEM-768): {sealing}; distinct TLS keys: {tls}."
     ));
-    if found.keys(facts).is_some_and(|keys| keys.of_origin(KeyOrigin::Imported) > 0) {
+    if found.keys(facts).is_some_and(|keys| of_origin(facts, keys, KeyOrigin::Imported) > 0) {
         found.attest(text!(
             "インポートした鍵は、分割する端末に届くまでの間も保護されていた。",
             "Imported keys were protected on their way to the dealing machine."
@@ -156,6 +158,7 @@ pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
         "廃棄されていない鍵: {live} 件。同じ加入者の二つ目の鍵: {holders} 件。他の鍵と公開鍵が同じ証明書: {repeated} 件。",
         "Keys that are not destroyed: {live}. Second keys of a holder: {holders}. Certificates for another credential's key: {repeated}."
     ));
+    renewal::one_key(facts, found);
     if unreadable.0 > 0 {
         let text = text!("読み取れない証明書: {unreadable} 件。", "Certificates that cannot be parsed: {unreadable}.");
         found.add(Outcome::Unknown, text);
@@ -229,6 +232,7 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
         );
     }
     listings(facts, found);
+    renewal::revocation(facts, found);
     crls(facts, found);
 }
 
@@ -286,9 +290,9 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
     let may_wait =
         |ending: &Ending| facts.cluster.is_strict() && facts.prepared_at < ending.at.plus(ATTESTATION_MILLIS_MAX);
     let waiting = Number::of(destructions.iter().filter(|ending| ending.took_millis().is_none() && may_wait(ending)));
-    if all.0 == 0 {
+    if all.0 == 0 && renewal::switches(facts).is_empty() {
         found.note(text!("期間内に廃棄した鍵はない。", "No key was destroyed in the period."));
-    } else {
+    } else if all.0 > 0 {
         found.add(
             if open.0 > 0 && waiting.0 == open.0 { Outcome::Unknown } else { outcome_of(facts, open) },
             text!(
@@ -309,6 +313,7 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
             "Longest time until every site had finished: {en}."
         ));
     }
+    renewal::destruction(facts, found);
     if let Some(keys) = found.keys(facts) {
         let [unscheduled, scheduled, expired] =
             [keys.destruction_unscheduled, keys.destruction_scheduled, keys.expired].map(Number);
@@ -329,7 +334,8 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
     if let Some(listed) = facts.supplement.as_ref().map(|more| Number(more.listed_keys)).filter(|count| count.0 > 0) {
         found.add(Outcome::Failed, text!("証明書が CRL で失効した後、新しい証明書も廃棄の予定もない鍵: {listed} 件。", "Keys whose certificate a CRL has revoked, and that are neither certified again nor revoked by order: {listed}."));
     }
-    let erasures = destructions.iter().flat_map(|ending| &ending.erasures);
+    let of_former_keys = renewal::switches(facts).iter().flat_map(|switch| &switch.erasures);
+    let erasures = destructions.iter().flat_map(|ending| &ending.erasures).chain(of_former_keys);
     let unproved =
         listed(erasures.filter(|erasure| !erasure.proved).map(|erasure| erasure.node).collect::<BTreeSet<_>>());
     if !unproved.is_empty() {

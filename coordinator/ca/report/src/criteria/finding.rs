@@ -8,6 +8,11 @@ use warifu_pages::{Text, grouped, text};
 use warifu_protocol::NodeId;
 
 use crate::facts::{Facts, Keys};
+use crate::time::DAY;
+
+/// The time after which a strict cluster's destruction receipts are overdue: a day until the next KEK rotation, and two
+/// for a daily point.
+pub(super) const ATTESTATION_MILLIS_MAX: u64 = 3 * DAY;
 
 /// One thing that was found for a criterion.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

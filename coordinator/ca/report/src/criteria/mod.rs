@@ -4,6 +4,7 @@ mod catalogue;
 mod common;
 mod custody;
 mod finding;
+mod renewal;
 mod signing;
 mod strictness;
 

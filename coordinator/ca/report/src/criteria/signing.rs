@@ -3,7 +3,7 @@
 use warifu_pages::{Text, text};
 use warifu_protocol::AnchorKind;
 
-use super::custody;
+use super::{custody, renewal};
 use super::finding::{Findings, Number, Outcome};
 use crate::facts::{DefectKind, Facts};
 use crate::plot::total;
@@ -35,6 +35,7 @@ pub(super) fn cards(facts: &Facts, found: &mut Findings) {
             text!("登録指示が保存されていないもの: {unknown} 枚。", "Those whose order was not kept: {unknown}.");
         found.add(Outcome::Unknown, text);
     }
+    renewal::handovers(facts, found);
     // Neither an application nor a card's certificate proves that the card is the holder's own.
     if all.0 > 0 || facts.keys.as_ref().is_none_or(|keys| keys.cards > 0) {
         found.attest(text!(

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::Certificate;
+use warifu_protocol::renewal::FormerKey;
 use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_protocol::{Name, Origin, SpkiHash, UnixMillis};
 use warifu_threshold::Suite;
@@ -61,7 +62,28 @@ pub enum KeyOrigin {
     Imported,
 }
 
+impl From<&Origin> for KeyOrigin {
+    fn from(origin: &Origin) -> Self {
+        match origin {
+            Origin::Generated => Self::Generated,
+            Origin::Dealt { .. } => Self::Dealt,
+            Origin::Imported { .. } => Self::Imported,
+        }
+    }
+}
+
 impl Keys {
+    /// Counts what matters about a key also after its end.
+    fn add_history(&mut self, origin: &Origin, certificate: Option<&Certificate>) {
+        if let Origin::Dealt { officers, .. } | Origin::Imported { officers, .. } = origin {
+            self.without_dual_control += u64::from(officers.len() < 2);
+        }
+        if let Some(certificate) = certificate {
+            let validity = certificate.not_after().distance(certificate.not_before());
+            self.longest_certificate_millis = self.longest_certificate_millis.max(validity);
+        }
+    }
+
     fn count(&self, wanted: impl Fn(&KeyGroup) -> bool) -> u64 {
         total(self.groups.iter().filter(|group| wanted(group)).map(|group| &group.keys))
     }
@@ -93,20 +115,12 @@ impl KeyCensus {
             return;
         }
         let keys = &mut self.keys;
-        let (origin, officers) = match &view.origin {
-            Origin::Generated => (KeyOrigin::Generated, None),
-            Origin::Dealt { officers, .. } => (KeyOrigin::Dealt, Some(officers)),
-            Origin::Imported { officers, .. } => (KeyOrigin::Imported, Some(officers)),
-        };
-        keys.without_dual_control += u64::from(officers.is_some_and(|officers| officers.len() < 2));
+        let origin = KeyOrigin::from(&view.origin);
         let suite = view.public_key_package.as_ref().and_then(|package| Suite::of(package.as_slice()));
         *self.groups.entry((origin, suite.map(|suite| suite.to_string()), view.state)).or_default() += 1;
 
         let certificate = view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice()));
-        if let Some(Ok(certificate)) = &certificate {
-            let validity = certificate.not_after().distance(certificate.not_before());
-            keys.longest_certificate_millis = keys.longest_certificate_millis.max(validity);
-        }
+        keys.add_history(&view.origin, certificate.iter().flatten().next());
         if view.state == CredentialState::Destroyed {
             return;
         }
@@ -133,6 +147,11 @@ impl KeyCensus {
         } else if is_revoked {
             keys.destruction_unscheduled += 1;
         }
+    }
+
+    /// Counts a former key's approvals and certificate. It is in no group.
+    pub fn add_former(&mut self, former: &FormerKey) {
+        self.keys.add_history(&former.origin, Certificate::parse(former.certificate.as_slice()).ok().as_ref());
     }
 
     #[must_use]

@@ -5,6 +5,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::{CertificateHash, Name, NodeId, OrderId, Period as Month, Retention, RetentionOrder, UnixMillis};
 
 use super::changes::ClusterChange;
+use super::renewals::Renewals;
 use super::roster::StrictRoster;
 use super::whole::Holder;
 use crate::time::Period;
@@ -28,6 +29,9 @@ pub struct Supplement {
     /// Exactly the report of a strict cluster has this, and with it the third format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strict: Option<StrictRoster>,
+    /// This needs the third format too, so a legacy cluster without a switch or handover has it only as findings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewals: Option<Renewals>,
 }
 
 /// A reason why entries may be missing.

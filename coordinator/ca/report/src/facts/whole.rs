@@ -12,6 +12,7 @@ use super::activity::Activity;
 use super::changes::ClusterChange;
 use super::endings::Ending;
 use super::keys::Keys;
+use super::renewals::Renewals;
 use super::roster::{RosterFacts, StrictRoster};
 use super::sample::Sample;
 use super::supplement::{Listing, Supplement};
@@ -74,6 +75,10 @@ impl Facts {
 
     pub(crate) fn strict_roster(&self) -> Option<&StrictRoster> {
         self.supplement.as_ref()?.strict.as_ref()
+    }
+
+    pub(crate) fn renewals(&self) -> Option<&Renewals> {
+        self.supplement.as_ref()?.renewals.as_ref()
     }
 
     pub(crate) fn has_every_log(&self) -> bool {

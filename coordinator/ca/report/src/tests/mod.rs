@@ -3,4 +3,5 @@ mod facts;
 mod fixture;
 mod frozen;
 mod judging;
+mod renewals;
 mod strict;

@@ -100,9 +100,13 @@ impl<'a> Case<'a> {
             self.revisions.chain(certificate, intermediates, AnchorKind::HpkiSigning, self.document.signed_at)?;
         let (issuer, credential) = (name_of(chain.issuer()), short(self.credential));
         let officers_ja = in_japanese(&officers);
+        let Text { ja, en } = match order.body.command {
+            OrderCommand::SwitchKey { .. } => text!("この登録で、次の鍵に切り替わりました。", ", which switched it to this key"),
+            _ => Text::default(),
+        };
         Ok(text!(
-            "{who}。{issuer} が発行した証明書を、{officers_ja} が鍵 {credential} に登録しました。",
-            "{who}, certified by {issuer}; installed as credential {credential} by {officers}"
+            "{who}。{issuer} が発行した証明書を、{officers_ja} が鍵 {credential} に登録しました。{ja}",
+            "{who}, certified by {issuer}; installed as credential {credential} by {officers}{en}"
         ))
     }
 
@@ -208,7 +212,7 @@ impl<'a> Case<'a> {
         })
     }
 
-    fn records(&self) -> impl Iterator<Item = &'a (u64, LogEntry)> {
+    pub(super) fn records(&self) -> impl Iterator<Item = &'a (u64, LogEntry)> {
         self.logs.iter().flat_map(|log| &log.records)
     }
 }
@@ -218,12 +222,13 @@ pub(super) fn nodes(nodes: &BTreeSet<NodeId>) -> String {
 }
 
 /// The kinds of the orders that can install a certificate.
-pub(in crate::audit) const INSTALLATIONS: [&str; 2] = ["certificate-installed", "dealing-ordered"];
+pub(in crate::audit) const INSTALLATIONS: [&str; 3] = ["certificate-installed", "key-switched", "dealing-ordered"];
 
 /// Returns the certificate that an order gives a credential, and its intermediates.
 pub(in crate::audit) fn installed_by(command: &OrderCommand, wanted: CredentialId) -> Option<(&Blob, &[Blob])> {
     match command {
-        OrderCommand::InstallCertificate { credential, certificate, intermediates } if *credential == wanted => {
+        OrderCommand::InstallCertificate { credential, certificate, intermediates }
+ | OrderCommand::SwitchKey { credential, certificate, intermediates, .. } if *credential == wanted => {
             Some((certificate, intermediates))
         }
         OrderCommand::DealKeys { keys } => {

@@ -9,6 +9,7 @@ mod checks;
 mod document;
 mod file;
 mod flaw;
+mod handover;
 mod logs;
 mod prove;
 mod reconcile;
@@ -18,6 +19,7 @@ mod tests;
 mod verify;
 
 pub use absence::{Absence, verify_either};
+pub(super) use card::BINDINGS;
 pub(super) use checks::{INSTALLATIONS, installed_by};
 pub use file::{EVIDENCE_BYTES_MAX, Evidence, LogExcerpt, ProvedEntry};
 pub use prove::{ProveError, prove, prove_either};

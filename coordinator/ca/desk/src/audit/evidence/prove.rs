@@ -10,22 +10,26 @@ use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::json_bytes;
 use warifu_pages::text;
-use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Record, Records};
+use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Gap, KIND_SIGNATURE, Record, Records};
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{
+use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
+use warifu_protocol::wire::{Read, View};
+use warifu_protocol::{CredentialChange, Sha256,
     AuditEvent, Blob, CertificateHash, Command, CredentialId, DocumentKind, LogEntry, LogId, Login, OrderCommand,
     SessionId, TerminalId,
 };
 
 use super::absence::Absence;
-use super::card::{BindingOrder, hash_of};
+use super::card::{BINDINGS, BindingOrder, Warrant, hash_of};
 use super::checks::{INSTALLATIONS, installed_by};
 use super::document::SignedDocument;
 use super::file::{Evidence, LogExcerpt, ProvedEntry};
 use super::flaw::Flaw;
+use super::handover::HANDOVERS_MAX;
 use super::logs::VerifiedLog;
 use super::testimonies::Weighed;
 use crate::Progress;
+use crate::audit::auditor::OwnedKey;
 use crate::audit::{AuditError, Auditor, FoundEntry};
 
 /// The most entries of one log that a search returns. A document has one, and a credential a few orders of each kind.
@@ -175,16 +179,13 @@ impl Collector<'_> {
         };
         let mut records = vec![opening, logged, self.installation(credential, document).await?];
         if let Some(session) = session {
-            records.extend([self.binding(credential, &session).await?, self.terminal(session.terminal).await?]);
+            records.extend(self.bindings(credential, &session).await?);
+            records.push(self.terminal(session.terminal).await?);
         }
-        let key = document.rsa_key().map(|key| (credential, (None, key)));
-        let origin = self.auditor.origin_proofs(key.into_iter().collect()).await.pop();
-        if key.is_some() && origin.is_none() {
-            self.progress.note(&text!(
-                "生成証明を取得できないため、証拠では配布またはインポートされた鍵として扱います",
-                "no site gave a proof of origin, so the evidence shows the key as dealt or imported"
-            ));
-        }
+        let origin = match document.rsa_key() {
+            Some(key) => self.origin(credential, key).await?,
+            None => None,
+        };
         let evidence = Evidence {
             format: String::new(),
             cluster: self.auditor.cluster().cluster,
@@ -262,13 +263,63 @@ impl Collector<'_> {
         .await
     }
 
-    async fn binding(&self, credential: CredentialId, session: &Session) -> Result<Copies, AuditError> {
-        let kinds = of_kinds(&["authenticator-bound", "authenticator-pending"]);
-        self.record("the binding of the card", Filter { credential: Some(credential), ..kinds }, |index, command| {
+    /// Returns the binding of the session's card, and then each handover before it with the binding of its card.
+    async fn bindings(&self, credential: CredentialId, session: &Session) -> Result<Vec<Copies>, AuditError> {
+        let mut records = vec![self.binding(credential, session.card, session.index).await?];
+        for _ in 0..HANDOVERS_MAX {
+            let Some((bound_at, Command::Order(order))) = records.last().and_then(|copies| accepted(copies)) else { break };
+            let Some(bound) = BindingOrder::of(&order) else { break };
+            let Warrant::Handover { old_card, .. } = bound.warrant else { break };
+            let filter = Filter { credential: Some(credential), ..of_kinds(&["handover-made"]) };
+            let is_named = |index, command: &Command| index < bound_at && bound.handover_in(command).is_some();
+            // A holder can make any number of handovers, so a limit would let her hide the one that she used.
+            let handover = self.record_among(usize::MAX, "the handover of the card", filter, is_named).await?;
+            let Some((made_at, _)) = accepted(&handover) else { break };
+            records.extend([handover, self.binding(credential, old_card, made_at).await?]);
+        }
+        Ok(records)
+    }
+
+    async fn binding(&self, credential: CredentialId, card: CertificateHash, before: u64) -> Result<Copies, AuditError> {
+        let filter = Filter { credential: Some(credential), ..of_kinds(&BINDINGS) };
+        self.record("the binding of the card", filter, |index, command| {
             let Command::Order(order) = command else { return false };
-            index < session.index && BindingOrder::of(order).is_some_and(|bound| bound.binding.card == session.card)
+            index < before && BindingOrder::of(order).is_some_and(|bound| bound.binding.card == card)
         })
         .await
+    }
+
+    /// Returns a key's proof of origin. Proofs are kept by handle and verify themselves, so every handle that a log or
+    /// the registry names for the credential is tried.
+    async fn origin(&self, credential: CredentialId, key: Sha256) -> Result<Option<OriginProof>, AuditError> {
+        let mut handles = BTreeSet::from([credential]);
+        let filter = Filter { credential: Some(credential), ..of_kinds(&["key-switched"]) };
+        for found in self.auditor.entries(&filter, Records::Include, ENTRIES_MAX, self.progress).await?.entries {
+            if let Some(OrderCommand::SwitchKey { key, .. }) = command_in(&found).as_ref().and_then(order_in) {
+                handles.insert(*key);
+            }
+        }
+        // A key that was certified again can outlast the record of its switch.
+        let history = self.auditor.agreed(&AuditCall::State(Read::History(credential))).await;
+        if let Ok(Some(AuditReply::View(Some(View::History(events))))) = history {
+            for event in events {
+                if let CredentialChange::KeySwitched { to, .. } = event.change {
+                    handles.insert(to);
+                }
+            }
+        }
+        let owned = OwnedKey { credential, holder: None, key };
+        for part in Vec::from_iter(handles).chunks(PROOFS_ASKED_MAX) {
+            let asked = BTreeMap::from_iter(part.iter().map(|handle| (*handle, owned)));
+            if let Some(proof) = self.auditor.origin_proofs(asked).await.pop() {
+                return Ok(Some(proof));
+            }
+        }
+        self.progress.note(&text!(
+            "生成証明を取得できないため、証拠では配布またはインポートされた鍵として扱います",
+            "no site gave a proof of origin, so the evidence shows the key as dealt or imported"
+        ));
+        Ok(None)
     }
 
     async fn terminal(&self, wanted: TerminalId) -> Result<Copies, AuditError> {
@@ -294,7 +345,18 @@ impl Collector<'_> {
         filter: Filter,
         is_wanted: impl Fn(u64, &Command) -> bool,
     ) -> Result<Copies, AuditError> {
-        let found = self.auditor.entries(&filter, Records::Include, ENTRIES_MAX, self.progress).await?.entries;
+        self.record_among(ENTRIES_MAX, what, filter, is_wanted).await
+    }
+
+    /// As [`Self::record`], among the first `limit` entries of each log.
+    async fn record_among(
+        &self,
+        limit: usize,
+        what: &str,
+        filter: Filter,
+        is_wanted: impl Fn(u64, &Command) -> bool,
+    ) -> Result<Copies, AuditError> {
+        let found = self.auditor.entries(&filter, Records::Include, limit, self.progress).await?.entries;
         let reasons: BTreeSet<String> = found
             .iter()
             .filter_map(
@@ -393,6 +455,12 @@ impl Session {
 
 fn of_kinds(kinds: &[&str]) -> Filter {
     Filter { kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..Filter::default() }
+}
+
+/// Returns the Raft index and the command of a record.
+fn accepted(copies: &[FoundEntry]) -> Option<(u64, Command)> {
+    let found = copies.first()?;
+    Some((found.entry.event.record()?.0, command_in(found)?))
 }
 
 fn command_in(found: &FoundEntry) -> Option<Command> {

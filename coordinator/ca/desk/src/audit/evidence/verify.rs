@@ -71,8 +71,9 @@ fn run(
         check("revocation", case.revocation()),
         check("login", case.login()),
         check("binding", case.binding()),
-        check("sites", Ok(case.sites())),
     ]);
+    checks.extend(case.handovers().into_iter().map(|finding| check("handover", finding)));
+    checks.push(check("sites", Ok(case.sites())));
     checks.extend(evidence.origin.as_ref().map(|proof| check("origin", case.origin(proof))));
     checks.extend(Check::consent_warnings(&revisions.chain));
     Ok(())

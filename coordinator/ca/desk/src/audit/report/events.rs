@@ -13,6 +13,7 @@ use warifu_report::plot::Buckets;
 
 use super::error::ReportError;
 use super::reader::{Reader, holder_of, kept, of_kinds, shortened};
+use crate::audit::evidence::BINDINGS;
 use crate::audit::revisions::Revisions;
 use crate::audit::{AuditError, FoundEntry};
 
@@ -55,7 +56,7 @@ impl<'a> RosterHistory<'a> {
 
 /// Returns one entry for each applied command, in the order of the Raft log. A command that at most f nodes have logged
 /// may be invented: it yields to a confirmed one of the same order, and is otherwise named as a gap of a live report.
-fn applied_once<'a>(reader: &Reader<'_>, entries: &'a [FoundEntry]) -> Vec<&'a FoundEntry> {
+pub(super) fn applied_once<'a>(reader: &Reader<'_>, entries: &'a [FoundEntry]) -> Vec<&'a FoundEntry> {
     let mut applied = BTreeMap::<(u64, Sha256), BTreeMap<NodeId, &'a FoundEntry>>::new();
     for found in entries {
         if let Some(command) = found.entry.event.record() {
@@ -185,7 +186,7 @@ fn retention_changes(reader: &Reader<'_>, mut found: Vec<FoundEntry>) -> Vec<Ret
 }
 
 pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditError> {
-    let found = reader.in_period(&["authenticator-bound", "authenticator-pending"]).await?;
+    let found = reader.in_period(&BINDINGS).await?;
     let applications = if found.is_empty() { BTreeMap::new() } else { applications(reader).await? };
     let binding = |found: &FoundEntry| Binding {
         at: found.entry.at,

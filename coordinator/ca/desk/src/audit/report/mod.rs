@@ -7,6 +7,7 @@ mod events;
 mod listings;
 mod prepare;
 mod reader;
+mod renewals;
 mod sample;
 mod signing;
 mod state;

@@ -1,23 +1,21 @@
 //! The steps of preparing a report.
 
-use std::collections::BTreeMap;
-
 use warifu_client::clock::now;
 use warifu_pages::{Text, text};
-use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::audit_query::BUCKET_MILLIS_MIN;
 use warifu_protocol::description::legacy_notice;
+use warifu_protocol::renewal::CredentialKeys;
 use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_report::facts::{
-    Anchor, Crls, Facts, Keys, LogGap, Retained, RosterFacts, Source, StrictRoster, Supplement, cluster_changes,
+    Anchor, Crls, Facts, Keys, LogGap, Renewals, Retained, RosterFacts, Source, StrictRoster, Supplement, cluster_changes,
 };
 use warifu_report::{Period, SignedReport};
 
 use super::error::ReportError;
 use super::events::RosterHistory;
 use super::reader::Reader;
-use super::{endings, events, listings, sample, state};
+use super::{endings, events, listings, renewals, sample, state};
 use crate::audit::Auditor;
 use crate::progress::{Activity, Progress};
 
@@ -49,24 +47,28 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let recovery_light = state::recovery_light(auditor).await;
     let histories = state::histories(auditor).await;
     let history_of = |credential| histories.as_ref()?.get(&credential);
-    let (mut refreshed, mut installed, mut listed_keys) = (0, BTreeMap::new(), 0);
-    let visit = |view: &CredentialView| {
+    let (mut refreshed, mut listed_keys) = (0, 0);
+    let mut registered = listings::Registered::default();
+    let mut renewals = Renewals::default();
+    let visit = |view: &CredentialView, keys: &CredentialKeys| {
+        renewals.add(view, keys, period, prepared_at);
+        let certificate = registered.add(view, keys);
         let Some(history) = history_of(view.credential) else { return };
         refreshed += u64::from(history.is_refreshed && view.state != CredentialState::Destroyed);
-        if let Some(certificate) = view.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok()) {
-            let is_listed = history.listed.iter().any(|(hash, _)| *hash == certificate.hash());
-            listed_keys += u64::from(is_listed && view.state == CredentialState::Suspended);
-            installed.insert(view.credential, (certificate.hash(), listings::serial_of(&certificate)));
-        }
+        let is_listed = history.listed.iter().any(|(hash, _)| Some(*hash) == certificate);
+        listed_keys += u64::from(is_listed && view.state == CredentialState::Suspended);
     };
     let keys = state::keys(auditor, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
+    let active = crls.as_deref().unwrap_or_default();
+    let dates = listings::dates(&reader, &registered, active, &mut renewals.owed_revocations).await?;
     let listings = match &histories {
-        Some(all) => Some(
-            listings::read(&reader, all.values().collect(), &installed, crls.as_deref().unwrap_or_default()).await?,
-        ),
+        Some(all) => Some(listings::read(&reader, all.values().collect(), &registered, &dates).await?),
         None => None,
     };
-    for holder in bindings.iter_mut().map(|one| &mut one.holder).chain(endings.iter_mut().map(|one| &mut one.holder)) {
+    renewals.handovers = renewals::handovers(&reader).await?;
+    renewals::attest(&reader, &history, &mut renewals.switches).await?;
+    let holders = bindings.iter_mut().map(|one| &mut one.holder).chain(endings.iter_mut().map(|one| &mut one.holder));
+    for holder in holders.chain(renewals.holders_mut()) {
         holder.name =
             holder.credential.and_then(history_of).map(|history| history.name.clone()).or_else(|| holder.name.take());
     }
@@ -128,6 +130,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
             retained,
             sites_max,
             strict: StrictRoster::of(chain),
+ renewals: Some(renewals),
         }),
     };
     Ok(SignedReport::new(facts, chain.orders().to_vec()))

@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
 use warifu_pages::text;
-use warifu_protocol::audit_query::{AuditCall, AuditReply, KeyHistory, SiteFacts};
+use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, KeyHistory, SiteFacts};
 use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::wire::{CredentialView, CrlDetails, Read, View};
 use warifu_protocol::{CredentialId, LogId, Origin, Retention, Sha256};
 use warifu_report::facts::{KeyCensus, Keys, RetentionYears, Site, SiteStatus};
 use warifu_threshold::rsa::KeyState;
 
 use super::reader::{Reader, shortened, unheard};
+use crate::audit::auditor::OwnedKey;
 use crate::audit::{AuditError, Auditor};
 use crate::progress::{Activity, Progress};
 
@@ -130,30 +132,72 @@ pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId
 /// Counts the keys, and shows each to `visit`.
 pub(super) async fn keys(
     auditor: &Auditor,
-    mut visit: impl FnMut(&CredentialView),
+    mut visit: impl FnMut(&CredentialView, &CredentialKeys),
     step: &Activity<'_>,
     progress: &dyn Progress,
 ) -> Result<Option<Keys>, AuditError> {
     let (mut census, mut after, mut count) = (KeyCensus::default(), None, 0);
     let (mut generated_rsa, mut proved_origins) = (0, 0);
+    let mut knows_renewals = true;
     loop {
         step.update(&text!("鍵を読み込んでいます（{count} 本）", "reading keys: {count}"));
-        let read = Read::Credentials { after, limit: CREDENTIALS_PAGE };
-        let Some(View::Credentials(page)) = agreed(auditor, read, progress).await? else { return Ok(None) };
-        let Some(last) = page.last() else {
+        let Some(page) = credentials(auditor, after, &mut knows_renewals, progress).await? else { return Ok(None) };
+        let Some((last, _)) = page.last() else {
             return Ok(Some(Keys { generated_rsa, proved_origins, ..census.finish() }));
         };
         (after, count) = (Some(last.credential), count + page.len());
-        page.iter().for_each(|view| census.add(view, now()));
-        page.iter().for_each(&mut visit);
-        let generated = page.iter().filter(|view| view.origin == Origin::Generated).filter_map(|view| {
-            let public = KeyState::decode(view.public_key_package.as_ref()?.as_slice()).ok()?;
-            Some((view.credential, (Some(&view.holder), Sha256::new(public.key().id().0))))
-        });
-        let generated = BTreeMap::from_iter(generated);
+        let mut generated = Vec::new();
+        for (view, keys) in &page {
+            census.add(view, now());
+            keys.former.iter().for_each(|former| census.add_former(former));
+            visit(view, keys);
+            generated.extend(generated_keys(view, keys));
+        }
         generated_rsa += generated.len() as u64;
-        proved_origins += auditor.origin_proofs(generated).await.len() as u64;
+        for part in generated.chunks(PROOFS_ASKED_MAX) {
+            let asked = BTreeMap::from_iter(part.iter().copied());
+            proved_origins += auditor.origin_proofs(asked).await.len() as u64;
+        }
     }
+}
+
+/// Returns a page of credentials. Sites of an earlier release know only first keys; later ones refuse that release's
+/// question once it would hide anything.
+async fn credentials(
+    auditor: &Auditor,
+    after: Option<CredentialId>,
+    knows_renewals: &mut bool,
+    progress: &dyn Progress,
+) -> Result<Option<Vec<(CredentialView, CredentialKeys)>>, AuditError> {
+    if *knows_renewals && let Ok(Some(AuditReply::Keys(page))) = auditor.agreed(&AuditCall::Keys { after }).await {
+        return Ok(Some(page));
+    }
+    *knows_renewals = false;
+    let page = match agreed(auditor, Read::Credentials { after, limit: CREDENTIALS_PAGE }, progress).await {
+        Ok(Some(View::Credentials(page))) => page,
+        Ok(_) => return Ok(None),
+        Err(AuditError::Refused(AuditRefusal::Forbidden { .. })) => {
+            warn_of_disagreement(auditor, progress);
+            return Ok(None);
+        }
+        Err(error) => return Err(error),
+    };
+    let with_keys = |view: CredentialView| {
+        let keys = CredentialKeys::first(view.credential);
+        (view, keys)
+    };
+    Ok(Some(page.into_iter().map(with_keys).collect()))
+}
+
+/// Returns a credential's RSA keys that the registry shows as generated: the one in use, the next and the former ones.
+fn generated_keys<'a>(view: &'a CredentialView, keys: &CredentialKeys) -> Vec<(KeyHandle, OwnedKey<'a>)> {
+    let package = view.public_key_package.as_ref().filter(|_| view.origin == Origin::Generated);
+    let public = package.and_then(|package| KeyState::decode(package.as_slice()).ok());
+    let in_use = public.map(|public| (keys.in_use, Sha256::new(public.key().id().0)));
+    let next = keys.next.and_then(|next| Some((next.handle, next.generated?.key)));
+    let former = keys.former.iter().filter(|former| former.origin == Origin::Generated && former.bits.is_some());
+    let owned = |(handle, key)| (handle, OwnedKey { credential: view.credential, holder: Some(&view.holder), key });
+    former.map(|former| (former.handle, former.key)).chain(in_use).chain(next).map(owned).collect()
 }
 
 async fn agreed(auditor: &Auditor, read: Read, progress: &dyn Progress) -> Result<Option<View>, AuditError> {
@@ -163,10 +207,14 @@ async fn agreed(auditor: &Auditor, read: Read, progress: &dyn Progress) -> Resul
     if let Some(AuditReply::View(view)) = auditor.agreed(&AuditCall::State(read)).await? {
         return Ok(view);
     }
+    warn_of_disagreement(auditor, progress);
+    Ok(None)
+}
+
+fn warn_of_disagreement(auditor: &Auditor, progress: &dyn Progress) {
     let needed = auditor.cluster().liars + 1;
     progress.warn(&text!(
         "同じ回答をするノードが {needed} に満たず、登録内容を読めません。",
         "the registry cannot be read: fewer than {needed} nodes give the same answer"
     ));
-    Ok(None)
 }

@@ -14,7 +14,8 @@ pub(crate) const FORMAT: &str = "warifu-report-v2";
 
 const STYLE: &str = include_str!("../v1/style.css");
 
-pub(crate) fn render(signed: &SignedReport, more: &Supplement) -> String {
+/// `further` has the parts that a later format adds, and is empty in this one.
+pub(crate) fn render(signed: &SignedReport, more: &Supplement, further: &Markup) -> String {
     let (facts, digest) = (&signed.report.facts, hex(signed.report.digest()));
     // In JSON, `<` occurs only inside strings, where its escape keeps a name from ending the element.
     let data = serde_json::to_string(signed).expect("a report serializes to JSON").replace('<', "\\u003c");
@@ -51,6 +52,7 @@ pub(crate) fn render(signed: &SignedReport, more: &Supplement) -> String {
                     (criteria::details(signed, Part::Both))
                     (operation::tables(facts))
                 }))
+                (further)
                 (part(both("確認と署名", "Attestations and signatures"), attestations(signed)))
                 (heading("用語", "Terms")) (words::glossary())
                 "\n" (PreEscaped(DATA_START)) (PreEscaped(data)) (PreEscaped(DATA_END))

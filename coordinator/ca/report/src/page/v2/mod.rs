@@ -8,7 +8,7 @@ mod custody;
 mod layout;
 mod operation;
 mod signing;
-mod words;
+pub(super) mod words;
 
 use super::v1::{bits, formats, plot};
 

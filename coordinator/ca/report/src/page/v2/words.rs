@@ -9,7 +9,7 @@ use super::formats::grouped;
 const ROWS_SHOWN_MAX: usize = 5;
 
 /// Shows the first rows, and refers to the annex for the others.
-pub(super) fn excerpt<T>(columns: &[[&str; 2]], all: &[T], row: impl Fn(&T) -> Markup) -> Markup {
+pub(in crate::page) fn excerpt<T>(columns: &[[&str; 2]], all: &[T], row: impl Fn(&T) -> Markup) -> Markup {
     let count = grouped(all.len() as u64);
     html! {
         @if all.len() > ROWS_SHOWN_MAX {

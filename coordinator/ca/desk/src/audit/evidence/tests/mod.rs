@@ -1,9 +1,11 @@
-//! Tests of the verifier. `prove` is tested against real clusters, with the CLI.
+//! Tests of the verifier, and of `prove` on archives. The CLI tests it against running clusters.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod absence;
+mod archived;
 mod changes;
 mod formats;
+mod handovers;
 mod story;
 mod strict;
 mod verdicts;

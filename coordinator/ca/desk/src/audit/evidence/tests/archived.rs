@@ -1,0 +1,230 @@
+//! Evidence from the archive of a real registry, across switches of keys and handovers of cards.
+
+use std::ops::Range;
+
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
+use warifu_archive::{Archive, ArchiveError, AuditLog, Kept, LoggedEntry, StoreInfo};
+use warifu_core::audit::{MemoryTree, checkpoint_note, cosignature};
+use warifu_core::registry::login;
+use warifu_document::{Embedding, canonical_digest, sample};
+use warifu_prescription::{SignatureFields, render_with};
+use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{
+    AuditEntry, AuditEvent, Blob, CredentialId, DocumentKind, Epoch, LogEntry, OrderCommand, Period, Request, Retention,
+    RetentionOrder, RetentionRule, RosterChain, Sha256, SignedRequest,
+};
+use warifu_report::facts::HandoverStep;
+use warifu_testkit::{Card, DAY, HOUR, NOW, World, identity, name, node, session_key, trial_key_der};
+use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
+
+use super::super::{Verdict, Verification, prove, verify};
+use super::named;
+use super::story::recorded;
+use crate::Silent;
+use crate::audit::report::prepare;
+use crate::audit::{ArchiveCopy, Auditor};
+
+#[derive(Default)]
+struct Log {
+    entries: Vec<(Vec<u8>, Option<Blob>)>,
+    tree: MemoryTree,
+}
+
+impl AuditLog for Log {
+    fn positions(&self) -> Result<Range<u64>, ArchiveError> {
+        Ok(0..self.entries.len() as u64)
+    }
+
+    fn read(&self, from: u64, limit: usize) -> Result<Vec<LoggedEntry>, ArchiveError> {
+        let entries = (0..).zip(&self.entries).skip(from as usize).take(limit);
+        Ok(entries.map(|(position, (bytes, _))| LoggedEntry { position, bytes: bytes.clone() }).collect())
+    }
+
+    /// The log is closed as one segment, which needs no earlier hashes.
+    fn hashes(&self, indexes: &[u64]) -> Result<Vec<Sha256>, ArchiveError> {
+        assert!(indexes.is_empty());
+        Ok(Vec::new())
+    }
+
+    fn root(&self, _: u64) -> Result<Sha256, ArchiveError> {
+        Ok(self.tree.checkpoint().root)
+    }
+
+    fn kept(&self, position: u64) -> Result<Kept, ArchiveError> {
+        Ok(self.entries[position as usize].1.clone().map_or(Kept::Absent, |record| Kept::Record(record.0)))
+    }
+}
+
+/// Node 1, and one holder.
+struct Site {
+    world: World,
+    credential: CredentialId,
+    log: Log,
+    /// The entries of the world that the log has.
+    applied: usize,
+    directory: tempfile::TempDir,
+}
+
+/// The number of a trial key, and its certificate.
+type Key = (usize, Blob);
+
+impl Site {
+    fn new() -> (Self, Card) {
+        let (mut world, [holder, _]) = World::ready();
+        world.upgrade();
+        let directory = tempfile::tempdir().unwrap();
+        (Self { world, credential: holder.credential, log: Log::default(), applied: 0, directory }, holder.card)
+    }
+
+    fn archive(&self) -> Archive {
+        Archive::new(&self.directory.path().join("archive"), Some(&self.directory.path().join("keys")))
+    }
+
+    /// Logs the commands that were applied meanwhile, and then an event.
+    fn log(&mut self, event: AuditEvent) {
+        let commands = (1..).zip(&self.world.entries).skip(self.applied).map(|(index, bytes)| {
+            let entry = LogEntry::decode(bytes).unwrap();
+            let (event, record) = recorded(index, &entry);
+            (AuditEntry::new(entry.at, event), record.filter(|_| entry.command.is_kept()))
+        });
+        for (entry, record) in commands.chain([(AuditEntry::new(self.world.now, event), None)]) {
+            self.log.tree.push(&entry.encode());
+            self.log.entries.push((entry.encode(), record));
+        }
+        self.applied = self.world.entries.len();
+    }
+
+    fn switch(&mut self, number: u8) -> Key {
+        let proof = self.world.switch_as_if(self.credential, [0xa0 + number; 16].into(), number.into());
+        self.archive().keep_origin_proof(&proof).unwrap();
+        (number.into(), self.world.credential(self.credential).certificate.unwrap().der)
+    }
+
+    /// Opens a session, and returns its first request.
+    fn log_in(&mut self, card: &Card) -> Request {
+        let session = self.world.must_open(self.credential, card);
+        self.log(AuditEvent::Login(login(&self.world.store, self.world.entries.len() as u64, session).unwrap()));
+        let kind = DocumentKind::Prescription;
+        let digest = canonical_digest(sample::prescription("rx-1").as_bytes(), kind).unwrap();
+        Request { session, seq: 1, kind, document_id: "rx-1".parse().unwrap(), digest, signing_time: self.world.now }
+    }
+
+    fn sign(&mut self, request: &Request, (number, certificate): &Key) -> Vec<u8> {
+        let Request { kind, digest: document, signing_time, .. } = *request;
+        let certificate = certificate.as_slice();
+        let fields = SignatureFields { kind, request: request.hash(), document, signing_time, certificate };
+        let rendered = render_with(&fields, Suite::Rsa(KeySize::Rsa2048)).unwrap();
+        self.log(AuditEvent::DocumentShare {
+            request: SignedRequest { request: request.clone(), signature: session_key().sign(&request.message()) },
+            credential: self.credential,
+            epoch: Epoch(1),
+            certificate: sha256(certificate).into(),
+            rendered: sha256(&rendered.signed_info).into(),
+            nonce: [0; 16].into(),
+            signers: vec![node(1)],
+            coordinator: name("coordinator-1"),
+        });
+        let mut signature = [0; 256];
+        let key = RsaKeyPair::from_pkcs8(trial_key_der(*number)).unwrap();
+        key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), &rendered.signed_info, &mut signature).unwrap();
+        let element = rendered.signature_element(&signature);
+        Embedding::new(sample::prescription("rx-1"), kind).unwrap().signed(&element).into_bytes()
+    }
+
+    /// Writes the archive, without what this retention has erased.
+    fn close(&self, retention: &Retention) {
+        let World { genesis, now, .. } = &self.world;
+        let cluster = genesis.cluster();
+        let store = self.archive().store(StoreInfo { cluster, node: node(1), store: [7; 16].into(), number: 0 });
+        let checkpoint = self.log.tree.checkpoint();
+        store.describe(genesis, &RosterChain::founded(genesis), retention).unwrap();
+        store.close(&self.log, 0, checkpoint.size, retention).unwrap();
+        let note = checkpoint_note(&identity(cluster, 1), 0, &checkpoint);
+        let line = cosignature(&identity(cluster, 2), 0, &note, *now);
+        store.store_checkpoint(checkpoint.size, &(note + &line)).unwrap();
+    }
+
+    fn copy(&self) -> ArchiveCopy {
+        let path = self.directory.path();
+        ArchiveCopy { directory: path.join("archive"), keys: Some(path.join("keys")), index: None }
+    }
+}
+
+async fn judged(auditor: &Auditor, document: &[u8]) -> Verification {
+    let evidence = prove(auditor, document, &Silent).await.unwrap();
+    assert_eq!(evidence.format, "warifu-evidence-v2", "release 0.4.0 cannot read a switch");
+    verify(&evidence.to_bytes(), document, auditor.genesis())
+}
+
+#[tokio::test]
+async fn a_request_under_two_keys_counts_once_and_both_signatures_are_proved_with_their_origins() {
+    let (mut site, card) = Site::new();
+    let former = site.switch(1);
+    let request = site.log_in(&card);
+    let present = site.switch(2);
+    let record = site.world.credential(site.credential);
+    let warifu_pki::CertificateKey::Rsa { pkcs1, .. } = record.key.unwrap().public_key() else { panic!("an RSA key") };
+    let certificate = site.world.signing_ca.certify(77, &pkcs1, &record.subject, "Medical Doctor", |_| {});
+    let again = (2, certificate.clone());
+    let credential = site.credential;
+    site.world.must_order(OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() });
+    // The former key signs last, and well after the switch, as at sites that are behind.
+    site.world.now = site.world.now.plus(HOUR);
+    let request = Request { signing_time: site.world.now, ..request };
+    let documents = [present, again, former].map(|key| site.sign(&request, &key));
+    site.close(&Retention::default());
+    let auditor = Auditor::of_archives(&site.world.genesis, &[site.copy()], &Silent).await.unwrap();
+    for document in documents {
+        let verification = judged(&auditor, &document).await;
+        assert_eq!(verification.verdict, Verdict::Proved, "{:#?}", verification.lines());
+        assert!(named(&verification, Verdict::Proved).contains(&"origin"), "{:#?}", verification.lines());
+    }
+    let signatures = Filter { kinds: vec![KIND_SIGNATURE.to_owned()], ..Filter::default() };
+    assert_eq!(auditor.search(&signatures, 10, &Silent).await.unwrap().rows.len(), 1);
+    let period = warifu_report::Period { from: NOW, to: NOW.plus(DAY) };
+    let sample = prepare(&auditor, period, &Silent).await.unwrap().report.facts.sample;
+    assert_eq!((sample.documents, sample.roles_checked, sample.defects.len()), (1, 1, 0));
+}
+
+#[tokio::test]
+async fn evidence_leads_through_two_handovers_after_the_logins_of_their_month_are_erased() {
+    let (mut site, first) = Site::new();
+    let key = site.switch(1);
+    let request = site.log_in(&first);
+    let early = site.sign(&request, &key);
+    let [second, third] = [7_001, 7_002].map(|serial| Card::p384(&site.world.card_ca, serial, |_| {}));
+    site.world.must_hand_over(site.credential, &first, &second, 10);
+    site.world.must_hand_over(site.credential, &second, &third, 11);
+    site.world.now = NOW.plus(40 * DAY);
+    site.world.renew_lists(12);
+    let request = site.log_in(&third);
+    let late = site.sign(&request, &key);
+    let mut retention = Retention { rule: RetentionRule { log_years: 10, card_years: 0 }, ..Retention::default() };
+    retention.apply(RetentionOrder::EraseCards { through: Period::of(NOW) }, 1_000, site.world.now).unwrap();
+    site.close(&retention);
+
+    let auditor = Auditor::of_archives(&site.world.genesis, &[site.copy()], &Silent).await.unwrap();
+    assert_eq!(judged(&auditor, &early).await.verdict, Verdict::Incomplete, "its login is erased");
+    let verification = judged(&auditor, &late).await;
+    assert_eq!(verification.verdict, Verdict::Proved, "{:#?}", verification.lines());
+    let links = Vec::from_iter(verification.checks.iter().filter(|check| check.name == "handover"));
+    assert_eq!(links.len(), 2);
+    for (link, card) in links.into_iter().zip([second, first]) {
+        let start = format!("My Number Card {:.12}", card.hash().to_string());
+        assert!(link.reason.starts_with(&start) && link.reason.contains("op-1 and op-2 bound"), "{link:?}");
+    }
+    let period = warifu_report::Period { from: NOW, to: NOW.plus(DAY) };
+    let facts = prepare(&auditor, period, &Silent).await.unwrap().report.facts;
+    let handovers = facts.supplement.unwrap().renewals.unwrap().handovers;
+    assert_eq!(Vec::from_iter(handovers.iter().map(|one| one.step)), [HandoverStep::Made, HandoverStep::Used].repeat(2));
+    assert_eq!(facts.bindings.len(), 4, "two first cards and two renewed ones");
+
+    let sealed = [ArchiveCopy { keys: None, ..site.copy() }];
+    let auditor = Auditor::of_archives(&site.world.genesis, &sealed, &Silent).await.unwrap();
+    let made = Filter { kinds: vec![HandoverStep::Made.kind().to_owned()], ..Filter::default() };
+    let rows = auditor.search(&made, 10, &Silent).await.unwrap().rows;
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.labels.credential)), [None; 2], "the records are sealed");
+}

@@ -1,0 +1,109 @@
+//! What the logs say about renewals: the receipts for former keys, and the handovers of cards.
+
+use std::collections::BTreeMap;
+
+use warifu_protocol::audit_query::{Filter, Records, kind_of};
+use warifu_protocol::{AuditEvent, ClusterRecord, UnixMillis};
+use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, Switch};
+
+use super::events::{RosterHistory, applied_once};
+use super::reader::{Reader, holder_of, of_kinds};
+use crate::audit::{AuditError, FoundEntry};
+
+pub(super) async fn handovers(reader: &Reader<'_>) -> Result<Vec<HandoverEvent>, AuditError> {
+    let found = reader.in_period(&HandoverStep::ALL.map(HandoverStep::kind)).await?;
+    let event = |found: &FoundEntry| {
+        Some(HandoverEvent {
+            at: found.entry.at,
+            holder: holder_of(&found.labels),
+            step: HandoverStep::ALL.into_iter().find(|step| step.kind() == kind_of(&found.entry.event))?,
+            officers: found.labels.officers.clone(),
+        })
+    };
+    Ok(applied_once(reader, &found).into_iter().filter_map(event).collect())
+}
+
+/// Sorts the switches, and adds the receipts for their former keys, also those from after the period.
+pub(super) async fn attest(
+    reader: &Reader<'_>,
+    history: &RosterHistory<'_>,
+    switches: &mut [Switch],
+) -> Result<(), AuditError> {
+    switches.sort_by_key(|switch| switch.at);
+    let Some(first) = switches.first() else { return Ok(()) };
+    let from = Some(first.at.minus(reader.auditor.revisions.largest_skew_millis()));
+    let filter = Filter { from, ..of_kinds(&["key-destruction-receipt", "destruction-receipt"]) };
+    let found = reader.look_up(&filter, Records::Omit, None).await?;
+    add_erasures(switches, &found, |at| history.at(at));
+    Ok(())
+}
+
+fn add_erasures<'c>(switches: &mut [Switch], found: &[FoundEntry], cluster_at: impl Fn(UnixMillis) -> &'c ClusterRecord) {
+    let mut by_credential = BTreeMap::<_, Vec<_>>::new();
+    for FoundEntry { log, position, entry, .. } in found {
+        // The receipt for a credential covers all its keys.
+        let (credential, only, at, proved) = match &entry.event {
+            AuditEvent::KeyGoneGiven { gone } => (gone.credential, Some(gone.key), gone.at, gone.proves_destruction),
+            AuditEvent::GoneGiven { gone } => (gone.credential, None, gone.at, gone.proves_destruction),
+            _ => continue,
+        };
+        let erasure = Erasure { node: log.node, at, position: *position, proved };
+        by_credential.entry(Some(credential)).or_default().push((only, erasure));
+    }
+    let present = cluster_at(UnixMillis(u64::MAX));
+    for switch in switches {
+        let then = cluster_at(switch.destroyed_at.unwrap_or(switch.at));
+        switch.erasures_owed = then.node_ids().into_iter().filter(|node| present.node(*node).is_some()).collect();
+        for (only, erasure) in by_credential.get(&switch.holder.credential).into_iter().flatten() {
+            let is_first = switch.erasures.iter().all(|known| known.node != erasure.node);
+            if is_first && only.is_none_or(|key| key == switch.handle) {
+                switch.erasures.push(*erasure);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use warifu_protocol::audit_query::{Labels, Record};
+    use warifu_protocol::{AuditEntry, Blob, CredentialId, DestructionReceipt, KeyDestructionReceipt, LogId, StoreId};
+    use warifu_report::facts::{Holder, KeyOrigin};
+    use warifu_testkit::{NOW, Officers, node};
+
+    use super::*;
+
+    #[test]
+    fn a_receipt_counts_for_its_own_key_and_that_of_the_credential_for_all() {
+        let cluster = ClusterRecord::founded(&Officers::default().found(|_| {}));
+        let [credential, second] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
+        let mut switches = [credential, second].map(|handle| Switch {
+            holder: Holder { credential: Some(credential), ..Holder::default() },
+            at: NOW,
+            handle,
+            key: [0; 32].into(),
+            suite: String::new(),
+            origin: KeyOrigin::Generated,
+            is_routine: true,
+            destroyed_at: Some(NOW),
+            erasures: Vec::new(),
+            erasures_owed: BTreeSet::new(),
+        });
+        let store = StoreId::new([1; 16]);
+        let whole = DestructionReceipt { credential, store, destroyed: vec![1], proves_destruction: true, at: NOW };
+        let first = KeyDestructionReceipt { credential, key: credential, key_id: None, store, destroyed: vec![1], proves_destruction: true, at: NOW };
+        let logged = |number, event| FoundEntry {
+            log: LogId { node: node(number), store: 0 },
+            position: 0,
+            bytes: Blob::default(),
+            entry: AuditEntry::new(NOW, event),
+            labels: Labels::default(),
+            record: Record::NotAsked,
+        };
+        let mut found = Vec::from([1, 2, 3, 4, 4].map(|number| logged(number, AuditEvent::KeyGoneGiven { gone: first.clone() })));
+        found.push(logged(5, AuditEvent::GoneGiven { gone: whole }));
+        add_erasures(&mut switches, &found, |_| &cluster);
+        assert_eq!(switches.map(|switch| (switch.erasures.len(), switch.is_attested())), [(5, true), (1, false)]);
+    }
+}

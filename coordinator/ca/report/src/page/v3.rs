@@ -1,0 +1,88 @@
+//! The part that the format `warifu-report-v3` adds to the second page. Its release freezes it, as [`super::v1`] is frozen.
+
+use maud::{Markup, html};
+
+use super::v1::bits::{both, heading, holder, names, nodes, remark, time};
+use super::v1::formats::{hex, plain};
+use super::v2::words::excerpt;
+use crate::facts::{Facts, HandoverEvent, HandoverStep, KeyOrigin, OwedRevocation, Switch};
+
+/// The format of a report that release 0.4.0 cannot read: that of a strict cluster, or with a switch or handover.
+pub(crate) const FORMAT: &str = "warifu-report-v3";
+
+const TIME: [&str; 2] = ["日時", "Time"];
+const HOLDER: [&str; 2] = ["加入者と鍵", "Holder and credential"];
+
+pub(crate) fn renewals(facts: &Facts) -> Markup {
+    let Some(renewals) = facts.renewals() else { return html! {} };
+    let of_registry = |table: Markup| {
+        html! { @if facts.keys.is_some() { (table) } @else { p.missing { (both("読み取れなかった。", "They could not be read.")) } } }
+    };
+    html! {
+        "\n"
+        section.part {
+            h2 { (both("第 4 部　鍵とカードの更新", "Part 4: Renewal of keys and cards")) }
+            (heading("鍵の切り替えと、以前の鍵の廃棄", "Switches, and the destruction of former keys"))
+            (remark(
+                "廃棄証明は「拠点 #監査ログ内の位置」の形で示す。* は KEK がファイルであり、消去を証明できないことを示す。",
+                "Each receipt reads \"site #position in its audit log\". * marks a KEK file, whose erasure cannot be proved.",
+            ))
+            (of_registry(switches(&renewals.switches)))
+            (heading("認証局が失効すべき証明書（作成時点）", "Revocations that the CA owes, at preparation"))
+            (of_registry(revocations(&renewals.owed_revocations)))
+            (heading("カードの引き継ぎ", "Handovers of cards"))
+            (handovers(&renewals.handovers))
+        }
+    }
+}
+
+fn switches(all: &[Switch]) -> Markup {
+    let mut all = Vec::from_iter(all);
+    all.sort_by_key(|one| one.is_attested());
+    let columns = [TIME, HOLDER, ["以前の鍵", "Former key"], ["由来", "Origin"], ["廃棄証明", "Destruction receipts"]];
+    excerpt(&columns, &all, |one| {
+        let origin = match one.origin {
+            KeyOrigin::Generated => both("拠点による分散生成", "generated"),
+            KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
+            KeyOrigin::Imported => both("インポート", "imported"),
+        };
+        let missing = one.erasures_owed.iter().filter(|node| one.erasures.iter().all(|given| given.node != **node));
+        html! {
+            td { (time(one.at)) }
+            td { (holder(&one.holder)) }
+            td { (plain(&one.suite)) code.id { (hex(one.handle)) } }
+            td { (origin) }
+            td {
+                @for given in &one.erasures {
+                    span.receipt { b { (given.node.get()) @if !given.proved { "*" } } " #" (given.position) } " "
+                }
+                @if one.destroyed_at.is_none() {
+                    p.missing { (both("バックアップポイントを待っている", "Waits for a backup point")) }
+                } @else if !one.is_attested() {
+                    p.missing.inline { (both("不足", "Missing")) ": " (nodes(missing)) }
+                }
+            }
+        }
+    })
+}
+
+fn revocations(all: &[OwedRevocation]) -> Markup {
+    excerpt(&[HOLDER, ["発行者とシリアル番号", "Issuer and serial number"], ["有効期限", "Valid until"]], all, |one| {
+        html! {
+            td { (holder(&one.holder)) }
+            td { (plain(&one.issuer)) code.id { (plain(&one.serial)) } }
+            td { (time(one.not_after)) }
+        }
+    })
+}
+
+fn handovers(all: &[HandoverEvent]) -> Markup {
+    excerpt(&[TIME, HOLDER, ["事象", "Event"], ["承認者", "Officers"]], all, |one| {
+        let step = match one.step {
+            HandoverStep::Made => both("本人が作成", "Made by the holder"),
+            HandoverStep::Ended => both("本人が取り消し", "Ended by the holder"),
+            HandoverStep::Used => both("更新後のカードを登録", "Used for the renewed card"),
+        };
+        html! { td { (time(one.at)) } td { (holder(&one.holder)) } td { (step) } td { (names(&one.officers)) } }
+    })
+}

@@ -1,0 +1,130 @@
+//! Former keys, owed revocations and handovers, from a registry to the page.
+
+use warifu_core::directory::keys_of_credentials;
+use warifu_protocol::renewal::CredentialKeys;
+use warifu_protocol::wire::{CredentialState, CredentialView};
+use warifu_protocol::{Origin, UnixMillis};
+use warifu_testkit::{DAY, NOW, World, name, node};
+
+use super::fixture::{PERIOD, facts, fully_signed, genesis, unsigned};
+use crate::facts::{Erasure, Facts, HandoverEvent, HandoverStep, Holder, KeyCensus, Renewals};
+use crate::{Outcome, Period, Verdict, verify};
+
+fn imported() -> Origin {
+    Origin::Imported { order: [1; 16].into(), officers: vec![name("so-1")] }
+}
+
+/// A credential that has switched from a key of this origin to one whose certificate ends with this year.
+fn switched(origin: Origin, last_year: i32) -> (CredentialView, CredentialKeys) {
+    let (mut world, [holder, _]) = World::ready();
+    world.upgrade();
+    let mut record = world.credential(holder.credential);
+    record.origin = origin;
+    world.put_credential(holder.credential, &record);
+    world.switch_as_if(holder.credential, [0xa1; 16].into(), 1);
+    let page = keys_of_credentials(&world.store, None).expect("a page");
+    let (view, keys) = page.into_iter().find(|(view, _)| view.credential == holder.credential).expect("the holder");
+    let certificate = warifu_testkit::Card::rsa(&world.signing_ca, 0xabcd, |params| {
+        params.not_after = params.not_after.replace_year(last_year).expect("a year");
+    });
+    (CredentialView { certificate: Some(certificate.der), ..view }, keys)
+}
+
+fn counted((view, keys): &(CredentialView, CredentialKeys), period: Period, now: UnixMillis) -> Renewals {
+    let mut renewals = Renewals::default();
+    renewals.add(view, keys, period, now);
+    renewals
+}
+
+fn with(renewals: &Renewals) -> Facts {
+    let mut facts = facts();
+    facts.supplement.as_mut().expect("a supplement").renewals = Some(renewals.clone());
+    facts
+}
+
+/// Returns the outcome of a criterion's finding with these words.
+fn outcome(renewals: &Renewals, id: &str, words: &str) -> Option<Outcome> {
+    let criterion = unsigned(with(renewals)).report.criteria.into_iter().find(|criterion| criterion.id == id)?;
+    criterion.findings.iter().find(|finding| finding.text.en.contains(words)).map(|finding| finding.outcome)
+}
+
+#[test]
+fn a_switch_hides_no_import_and_makes_no_second_key() {
+    let credential = switched(imported(), 2029);
+    let renewals = counted(&credential, PERIOD, NOW);
+    assert_eq!(outcome(&renewals, "K1", "1 imported"), Some(Outcome::Passed));
+    assert_eq!(outcome(&renewals, "K2", "Every imported key"), Some(Outcome::ToAttest));
+    assert_eq!(outcome(&renewals, "K6", "in the period: 1."), Some(Outcome::Note));
+    let mut census = KeyCensus::default();
+    census.add(&credential.0, NOW);
+    census.add_former(&credential.1.former[0]);
+    let keys = census.finish();
+    assert_eq!((keys.live(), keys.repeated_holders, keys.without_dual_control), (1, 0, 1));
+    for other in [Period { from: NOW.minus(DAY), to: NOW }, Period { from: PERIOD.to, to: PERIOD.to.plus(DAY) }] {
+        assert_eq!(counted(&credential, other, NOW), Renewals { switches: Vec::new(), ..renewals.clone() });
+    }
+}
+
+#[test]
+fn the_ca_owes_the_revocation_of_a_given_up_key_that_was_whole_until_its_certificate_ends() {
+    let owes = |credential: &_, now| outcome(&counted(credential, PERIOD, now), "K8", "The CA is revoking");
+    let mut credential = switched(imported(), 2029);
+    assert_eq!([NOW, NOW.plus(36_500 * DAY)].map(|now| owes(&credential, now)), [Some(Outcome::ToAttest), None]);
+    credential.1.former[0].listed_at = Some(NOW);
+    assert_eq!(owes(&credential, NOW), None);
+
+    let mut credential = switched(Origin::Generated, 2029);
+    credential.0.state = CredentialState::Destroyed;
+    assert_eq!(owes(&credential, NOW), None);
+    credential.0.origin = imported();
+    assert_eq!([NOW, NOW.plus(36_500 * DAY)].map(|now| owes(&credential, now)), [Some(Outcome::ToAttest), None]);
+    assert!(outcome(&counted(&credential, PERIOD, NOW), "K8", "serial numbers abcd").is_some());
+}
+
+#[test]
+fn a_former_key_needs_every_sites_receipt_within_three_days() {
+    let mut renewals = counted(&switched(Origin::Generated, 2029), PERIOD, NOW);
+    let prepared_at = facts().prepared_at;
+    for (receipts, age, expected) in [
+        (5, Some(3 * DAY), Outcome::Passed),
+        (4, Some(3 * DAY), Outcome::Failed),
+        (4, Some(3 * DAY - 1), Outcome::Unknown),
+        (0, None, Outcome::Failed),
+    ] {
+        let switch = &mut renewals.switches[0];
+        switch.destroyed_at = age.map(|age| prepared_at.minus(age));
+        switch.erasures_owed = (1..=5).map(node).collect();
+        switch.erasures = (1..=receipts).map(|number| Erasure { node: node(number), at: NOW, position: 1, proved: true }).collect();
+        assert_eq!(outcome(&renewals, "K9", "Former keys"), Some(expected), "{receipts}, {age:?}");
+    }
+}
+
+#[test]
+fn keys_are_counted_by_size_and_rsa_2048_past_2030_is_named() {
+    for (last_year, expected) in [(2029, None), (2031, Some(Outcome::ToAttest))] {
+        let renewals = counted(&switched(Origin::Generated, last_year), PERIOD, NOW);
+        assert_eq!(outcome(&renewals, "A4", "run past 2030: 1."), expected);
+        assert!(outcome(&renewals, "A4", "rsa-2048 (1,204)").is_some());
+    }
+}
+
+#[test]
+fn a_legacy_report_takes_the_third_format_only_for_a_switch_or_handover() {
+    let switch = counted(&switched(imported(), 2029), PERIOD, NOW);
+    let owed = Renewals { owed_revocations: switch.owed_revocations.clone(), ..Renewals::default() };
+    let event = HandoverEvent { at: NOW, holder: Holder::default(), step: HandoverStep::Used, officers: Vec::new() };
+    let handover = Renewals { handovers: vec![event], ..Renewals::default() };
+    let plain_rows = unsigned(facts()).annex().len();
+    for (renewals, format, shown, rows) in [
+        (owed, "warifu-report-v2", "Revocations that the CA owes: 1", 0),
+        (switch, "warifu-report-v3", "Former key<", 2),
+        (handover, "warifu-report-v3", "Used for the renewed card", 1),
+    ] {
+        let signed = fully_signed(with(&renewals));
+        assert_eq!((signed.format.as_str(), signed.annex().len()), (format, plain_rows + rows));
+        assert!(signed.to_html().contains(shown), "{shown}");
+        for file in [signed.to_html(), signed.to_json()] {
+            assert_eq!(verify(file.as_bytes(), &genesis()).verdict, Verdict::Proved);
+        }
+    }
+}
