@@ -13,6 +13,7 @@ mod daemon_checks;
 mod desk_reads;
 mod desk_renewal;
 mod evidence;
+mod former_keys;
 mod generation;
 mod hammer;
 mod holders;

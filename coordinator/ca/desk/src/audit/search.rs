@@ -9,8 +9,8 @@ use warifu_protocol::audit_query::{
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    AuditEvent, CallRefusal, CertificateHash, CredentialChange, CredentialEvent, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash,
-    Sha256, UnixMillis,
+    AuditEvent, CallRefusal, CertificateHash, CredentialChange, CredentialEvent, DocumentDigest, DocumentId, LogId,
+    Refusal, Request, RequestHash, Sha256, UnixMillis,
 };
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
@@ -174,13 +174,14 @@ impl Auditor {
     }
 }
 
-/// Returns true if a switch lies between a certificate's installation and its listing.
+/// Returns true if another certificate was in use at a listing. The history notes that only for a former key.
 fn is_of_former_key(history: &[CredentialEvent], listing: &CredentialEvent, listed: CertificateHash) -> bool {
-    let installation = history.iter().rfind(|event| {
-        matches!(event.change, CredentialChange::CertificateInstalled { certificate, .. } if certificate == listed)
-    });
-    let between = installation.map_or(0, |event| event.index + 1)..listing.index;
-    history.iter().any(|event| matches!(event.change, CredentialChange::KeySwitched { .. }) && between.contains(&event.index))
+    let in_use =
+        history.iter().rev().filter(|event| event.index <= listing.index).find_map(|event| match event.change {
+            CredentialChange::Certified { certificate } => Some(certificate),
+            _ => None,
+        });
+    in_use.is_some_and(|certificate| certificate != listed)
 }
 
 /// Entries that an export holds while it waits for the other sites' entries of their events: many minutes of a nation.

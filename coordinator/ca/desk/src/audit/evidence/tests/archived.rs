@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
+use rcgen::SigningKey as _;
 use warifu_archive::{Archive, ArchiveError, AuditLog, Kept, LoggedEntry, StoreInfo};
 use warifu_core::audit::{MemoryTree, checkpoint_note, cosignature};
 use warifu_core::registry::login;
@@ -12,11 +11,11 @@ use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Blob, CredentialId, DocumentKind, Epoch, LogEntry, OrderCommand, Period, Request, Retention,
-    RetentionOrder, RetentionRule, RosterChain, Sha256, SignedRequest,
+    AuditEntry, AuditEvent, Blob, CredentialId, DocumentKind, Epoch, LogEntry, OrderCommand, Period, Request,
+    Retention, RetentionOrder, RetentionRule, RosterChain, Sha256, SignedRequest,
 };
 use warifu_report::facts::HandoverStep;
-use warifu_testkit::{Card, DAY, HOUR, NOW, World, identity, name, node, session_key, trial_key_der};
+use warifu_testkit::{Card, DAY, HOUR, NOW, World, identity, name, node, session_key, trial_key_pair};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
@@ -127,9 +126,7 @@ impl Site {
             signers: vec![node(1)],
             coordinator: name("coordinator-1"),
         });
-        let mut signature = [0; 256];
-        let key = RsaKeyPair::from_pkcs8(trial_key_der(*number)).unwrap();
-        key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), &rendered.signed_info, &mut signature).unwrap();
+        let signature = trial_key_pair(number + 1).sign(&rendered.signed_info).unwrap();
         let element = rendered.signature_element(&signature);
         Embedding::new(sample::prescription("rx-1"), kind).unwrap().signed(&element).into_bytes()
     }
@@ -219,7 +216,10 @@ async fn evidence_leads_through_two_handovers_after_the_logins_of_their_month_ar
     let period = warifu_report::Period { from: NOW, to: NOW.plus(DAY) };
     let facts = prepare(&auditor, period, &Silent).await.unwrap().report.facts;
     let handovers = facts.supplement.unwrap().renewals.unwrap().handovers;
-    assert_eq!(Vec::from_iter(handovers.iter().map(|one| one.step)), [HandoverStep::Made, HandoverStep::Used].repeat(2));
+    assert_eq!(
+        Vec::from_iter(handovers.iter().map(|one| one.step)),
+        [HandoverStep::Made, HandoverStep::Used].repeat(2)
+    );
     assert_eq!(facts.bindings.len(), 4, "two first cards and two renewed ones");
 
     let sealed = [ArchiveCopy { keys: None, ..site.copy() }];
