@@ -48,6 +48,12 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
         ensure!(refused.contains(expected), "{refused}");
     }
 
+    let renewals = signed.report.facts.supplement.and_then(|more| more.renewals).context("renewals")?;
+    let serial = warifu_pki::CertificateSerial::new(&hex::decode(&renewals.owed_revocations[0].serial)?)?;
+    run.cluster.publish_revocations(2, &[(serial, warifu_client::clock::now().plus(1000))]).await?;
+    until_all_applied(&run.cluster).await?;
+    ensure_lacks!(audit(&run, 0, 2, "report --from yesterday --to now --out listed.html --json")?.out, "the CA owes");
+
     admin(&run, &["archive", "close"])?;
     run.cluster.stop_node(node(3));
     let partial = audit(&run, 3, 2, "report --from yesterday --to now --out partial.json")?;
