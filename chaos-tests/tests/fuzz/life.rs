@@ -7,6 +7,7 @@ use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPai
 use frost_ed25519::SigningKey;
 use rand::rngs::OsRng;
 use warifu_client::card::{Card, CardDescription, CardError, Pin, PinEntry, PinState};
+use warifu_client::handover::HandoverCode;
 use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_client::terminal::{LoginTerms, close, close_by_card, prepare};
 use warifu_core::import::{ImportSeed, packet_plaintext};
@@ -15,6 +16,7 @@ use warifu_desk::credential::{bind_command, with_notice};
 use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::{Annotation, Naming};
+use warifu_protocol::handover::{HandoverAction, HandoverStatement, SignedHandover};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, CeremonyOverdue, CertificateHash,
@@ -25,6 +27,7 @@ use warifu_protocol::{
     log_entry_version,
 };
 use warifu_testkit::{HOUR, coordinator_entry, node_entry_of};
+use warifu_trial::pki::{RevocationReason, Revoked};
 
 use super::dealing::deal as deal_keys;
 use super::trial::{SECOND_KEYS, Trial, ceremony_of};
@@ -97,7 +100,8 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     let key = SigningKey::new(&mut trial.rng);
     trial.finish(ceremony, &key)?;
     certify(trial, doctor, &key)?;
-    let mut card = use_cards(trial, doctor, &desk)?;
+    let old_card = use_cards(trial, doctor, &desk)?;
+    let mut card = hand_over(trial, doctor, &desk, old_card)?;
     generate_with_trouble(trial)?;
     refresh(trial, doctor, &key)?;
     let import = import(trial)?;
@@ -145,10 +149,7 @@ fn pin_authorities(trial: &mut Trial) -> anyhow::Result<()> {
 fn load_lists(trial: &mut Trial) -> anyhow::Result<()> {
     let (now, until) = (trial.now, trial.now.plus(24 * HOUR));
     for der in [trial.hpki.crl(1, &[], now, until)?, trial.jpki.crl(1, &[], now, until)?] {
-        let Applied::CrlExpected { order, next } = trial.order(OrderCommand::update_crl(&der, 1, None))? else {
-            bail!("no list is expected")
-        };
-        trial.say(Command::CrlChunk { order, index: next, bytes: Blob(der) })?;
+        load_list(trial, der, 1)?;
     }
     let newer = [trial.hpki.crl(2, &[], now, until)?, trial.jpki.crl(2, &[], now, until)?];
     let set = CrlSet::pack(newer.iter().map(Vec::as_slice));
@@ -158,6 +159,14 @@ fn load_lists(trial: &mut Trial) -> anyhow::Result<()> {
     for (index, piece) in (0..).zip(set.pieces()) {
         trial.say(Command::CrlChunk { order, index, bytes: Blob(piece.clone()) })?;
     }
+    Ok(())
+}
+
+fn load_list(trial: &mut Trial, der: Vec<u8>, number: u64) -> anyhow::Result<()> {
+    let Applied::CrlExpected { order, next } = trial.order(OrderCommand::update_crl(&der, number, None))? else {
+        bail!("no list is expected")
+    };
+    trial.say(Command::CrlChunk { order, index: next, bytes: Blob(der) })?;
     Ok(())
 }
 
@@ -254,6 +263,46 @@ fn use_cards(trial: &mut Trial, credential: CredentialId, desk: &TerminalKey) ->
     let names = vec![Naming::Holder { credential, kanji: Some("薬剤 花子".parse()?), kana: None }];
     trial.order(OrderCommand::RecordNames { names, with_keys: false })?;
     Ok(bound)
+}
+
+/// The card makes a handover and is renewed.
+fn hand_over(
+    trial: &mut Trial,
+    credential: CredentialId,
+    desk: &TerminalKey,
+    mut old: TrialCard,
+) -> anyhow::Result<TrialCard> {
+    let cluster = trial.genesis.cluster();
+    let at = trial.now;
+    let code = HandoverCode::generate();
+    let action = HandoverAction::Make { key: code.public(), not_after: at.plus(HOUR) };
+    let statement =
+        HandoverStatement { cluster, credential, facility: CLINIC.parse()?, terminal: desk.terminal, at, action };
+    trial.say(Command::Handover(SignedHandover {
+        card_certificate: Blob(old.certificate.clone()),
+        intermediates: Vec::new(),
+        card_signature: Blob(old.sign(&pin()?, &statement.message())?),
+        terminal_signature: desk.key.sign(&statement.terminal_message())?,
+        statement,
+    }))?;
+    let superseded = Revoked { serial: CertificateSerial::new(&[1])?, since: at, reason: RevocationReason::Superseded };
+    let der = trial.jpki.authority().dated_crl(None, 3, &[superseded], at, at.plus(24 * HOUR))?;
+    load_list(trial, der, 3)?;
+    let mut renewed = TrialCard::issue(trial, 3)?;
+    let first = bind_command(cluster, credential, AuthenticatorKind::MyNumberCard, Vec::new(), &mut renewed, &pin()?)?;
+    let OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, .. } = first else {
+        bail!("no binding")
+    };
+    let handover = code.approve(&binding);
+    trial.order(OrderCommand::BindByHandover {
+        binding,
+        certificate,
+        intermediates,
+        card_signature,
+        old_card: old.hash(),
+        handover,
+    })?;
+    Ok(renewed)
 }
 
 /// A key is generated at the fourth attempt, by all sites but the last, which is given its share by a repair. Then the

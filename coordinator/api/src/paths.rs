@@ -5,6 +5,8 @@
 pub const SESSIONS: &str = "/v1/sessions";
 /// `POST` a `SignedEnquiry` (platform): all open sessions of the credential that the card opens sessions for.
 pub const SESSIONS_BY_CARD: &str = "/v1/sessions/by-card";
+/// `POST` a `SignedHandover` (platform): makes or ends a handover.
+pub const HANDOVERS: &str = "/v1/handovers";
 /// `GET` (platform): a session at one of the client's facilities.
 pub const SESSION: &str = "/v1/sessions/{session}";
 /// `POST` a `SessionClosing` (platform): closes it.

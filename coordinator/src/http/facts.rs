@@ -7,7 +7,7 @@ use axum::extract::State;
 use tokio::time::timeout;
 use warifu_api::{FactsAnswer, Problem, ProblemCode};
 use warifu_protocol::Fault;
-use warifu_protocol::facts::{FactQuery, QUESTIONS_MAX};
+use warifu_protocol::facts::{FactQuery, QUESTIONS_MAX, Question};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
@@ -18,8 +18,8 @@ use crate::config::ClientRole;
 use crate::limits::PLATFORM_FACTS_WAIT;
 
 /// Relays questions to every node, and returns their signed answers. An answer is a fact once t nodes of the client's own
-/// roster have signed it for the client's nonce. It needs log version 4. A platform may ask no questions, and so learns only
-/// which roster chain the nodes have applied.
+/// roster have signed it for the client's nonce. It needs log version 4. A platform learns which roster chain the nodes
+/// have applied, and may ask only for one credential's handovers.
 #[utoipa::path(post, path = "/v1/facts", tag = "registry", request_body = FactQuery,
     responses((status = 200, body = FactsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn facts(
@@ -30,9 +30,8 @@ pub(super) async fn facts(
     // The permits limit the answers that one client has in memory.
     let Received { value: query, permits } = body.json::<FactQuery>(&app, &caller.client).await?;
     let _turn = if caller.client.role == ClientRole::Platform {
-        if !query.questions.is_empty() {
-            let detail =
-                "a platform may send only a query without questions; use the certificate of a client with another role";
+        if !matches!(query.questions[..], [] | [Question::Handovers(_)]) {
+            let detail = "a platform may ask only for one credential's handovers; use the certificate of another role";
             return Err(Problem::of(403, ProblemCode::WrongRole, Fault::Request, detail).into());
         }
         // Documents must not wait behind this query.

@@ -12,6 +12,7 @@ mod dealings;
 mod directory;
 mod facts;
 mod generation;
+mod handovers;
 mod holders;
 mod imports;
 mod inbox;

@@ -74,6 +74,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(sessions::read_session))
         .routes(routes!(sessions::close_session))
         .routes(routes!(sessions::close_session_by_card))
+        .routes(routes!(super::handovers::send_handover))
         .routes(routes!(holders::credential_by_card))
         .routes(routes!(holders::credential_of_holder))
         .routes(routes!(super::checks::check_terminals))
@@ -152,6 +153,7 @@ mod tests {
         let described: BTreeSet<String> = described().into_openapi().paths.paths.into_keys().collect();
         let expected = [
             paths::SESSIONS,
+            paths::HANDOVERS,
             paths::SESSIONS_BY_CARD,
             paths::SESSION,
             paths::SESSION_CLOSE,

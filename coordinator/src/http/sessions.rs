@@ -13,7 +13,7 @@ use warifu_api::{
 use warifu_pki::enquiry;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    CardClosing, Command, CredentialId, Fault, Refusal, SessionClosing, SessionId, SessionOpening, SignedEnquiry,
+    CardClosing, Command, CredentialId, Fault, Name, Refusal, SessionClosing, SessionId, SessionOpening, SignedEnquiry,
     StopCommand,
 };
 
@@ -49,10 +49,7 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
     if statement.cluster != app.nodes.facts.cluster {
         return Err(Problem::from(&Refusal::WrongCluster { found: statement.cluster }));
     }
-    if !client.has_facility(&statement.facility) {
-        let detail = format!("facility {} is not one of this client's facilities", statement.facility);
-        return Err(Problem::of(403, ProblemCode::FacilityNotYours, Fault::Request, detail));
-    }
+    check_facility(client, &statement.facility)?;
     let cluster = app.nodes.cluster();
     let majority_clocks = || app.nodes.blame_clocks(&cluster.node_ids(), cluster.nodes.len() / 2 + 1, None);
     // Such a majority might open the session, but would sign nothing for a terminal that has this coordinator's time.
@@ -83,6 +80,14 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
     };
     app.views.remember(statement);
     Ok(SessionOpened { session, index })
+}
+
+pub(super) fn check_facility(client: &Client, facility: &Name) -> Result<(), Problem> {
+    if !client.has_facility(facility) {
+        let detail = format!("facility {facility} is not one of this client's facilities");
+        return Err(Problem::of(403, ProblemCode::FacilityNotYours, Fault::Request, detail));
+    }
+    Ok(())
 }
 
 /// Lists the open sessions of a credential. A platform sees only those at its own facilities.

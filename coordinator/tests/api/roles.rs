@@ -12,9 +12,10 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 45] = [
+const ROUTES: [(&str, &str, &str, u16); 46] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
+    ("post", paths::HANDOVERS, "p", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
     ("get", paths::SESSION, "p", 404),
     ("post", paths::SESSION_CLOSE, "p", 400),

@@ -32,6 +32,7 @@ impl FactSigner {
                 .ok_or_else(|| "it is unconfirmed, locked or stopped; its status says why".to_owned())
         };
         check_confirmed()?;
+        let before_reading = context.holds.mark();
         let read = context.state.with_index(|view, index| {
             if log_version(view)? < FACTS_SINCE {
                 return Ok(None);
@@ -52,8 +53,14 @@ impl FactSigner {
             }
         }
         for pair in query.questions.iter().zip(&mut answers) {
-            if let (Question::Journalled(order), Answer::Journalled(Some(has))) = pair {
-                *has = context.local.has_journalled(*order);
+            match pair {
+                (Question::Journalled(order), Answer::Journalled(Some(has))) => {
+                    *has = context.local.has_journalled(*order)
+                }
+                (Question::Handovers(id), Answer::Handovers(all)) => {
+                    context.holds.void_handovers(*id, all, before_reading)
+                }
+                _ => {}
             }
         }
         check_confirmed()?;

@@ -126,6 +126,12 @@ impl OrderService {
         if let Some(reason) = self.stopped_for_good() {
             return OrderReply::Unknown { reason };
         }
+        if let Command::Order(order) = &command
+            && let Some(refusal) = self.context.holds.refuses_handover(&order.body.command)
+        {
+            self.record_refusal(peer, &command, &refusal).await;
+            return refused(refusal);
+        }
         let entry = LogEntry::for_log(clock::now(), command.clone(), self.context.current.log_version());
         let bytes = match entry.encode() {
             Ok(bytes) => bytes,
@@ -185,9 +191,10 @@ impl OrderService {
         }
     }
 
-    /// Returns the refusal that the leader would give an order, by the nodes that answered this one lately.
+    /// Returns the refusal that the leader would give an order, by this node's holds and the nodes that answered it lately.
     pub(crate) fn expected_veto(&self, order: &Order) -> Option<Refusal> {
-        Departure::of(&self.context, order)?.predict(&self.peer_watch).err()
+        let held = self.context.holds.refuses_handover(&order.body.command);
+        held.or_else(|| Departure::of(&self.context, order)?.predict(&self.peer_watch).err())
     }
 
     /// Shows the complete orders that the leader would refuse as blocked. The registry cannot know of them.

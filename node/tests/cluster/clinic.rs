@@ -33,7 +33,7 @@ pub(crate) struct Clinic {
     pub(crate) cluster: TestCluster,
     pub(crate) physician: Holder,
     pub(crate) pharmacist: Holder,
-    terminal: Signer,
+    pub(crate) terminal: Signer,
 }
 
 /// A holder with a card.

@@ -10,6 +10,7 @@ mod destruction;
 mod failing_disk;
 mod flooding;
 mod founding;
+mod handovers;
 mod health;
 mod imports;
 mod journal_check;

@@ -7,6 +7,7 @@ use http::Method;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::FactQuery;
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
+use warifu_protocol::handover::SignedHandover;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
@@ -26,9 +27,9 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardAnswer, CardDetails, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
-    CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown, PlansAnswer,
-    RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
+    ActiveCrl, CardAnswer, CardDetails, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView,
+    CrlDetailsAnswer, CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown,
+    PlansAnswer, RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
     TerminalsBody, paths,
 };
 
@@ -39,6 +40,11 @@ impl ApiClient {
     /// Opens a session.
     pub async fn open_session(&self, opening: &SessionOpening) -> Result<SessionOpened, ApiError> {
         self.post(paths::SESSIONS, opening).await
+    }
+
+    /// Makes or ends a handover. Only the nodes' signed facts show that it holds.
+    pub async fn send_handover(&self, signed: &SignedHandover) -> Result<OrderAnswer, ApiError> {
+        self.post(paths::HANDOVERS, signed).await
     }
 
     /// Reads a session.
@@ -256,8 +262,9 @@ impl ApiClient {
         self.post(paths::CHECK_CARD, shown).await
     }
 
-/// As [`Self::check_card`], with the fields that later versions have added.
-pub async fn card_details(&self, shown: &CardShown) -> Result<CardDetails, ApiError> { self.post(paths::CHECK_CARD, shown).await
+    /// As [`Self::check_card`], with the fields that later versions have added.
+    pub async fn card_details(&self, shown: &CardShown) -> Result<CardDetails, ApiError> {
+        self.post(paths::CHECK_CARD, shown).await
     }
 
     /// Looks signing certificates up in the active CRLs. Coordinators before version 4 respond with status 404.

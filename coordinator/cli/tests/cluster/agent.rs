@@ -8,6 +8,7 @@ mod forged_fields;
 mod forged_links;
 mod gateway;
 mod guide;
+mod handover;
 pub(super) mod hospital;
 mod late;
 mod middleware;

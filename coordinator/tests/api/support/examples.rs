@@ -31,6 +31,8 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("post", paths::SESSIONS, Side::Body, of::<SessionOpening>()),
         ("post", paths::SESSIONS, Side::Answer, of::<api::SessionOpened>()),
         ("get", paths::SESSIONS, Side::Answer, of::<api::OpenSessionsAnswer>()),
+        ("post", paths::HANDOVERS, Side::Body, of::<warifu_protocol::handover::SignedHandover>()),
+        ("post", paths::HANDOVERS, Side::Answer, of::<api::OrderAnswer>()),
         ("post", paths::SESSIONS_BY_CARD, Side::Body, of::<SignedEnquiry>()),
         ("post", paths::SESSIONS_BY_CARD, Side::Answer, of::<api::OpenSessionsAnswer>()),
         ("get", paths::SESSION, Side::Answer, of::<api::SessionAnswer>()),

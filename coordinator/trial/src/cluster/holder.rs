@@ -7,9 +7,10 @@ use warifu_api::ApiClient;
 use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::handover::{HandoverCode, HandoverDraft, HandoverPlace};
 use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_client::terminal::{
-    LoginTerms, Prepared, SessionFile, SessionSecret, SignedDocument, close, prepare, trust_anchors,
+    FollowedRoster, LoginTerms, Prepared, SessionFile, SessionSecret, SignedDocument, close, prepare, trust_anchors,
 };
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, CredentialId, DocumentKind, Name, SessionId};
@@ -130,6 +131,23 @@ impl Holder {
         client.open_session(&opening).await?;
         let anchors = trust_anchors(&secret.anchors)?;
         Ok(OpenSession { file: SessionFile::open(path)?, path: path.to_owned(), client, anchors })
+    }
+
+    /// Makes a handover with the card's PIN, and returns its code.
+    pub async fn make_handover(&self, cluster: &LocalCluster) -> Result<HandoverCode, LocalClusterError> {
+        let client = cluster.client(self.client, CALL_DEADLINE)?;
+        let roster = FollowedRoster::open(cluster.genesis().clone(), None, None).expect("it reads no file");
+        // Under an outdated roster, the confirmation fails and says why.
+        let _ = roster.catch_up(&client).await;
+        let place = HandoverPlace {
+            credential: self.credential,
+            facility: self.facility.clone(),
+            terminal: self.terminal.terminal,
+        };
+        let draft = HandoverDraft::make(cluster.genesis().cluster(), place, now());
+        let request = draft.sign(&mut self.card()?, &self.pin()?)?;
+        let answers = request.send(&self.terminal, &client, &roster.chain()).await?;
+        Ok(draft.confirm(&roster.chain(), &answers)?.expect("a new handover has a code").0)
     }
 }
 

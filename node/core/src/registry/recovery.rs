@@ -20,7 +20,8 @@ use super::context::{ApplyAbort, Context};
 use super::{
     Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, Overlay,
     Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
-    decode, encode, history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, switch, table,
+    decode, encode, handover, history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, switch,
+    table,
 };
 use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
 
@@ -105,10 +106,14 @@ pub fn recover<S: StateStore>(
         })?;
     }
     steps.run(|state| admit_stores(state, &context, plan, chain))?;
+    steps.each(table::HANDOVERS, |state, key, _| handover::recovery::void_all(state, &context, decode(&key[1..])?))?;
     let carried = carry(&mut steps, &context, plan)?;
     steps.run(|state| Ok(lost_orders::lose_later(state, plan)?))?;
 
     let journalled = plan.agreed_orders();
+    for unbound in journalled.range(plan.point.index..).filter_map(|(_, order)| order.unbound_card()) {
+        steps.run(|state| handover::recovery::unbind_again(state, &context, unbound))?;
+    }
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
     let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
     let move_to_new_stores = |record: &mut CredentialRecord| {

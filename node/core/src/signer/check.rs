@@ -82,7 +82,13 @@ pub struct CheckedWork {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum CheckedKind {
-    Document { request: SignedRequest, hash: RequestHash, certificate: CertificateHash, card: CertificateHash },
+    Document {
+        request: SignedRequest,
+        hash: RequestHash,
+        certificate: CertificateHash,
+        card: CertificateHash,
+        old_card: Option<CertificateHash>,
+    },
     Csr,
     KeyTest,
 }
@@ -201,9 +207,10 @@ impl CheckedWork {
     pub fn objects(&self) -> Vec<StopObject> {
         let credential = self.credential;
         let mut objects = vec![StopObject::Credential(credential)];
-        if let CheckedKind::Document { request, card, .. } = &self.kind {
+        if let CheckedKind::Document { request, card, old_card, .. } = &self.kind {
             objects
                 .extend([StopObject::Session(request.request.session), StopObject::Card { credential, card: *card }]);
+            objects.extend(old_card.map(|card| StopObject::Card { credential, card }));
         }
         objects
     }
@@ -283,7 +290,13 @@ fn check_document<S: StateStore>(
     };
     let rendered = render_with(&fields, suite)
         .map_err(|error| Refusal::Malformed { what: "request".to_owned(), reason: error.to_string() })?;
-    let kind = CheckedKind::Document { request: signed.clone(), hash, certificate: named, card: session.card };
+    let kind = CheckedKind::Document {
+        request: signed.clone(),
+        hash,
+        certificate: named,
+        card: session.card,
+        old_card: cached.old_card,
+    };
     check_signers(state, context, item, kind, (credential, cached.keys.in_use), record, rendered.signed_info)
 }
 

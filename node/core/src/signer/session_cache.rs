@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use warifu_protocol::SessionId;
 use warifu_protocol::renewal::CredentialKeys;
+use warifu_protocol::{CertificateHash, SessionId};
 
 use crate::registry::{
     CredentialRecord, KeyReads as _, Registry as _, SessionRecord, StateStore, StateStoreError, TerminalRecord,
-    facility_ended_at,
+    facility_ended_at, handed_over_from,
 };
 
 /// A session with its terminal and its holder's credential.
@@ -18,6 +18,8 @@ pub(super) struct CachedSession {
     pub(super) terminal: Option<TerminalRecord>,
     pub(super) credential: Option<CredentialRecord>,
     pub(super) keys: CredentialKeys,
+    /// The card whose handover has bound the session's card. A stop of it holds for both.
+    pub(super) old_card: Option<CertificateHash>,
     /// Set once the CAs were found to stand for the card and the certificate.
     pub(super) is_vouched_for: OnceLock<()>,
 }
@@ -43,6 +45,7 @@ impl SessionCache {
             terminal: state.terminal(session.statement.terminal)?.filter(|_| !has_ended),
             credential: state.credential(session.statement.credential)?,
             keys: state.credential_keys(session.statement.credential)?,
+            old_card: handed_over_from(state, session.statement.credential, session.card)?,
             session,
             is_vouched_for: OnceLock::new(),
         });

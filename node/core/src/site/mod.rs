@@ -9,6 +9,7 @@ mod audit_write;
 mod ceremonies;
 mod confirming;
 pub mod gate;
+mod held_handovers;
 mod hold_record;
 mod hold_schedule;
 pub mod holds;

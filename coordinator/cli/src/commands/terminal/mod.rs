@@ -2,6 +2,7 @@
 
 mod by_agent;
 mod credential;
+mod handover;
 mod login;
 mod roster;
 mod serve;
@@ -21,6 +22,7 @@ use warifu_protocol::{Name, Note, OrderCommand, PublicKey, TerminalId};
 
 use self::by_agent::sign_by_agent;
 use self::credential::{CredentialArgs, credential};
+use self::handover::{HandoverArgs, handover};
 use self::login::{LoginArgs, login};
 use self::serve::{ServeArgs, serve};
 pub(crate) use self::sessions::sessions_table;
@@ -121,6 +123,15 @@ pub(crate) enum TerminalCommand {
         warifu terminal sessions --card mnc --genesis genesis.toml\n  \
         warifu terminal sessions --card mnc --genesis genesis.toml --end-all")]
     Sessions(Box<SessionsArgs>),
+    /// Make or end the handover code of a My Number Card, before the card is renewed
+    #[command(
+        after_help = "With the code, the renewed card is bound without a notice period. The code is shown once, \
+        lasts 120 days, and replaces the card's earlier one.\n\n\
+        Example:\n  \
+        warifu terminal handover --facility 1310000001 --terminal-key terminal.key --card mnc \\\n    \
+        --genesis genesis.toml"
+    )]
+    Handover(Box<HandoverArgs>),
     /// Close a session and delete its key
     #[command(after_help = "Example:\n  warifu terminal logout --session session.json")]
     Logout {
@@ -197,6 +208,7 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             Some(holder) => sign_by_agent(&args, holder, console).await,
             None => sign(&args, console).await,
         },
+        TerminalCommand::Handover(args) => handover(&args, console).await,
         TerminalCommand::Sessions(args) => sessions(&args, console).await,
         TerminalCommand::Logout { session, connection } => {
             let file = SessionFile::open_in_turn(&session).await?;

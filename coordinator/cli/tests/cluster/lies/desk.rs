@@ -45,6 +45,7 @@ const OTHER_ROUTES: [(&[&str], &str); 7] = [
             paths::SIGN,
             paths::SESSION_CLOSE,
             paths::SESSION_CLOSE_BY_CARD,
+            paths::HANDOVERS,
             paths::SESSIONS_BY_CARD,
             paths::CREDENTIAL_BY_CARD,
             paths::CREDENTIAL_OF_HOLDER,

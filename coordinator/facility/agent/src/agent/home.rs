@@ -10,7 +10,9 @@ use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
-use crate::agent::pages::{HOME, PageQuery, card_warning, certificate, clock_time, day, home_address, label};
+use crate::agent::pages::{
+    HOME, PageQuery, card_warning, certificate, clock_time, day, handover_link, home_address, label,
+};
 use crate::agent::{apply, relay};
 use crate::shared::activity::Wait;
 use crate::shared::error_body::ErrorBody;
@@ -38,6 +40,7 @@ pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQu
         (not_signed(&app, &waiting, language))
         (today(&app, &signed, language))
         (apply::link(&app, language))
+        p { (handover_link(language, None)) }
         @if !app.agent.config.gateways.is_empty() { (relay::logout_link(language)) }
     };
     page(language, Some((REFRESH_SECONDS, &home_address(language))), HOME, &content)
@@ -122,7 +125,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                         }
                     }
                     (certificate(app, holder, language))
-                    (card_warning(language, state.signer.particulars().card_ends))
+                    (card_warning(language, state.signer.particulars().card_ends, Some(holder)))
                 }
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {

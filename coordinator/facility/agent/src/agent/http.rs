@@ -12,7 +12,7 @@ use crate::agent::app::App;
 use crate::agent::guard::{Guard, guard};
 use crate::agent::home::home;
 use crate::agent::relay::Relay;
-use crate::agent::{apply, pages, relay};
+use crate::agent::{apply, handover, pages, relay};
 use crate::shared::api::{REQUESTS_MAX, with_fallbacks};
 use crate::shared::body::SMALL_BYTES_MAX;
 use crate::shared::description::OPENAPI_PATH;
@@ -34,21 +34,35 @@ pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard) -> Router {
         .merge(limited(Router::new().route("/", get(home))))
         .with_state(Arc::new(app))
         .route(OPENAPI_PATH, description::route(&format!("http://{}", agent.config.listen), false))
-        .merge(api::routes(agent));
-    guarded(routes, portal, Arc::new(relay), own)
+        .merge(api::routes(Arc::clone(&agent)));
+    guarded(routes, Some(agent), portal, Arc::new(relay), own)
 }
 
 /// Builds the router of an agent that only serves gateways.
 pub(crate) fn card_router(relay: Relay, portal: apply::Portal, own: Guard) -> Router {
     let relay = Arc::new(relay);
-    guarded(Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay)), portal, relay, Arc::new(own))
+    guarded(
+        Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay)),
+        None,
+        portal,
+        relay,
+        Arc::new(own),
+    )
 }
 
 /// Adds the pages that every agent has, and the access control.
-fn guarded(routes: Router, portal: apply::Portal, relay: Arc<Relay>, own: Arc<Guard>) -> Router {
+fn guarded(
+    routes: Router,
+    agent: Option<Arc<Agent>>,
+    portal: apply::Portal,
+    relay: Arc<Relay>,
+    own: Arc<Guard>,
+) -> Router {
     let routes = routes.merge(portal.routes().route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX)));
+    let handovers =
+        handover::routes(agent, Arc::clone(&relay)).route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
     let for_gateways = relay::routes(relay).route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
-    with_fallbacks(routes.merge(for_gateways).route("/style.css", get(style)))
+    with_fallbacks(routes.merge(for_gateways).merge(handovers).route("/style.css", get(style)))
         .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))
         .layer(middleware::from_fn_with_state(own, guard))
 }

@@ -1,6 +1,7 @@
 //! What only the agent on a holder's machine has. Each module uses only those before it.
 //!
-//! 1. Pages: `guard` (access control), `app`, `pages`, `apply`, `relay` (the card's side of a gateway), `home`.
+//! 1. Pages: `guard` (access control), `app`, `pages`, `apply`, `relay` (the card's side of a gateway),
+//!    `handover`, `home`.
 //! 2. Entry points: `http` (the routers), `folder`, `serve` (starts everything), `client` (calls a running agent).
 
 pub(crate) mod app;
@@ -9,6 +10,7 @@ pub(crate) mod checkup;
 pub(crate) mod client;
 pub(crate) mod folder;
 pub(crate) mod guard;
+pub(crate) mod handover;
 pub(crate) mod home;
 pub(crate) mod http;
 pub(crate) mod pages;

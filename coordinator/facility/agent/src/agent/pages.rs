@@ -89,6 +89,7 @@ async fn obstacle(app: &App, holder: &Name) -> Option<ErrorBody> {
 pub(crate) struct PinPrompt {
     /// The earlier failure, and the card's state if it needs attention.
     pub(crate) banners: Markup,
+    pub(crate) card_ends: Option<UnixMillis>,
     pub(crate) is_locked: bool,
     /// The instructions, and the input unless the PIN is typed on the reader.
     pub(crate) input: Markup,
@@ -127,20 +128,29 @@ impl PinPrompt {
             }
             p.quiet { (texts.take_card) }
         };
-        let banners =
-            html! { @for text in &banners { p.banner.bad role="alert" { (text) } } (card_warning(language, ends)) };
-        Self { banners, is_locked: pin_state == PinState::Locked, input }
+        let banners = html! { @for text in &banners { p.banner.bad role="alert" { (text) } } };
+        Self { banners, card_ends: ends, is_locked: pin_state == PinState::Locked, input }
     }
 }
 
-/// Warns of a card that ends soon.
-pub(crate) fn card_warning(language: Language, ends: Option<UnixMillis>) -> Markup {
+/// Warns of a card that ends soon, and offers a handover.
+pub(crate) fn card_warning(language: Language, ends: Option<UnixMillis>, holder: Option<&Name>) -> Markup {
     let Some(day) = ends.filter(|ends| *ends < now().plus(CARD_NOTICE_MILLIS)).map(day) else { return html! {} };
     let text = warifu_pages::text!(
-        "このカードの電子証明書の有効期限は {day} です。更新すると、改めて申請して登録されるまで署名できません。更新の前に、登録局へご相談ください。",
-        "This card's certificate ends on {day}. Once it is renewed, you cannot sign with it until a new application is carried out. Ask the registration authority before you renew it."
+        "このカードの電子証明書の有効期限は {day} です。マイナンバーカードは、更新の前に引き継ぎコードを用意してください。",
+        "This card's certificate ends on {day}. Before you renew a My Number Card, make sure that you have a handover code."
     );
-    html! { p.banner.bad role="status" { (text.get(language)) } }
+    html! { p.banner.bad role="status" { (text.get(language)) " " (handover_link(language, holder)) } }
+}
+
+/// Links to the handover page. It opens beside a login that is under way.
+pub(crate) fn handover_link(language: Language, holder: Option<&Name>) -> Markup {
+    let holder = holder.map(|holder| format!("&holder={holder}")).unwrap_or_default();
+    html! { a href={ (HANDOVER_PAGE) "?lang=" (language.code()) (holder) } target="_blank" { (handover_title(language)) } }
+}
+
+pub(crate) fn handover_title(language: Language) -> &'static str {
+    language.pick("カード更新の準備", "Prepare your card's renewal")
 }
 
 /// Renders a button that loads the page at `here` again.
@@ -159,6 +169,7 @@ async fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Langua
     here.extend(back.map(|back| ("return", back)));
     let content = html! {
         (prompt.banners)
+        (card_warning(language, prompt.card_ends, Some(holder)))
         h2 { (label(app, holder)) }
         (certificate(app, holder, language))
         @if prompt.is_locked {
@@ -272,6 +283,7 @@ pub(crate) fn day(at: UnixMillis) -> String {
     at.format_in_japan("%Y-%m-%d")
 }
 
+pub(crate) const HANDOVER_PAGE: &str = "/handover";
 /// The status page. It is also the language switch's target on pages that cannot be shown again.
 pub(crate) const HOME: (&str, &[(&str, &str)]) = ("/", &[]);
 
@@ -280,11 +292,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_card_is_announced_only_in_its_last_ninety_days() {
+    fn a_handover_is_offered_only_in_a_cards_last_ninety_days() {
         let warns = |days: u64| {
-            card_warning(Language::Japanese, Some(now().plus(days * warifu_testkit::DAY)))
+            card_warning(Language::Japanese, Some(now().plus(days * warifu_testkit::DAY)), None)
                 .into_string()
-                .contains("有効期限")
+                .contains(HANDOVER_PAGE)
         };
         assert_eq!([89, 91].map(warns), [true, false]);
     }

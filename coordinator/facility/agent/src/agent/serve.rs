@@ -58,18 +58,18 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 /// Starts an agent that only serves gateways. It reads its files and writes none.
 pub async fn start_card_agent(config: CardAgentConfig) -> Result<CardAgent, AgentError> {
     let relay = card_relay(&config)?;
-    let portal = Portal::of_card_agent(&config, relay.cluster.cluster);
+    let portal = Portal::of_card_agent(&config, relay.roster.configured().cluster);
     let (listener, address) = listen(config.listen).await?;
     Ok(CardAgent { address, _tasks: serve(listener, card_router(relay, portal, Guard::for_pages(address))) })
 }
 
 fn card_relay(config: &CardAgentConfig) -> Result<Relay, AgentError> {
-    let cluster = Roster::open(&config.genesis, config.roster.as_deref(), None, None)?.configured().clone();
-    Relay::new(cluster, Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
+    let roster = Roster::open(&config.genesis, config.roster.as_deref(), None, None)?;
+    Relay::new(Arc::new(roster), Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
 }
 
-fn terminal_relay(config: &AgentConfig, roster: &Roster) -> Result<Relay, AgentError> {
-    Relay::new(roster.configured().clone(), Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
+fn terminal_relay(config: &AgentConfig, roster: &Arc<Roster>) -> Result<Relay, AgentError> {
+    Relay::new(Arc::clone(roster), Cards::new(&config.cards, config.reader.as_ref()), config.gateways.clone())
 }
 
 /// Reads the files that the configuration names, and returns warnings. It writes nothing, and opens no socket.

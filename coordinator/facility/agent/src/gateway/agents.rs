@@ -13,13 +13,16 @@ use serde::de::DeserializeOwned;
 use tracing::Instrument as _;
 use warifu_client::card::CardPublicKey;
 use warifu_client::clock::now;
-use warifu_protocol::{Blob, CardClosing, Name, Sha256, card_closing_message};
+use warifu_client::handover::{HandoverPlace, HandoverRequest};
+use warifu_protocol::facts::Answers;
+use warifu_protocol::{Blob, CardClosing, Name, NodeSigned, Sha256, card_closing_message};
 
 use super::logins::Standing;
 use super::state::Gateway;
 use super::tenants::Facility;
 use crate::shared::cards::card_hash;
 use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::handover::{HANDOVER, HANDOVER_FIELDS, HandoverFields, log_in_first};
 use crate::shared::login::Offer;
 use crate::shared::login_steps::{
     CLOSING, CardSession, FIELDS, Fields, FieldsRequest, GatewayStatus, Next, Nonce, SESSIONS, SIGNATURE, STATUS,
@@ -39,6 +42,8 @@ pub(super) fn routes() -> Router<Arc<Gateway>> {
             }),
         )
         .route(CLOSING, route(|gateway, closing| run_to_completion(close(gateway, closing))))
+        .route(HANDOVER_FIELDS, route(|gateway, request| std::future::ready(handover_fields(&gateway, &request))))
+        .route(HANDOVER, route(handover))
 }
 
 /// Reads a request for `handle`, and responds with its result.
@@ -101,6 +106,44 @@ async fn close(gateway: Arc<Gateway>, closing: CardClosing) -> Result<(), ErrorB
         }
     }
     Err(ErrorBody::with_detail(Code::CardRefused, "this card has no such open session"))
+}
+
+fn handover_fields(gateway: &Gateway, request: &SessionsRequest) -> Result<HandoverFields, ErrorBody> {
+    let fields_at = |(id, facility): (&Name, &Facility)| {
+        let (holder, _) = opened_by(facility, request.card).pop()?;
+        let agent = &facility.agent;
+        let signer = agent.holder(&holder).ok()?.signer.current()?;
+        let chain = agent.roster.chain();
+        Some(HandoverFields {
+            place: HandoverPlace {
+                credential: signer.credential,
+                facility: id.clone(),
+                terminal: agent.terminal.terminal,
+            },
+            name: signer.display_name(),
+            roster: chain.orders().to_vec(),
+            consents: chain.consents().to_vec(),
+        })
+    };
+    let tenants = gateway.tenants();
+    tenants
+        .facilities
+        .iter()
+        .filter(|(id, _)| request.facilities.contains(id))
+        .find_map(fields_at)
+        .ok_or_else(log_in_first)
+}
+
+async fn handover(gateway: Arc<Gateway>, request: HandoverRequest) -> Result<Vec<NodeSigned<Answers>>, ErrorBody> {
+    let certificate = &request.card.card_certificate;
+    let facility = gateway.facility(&request.statement.facility)?;
+    if opened_by(&facility, card_hash(certificate)).is_empty() {
+        return Err(log_in_first());
+    }
+    if !verifies(certificate, &request.statement.message(), &request.card_signature) {
+        return Err(ErrorBody::with_detail(Code::CardRefused, "the card has not signed this statement"));
+    }
+    facility.agent.send_handover(request).instrument(facility.span.clone()).await
 }
 
 /// Returns the sessions that a card has opened at a facility, each with its holder.

@@ -150,6 +150,7 @@ fn add_login_url(failure: &mut ErrorBody, tenant: &dyn Tenant, holder: &Name, ho
 fn report(
     mut session: Result<SessionResponse, ErrorBody>,
     caller: &Caller,
+    request: &HeaderMap,
     holder: &Name,
     hours: u64,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
@@ -158,7 +159,9 @@ fn report(
         (Err(failure), Some(Extension(tenant))) => add_login_url(failure, tenant.as_ref(), holder, hours),
         (_, None) => {}
     }
-    session.map(Json)
+    let mut session = session?;
+    session.card_ends.take_if(|_| !asks_for(request, InterfaceVersion::V5));
+    Ok(Json(session))
 }
 
 /// Reports the state of the cluster, the clock, the cards and the sessions.
@@ -170,7 +173,10 @@ async fn status(State(api): State<Arc<Api>>, headers: HeaderMap) -> Json<StatusR
 /// Returns the status without the fields that the client did not ask for.
 async fn status_for(agent: &Agent, request: &HeaderMap) -> StatusResponse {
     let mut status = agent.status().await;
-    status.roster.take_if(|_| !asks_for(request, InterfaceVersion::V5));
+    if !asks_for(request, InterfaceVersion::V5) {
+        status.roster = None;
+        status.sessions.iter_mut().for_each(|session| session.card_ends = None);
+    }
     status
 }
 
@@ -179,7 +185,12 @@ async fn status_for(agent: &Agent, request: &HeaderMap) -> StatusResponse {
 /// An agent opens its PIN page. Without a login in time, the response is `login-needed` with `login_url`.
 #[utoipa::path(post, path = "/v1/sessions", request_body = SessionRequest,
     responses((status = 200, description = "The holder is logged in.", body = SessionResponse)))]
-async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Result<Json<SessionResponse>, ErrorBody> {
+async fn log_in(
+    State(api): State<Arc<Api>>,
+    caller: Caller,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<SessionResponse>, ErrorBody> {
     let SessionRequest { holder, hours, wait_seconds, renew } =
         api.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
     // A gateway cannot open a page, so its application needs the URL before it can wait.
@@ -190,7 +201,7 @@ async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Resu
         _ => Some((api.admit(&holder, PLACES_OF_WAIT)?, api.waits.try_acquire().map_err(busy)?)),
     };
     let (hours, wait) = (hours.unwrap_or(HOURS_DEFAULT), Duration::from_secs(wait_seconds.min(WAIT_SECONDS_MAX)));
-    report(api.agent.wait_for_login(&holder, hours, wait, renew).await, &caller, &holder, hours)
+    report(api.agent.wait_for_login(&holder, hours, wait, renew).await, &caller, &headers, &holder, hours)
 }
 
 fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody> {
@@ -203,11 +214,12 @@ fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody>
 async fn session(
     State(api): State<Arc<Api>>,
     caller: Caller,
+    headers: HeaderMap,
     holder: Result<Path<Name>, PathRejection>,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
     let holder = holder_of(holder)?;
     api.agent.check_standing(&*api.agent.holder(&holder)?).await?;
-    report(api.agent.session(&holder), &caller, &holder, HOURS_DEFAULT)
+    report(api.agent.session(&holder), &caller, &headers, &holder, HOURS_DEFAULT)
 }
 
 /// Logs the holder out, and deletes the session's key and documents.

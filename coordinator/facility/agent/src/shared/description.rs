@@ -54,7 +54,12 @@ fn describe(url: &str, at_gateway: bool) -> Value {
     version["description"] =
         json!("From `4`, each signature also has `checks` and `warnings`; from `5`, `timestamps`.");
     description["paths"]["/v1/verify"]["post"]["parameters"] = json!([version]);
-    version["description"] = json!("With `5`, the status also has `roster`.");
+    version["description"] = json!("With `5`, the session also has `card_ends`.");
+    description["paths"]["/v1/sessions"]["post"]["parameters"] = json!([version]);
+    if let Some(parameters) = description["paths"]["/v1/sessions/{holder}"]["get"]["parameters"].as_array_mut() {
+        parameters.push(version.clone());
+    }
+    version["description"] = json!("With `5`, the status also has `roster`, and its sessions have `card_ends`.");
     for path in ["/v1/status", "/v1/diagnostics"] {
         description["paths"][path]["get"]["parameters"] = json!([version]);
     }

@@ -7,8 +7,8 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_application::Outlook;
 use warifu_api::{ApiError, Problem, ProblemCode};
+use warifu_application::Outlook;
 use warifu_client::card::{CardError, PinShape, TriesLeft};
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
@@ -62,18 +62,18 @@ impl ErrorBody {
     }
 
     /// Returns the error of a bound card that cannot log in, or cannot before a given time.
-pub(crate) fn card_stopped(detail: String, usable_from: Option<warifu_protocol::UnixMillis>) -> Self {
-let error = Self::with_detail(Code::CardRefused, detail).with_message(error_texts::CARD_STOPPED);
-let Some(from) = usable_from.map(|at| Outlook::From(at).text()) else { return error };
-let (ja, en) = error_texts::CARD_PENDING;
-Self { ja: format!("{}{ja}", from.ja), en: format!("{} {en}", from.en), ..error }
-}
+    pub(crate) fn card_stopped(detail: String, usable_from: Option<warifu_protocol::UnixMillis>) -> Self {
+        let error = Self::with_detail(Code::CardRefused, detail).with_message(error_texts::CARD_STOPPED);
+        let Some(from) = usable_from.map(|at| Outlook::From(at).text()) else { return error };
+        let (ja, en) = error_texts::CARD_PENDING;
+        Self { ja: format!("{}{ja}", from.ja), en: format!("{} {en}", from.en), ..error }
+    }
 
-pub(crate) fn is_card_stopped(&self) -> bool {
-self.en == error_texts::CARD_STOPPED.1 || self.en.ends_with(error_texts::CARD_PENDING.1)
-}
+    pub(crate) fn is_card_stopped(&self) -> bool {
+        self.en == error_texts::CARD_STOPPED.1 || self.en.ends_with(error_texts::CARD_PENDING.1)
+    }
 
-pub(crate) fn card_of_another(detail: String) -> Self {
+    pub(crate) fn card_of_another(detail: String) -> Self {
         Self::with_detail(Code::CardRefused, detail).with_message(error_texts::CARD_OF_ANOTHER)
     }
 
@@ -199,8 +199,11 @@ impl From<&Problem> for ErrorBody {
             Some(ProblemCode::CrlStale | ProblemCode::CrlMissing) => {
                 return Self::with_detail(Code::Refused, problem.detail.clone()).with_message(error_texts::OUTAGE);
             }
-            Some(ProblemCode::CardUnknown) => { return Self::with_detail(Code::CardRefused, problem.detail.clone()).with_message(error_texts::CARD_UNKNOWN); }
-Some(ProblemCode::RoleMissing) => Code::WrongRole,
+            Some(ProblemCode::CardUnknown) => {
+                return Self::with_detail(Code::CardRefused, problem.detail.clone())
+                    .with_message(error_texts::CARD_UNKNOWN);
+            }
+            Some(ProblemCode::RoleMissing) => Code::WrongRole,
             Some(
                 ProblemCode::SessionUnknown
                 | ProblemCode::SessionClosed
@@ -242,12 +245,16 @@ impl From<&TerminalError> for ErrorBody {
             TerminalError::Document(document) => return Self::from(document),
             TerminalError::Api(api) => return Self::from(api),
             TerminalError::Refused { problem } => return Self::from(&**problem),
+            TerminalError::HandoverUnsupported => {
+                return Self::new(Code::Refused).with_message(error_texts::HANDOVER_UNSUPPORTED);
+            }
             TerminalError::Clock { .. } => Code::ClockWrong,
             TerminalError::Prescription { .. } => Code::PrescriptionUnverified,
             TerminalError::SessionEnded { .. } | TerminalError::SessionSpent { .. } => Code::LoginNeeded,
             TerminalError::Answer { .. }
             | TerminalError::Certificate(_)
             | TerminalError::Path(_)
+            | TerminalError::HandoverUnconfirmed { .. }
             | TerminalError::SessionNotClosed { .. } => Code::OutcomeUnknown,
             _ => Code::Internal,
         };

@@ -62,13 +62,33 @@ pub(crate) const CARD_STOPPED: Message = (
 
 /// It follows the time from which the card can be used.
 pub(crate) const CARD_PENDING: Message = (
-"それまでは、別の登録済みカードを使うか、紙での運用に切り替えてください。",
-"Until then, use another registered card, or work on paper.",
+    "それまでは、別の登録済みカードを使うか、紙での運用に切り替えてください。",
+    "Until then, use another registered card, or work on paper.",
 );
 
 pub(crate) const CARD_UNKNOWN: Message = (
-"このカードではログインできません。登録済みのカードを使ってください。更新したカードは、申請して承認されると使えます。",
-"This card cannot log in. Use a card that is registered for the signer. A renewed card works once you have applied with it and the CA has approved.",
+    "このカードではログインできません。登録済みのカードを使ってください。更新したカードは、申請して承認されると使えます。",
+    "This card cannot log in. Use a card that is registered for the signer. A renewed card works once you have applied with it and the CA has approved.",
+);
+
+pub(crate) const LOG_IN_FIRST: Message = (
+    "先に、このカードで業務ソフトからログインしてください。その後、もう一度お試しください。",
+    "Log in with this card from your application first. Then try again.",
+);
+
+pub(crate) const HANDOVER_UNSUPPORTED: Message = (
+    "署名サービスは、まだ引き継ぎに対応していません。カードを更新する前に、認証局の窓口へご相談ください。",
+    "The signing service has no handovers yet. Ask the CA's desk before you renew your card.",
+);
+
+pub(crate) const HANDOVER_UNCONFIRMED: Message = (
+    "引き継ぎの状態を確認できません。以前のコードが使えるかどうかも不明です。カードを更新する前に、もう一度お試しください。",
+    "The handover could not be confirmed, and an earlier code may or may not work. Try again before you renew your card.",
+);
+
+pub(crate) const HANDOVER_REFUSED: Message = (
+    "現在、引き継ぎの手続きができません。続く場合は、カードを更新する前に、認証局の窓口へご相談ください。",
+    "The handover cannot be changed at present. If this lasts, ask the CA's desk before you renew your card.",
 );
 
 pub(crate) const fn of_card(error: &CardError) -> Option<Message> {

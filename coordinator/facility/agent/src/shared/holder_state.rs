@@ -167,6 +167,7 @@ impl HolderState {
             remaining: session.remaining(),
             renew,
             certificate_ends: self.signer.particulars().certificate_ends,
+            card_ends: self.signer.particulars().card_ends,
             signer: self.signer.current(),
             login_url: None,
         })

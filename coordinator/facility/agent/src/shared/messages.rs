@@ -128,6 +128,10 @@ pub(crate) struct SessionResponse {
     /// Expiry of the holder's certificate, if the agent has learned it from a login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) certificate_ends: Option<UnixMillis>,
+    /// Expiry of the card that logged in. In its last 90 days, send the holder to `/handover` at the agent on her
+    /// machine. It needs `warifu-api-version: 5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) card_ends: Option<UnixMillis>,
     /// The credential that signs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) signer: Option<Signer>,

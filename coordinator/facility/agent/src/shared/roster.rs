@@ -31,7 +31,7 @@ const HOLDER_WAIT: Duration = Duration::from_secs(3);
 /// The roster in force. All facilities of a gateway share it.
 #[derive(Debug)]
 pub(crate) struct Roster {
-    followed: FollowedRoster,
+    pub(crate) followed: FollowedRoster,
     problems: Mutex<BTreeMap<Source, Problem>>,
 }
 

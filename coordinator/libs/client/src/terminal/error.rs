@@ -6,6 +6,7 @@ use warifu_api::{ApiError, Problem};
 use warifu_document::DocumentError;
 use warifu_document::signature::PrescriptionProblem;
 use warifu_pki::{AnchorError, CertificateError, PathError};
+use warifu_protocol::handover::HandoverObstacle;
 use warifu_protocol::{ClusterId, SessionId, UnixMillis};
 
 use crate::card::CardError;
@@ -118,6 +119,16 @@ pub enum TerminalError {
          nothing was written. The terminal needs the current roster, or the nodes a new CRL of the intermediate CA"
     )]
     Path(#[from] PathError),
+    #[error(transparent)]
+    Handover(#[from] HandoverObstacle),
+    /// The coordinator or the log is below version 5.
+    #[error(
+        "the signing service has no handovers until its operator upgrades it; ask the CA's desk before the renewal"
+    )]
+    HandoverUnsupported,
+    /// Too few nodes signed that the handover is as the card asked.
+    #[error("the nodes did not confirm the state of the handover ({reason}); try again")]
+    HandoverUnconfirmed { reason: String },
 }
 
 impl TerminalError {
@@ -127,7 +138,7 @@ impl TerminalError {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::Refused { problem } => ErrorKind::of_fault(problem.fault),
-            Self::SessionNotClosed { .. } => ErrorKind::Unknown,
+            Self::SessionNotClosed { .. } | Self::HandoverUnconfirmed { .. } => ErrorKind::Unknown,
             _ => ErrorKind::Refused,
         }
     }

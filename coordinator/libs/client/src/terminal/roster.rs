@@ -14,7 +14,10 @@ use warifu_api::{ApiClient, ApiError, ProblemCode, RosterAnswer, RosterConsentsA
 use warifu_protocol::cluster::follow_all;
 use warifu_protocol::facts::{FactQuery, TallyError};
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
-use warifu_protocol::{AnchorKind, Challenge, ClusterRecord, Genesis, NodeId, RosterChain, RosterChainError, Sha256};
+use warifu_protocol::{
+    AnchorKind, Challenge, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, Order, RosterChain, RosterChainError,
+    Sha256,
+};
 
 use crate::cluster::{ChainMemory, ClusterFileError, Trust};
 
@@ -140,6 +143,19 @@ impl FollowedRoster {
         Ok(())
     }
 
+    /// Returns a chain that a gateway has relayed, under which to count facts. It is not taken: only those facts show that
+    /// it is applied.
+    pub fn relayed(&self, orders: Vec<Order>, consents: &[NodeSigned<Consent>]) -> Result<RosterChain, FollowFailure> {
+        let known = self.chain();
+        let relayed = RosterChain::verify(&self.genesis, orders, consents)
+            .map_err(|error| FollowFailure::Invalid(Box::new(error)))?;
+        if !relayed.goes_through(known.hash()) {
+            return Err(FollowFailure::Diverging);
+        }
+        check_consented(&known, &relayed)?;
+        Ok(relayed)
+    }
+
     /// Stores the applied chain, unless that is done. The chain stays in force if this fails.
     pub fn remember(&self) -> Result<(), ClusterFileError> {
         let mut stored = self.stored.lock();
@@ -179,11 +195,7 @@ impl FollowedRoster {
         if !served.goes_through(head.chain) {
             return Err(FollowFailure::Diverging);
         }
-        if let Some(replacement) = served.unconsented().iter().find(|one| one.revision > known.cluster().revision()) {
-            let mut signing = served.cluster().anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
-            let has_new_ca = signing.any(|anchor| !known.cluster().anchors.contains(anchor));
-            return Err(FollowFailure::Unconsented { node: replacement.node, has_new_ca });
-        }
+        check_consented(known, &served)?;
         let query = FactQuery { nonce: Challenge::new(rand::random()), questions: Vec::new() };
         let signed = coordinator.facts(&query).await?.signed;
         query.tally(served.cluster(), served.hash(), &signed).map_err(FollowFailure::Unapplied)?;
@@ -221,6 +233,15 @@ impl FollowedRoster {
         }
         RosterChain::verify(&self.genesis, orders, &consents).map_err(|error| FollowFailure::Invalid(Box::new(error)))
     }
+}
+
+fn check_consented(known: &RosterChain, served: &RosterChain) -> Result<(), FollowFailure> {
+    if let Some(replacement) = served.unconsented().iter().find(|one| one.revision > known.cluster().revision()) {
+        let mut signing = served.cluster().anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
+        let has_new_ca = signing.any(|anchor| !known.cluster().anchors.contains(anchor));
+        return Err(FollowFailure::Unconsented { node: replacement.node, has_new_ca });
+    }
+    Ok(())
 }
 
 #[cfg(test)]

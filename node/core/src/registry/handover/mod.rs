@@ -5,5 +5,6 @@
 
 pub(super) mod binding;
 pub(super) mod records;
+pub(super) mod recovery;
 pub(super) mod statements;
 pub(super) mod voiding;

@@ -1,5 +1,6 @@
 //! The gateways in this machine's settings, and requests to them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -10,8 +11,8 @@ use warifu_api::{ApiClient, ApiError};
 use warifu_client::clock::now;
 use warifu_client::files;
 use warifu_pages::forms::Forms;
+use warifu_protocol::Name;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
-use warifu_protocol::{ClusterRecord, Name};
 
 use crate::agent::checkup::{Finding, Part, check_card, check_clock};
 use crate::shared::cards::Cards;
@@ -20,15 +21,16 @@ use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::OUTAGE;
 use crate::shared::login_steps::{GatewayStatus, SESSIONS, STATUS, SessionsRequest};
+use crate::shared::roster::Roster;
 
 /// The state of the pages for gateways.
 pub(crate) struct Relay {
-    pub(crate) cluster: ClusterRecord,
+    pub(crate) roster: Arc<Roster>,
     pub(super) gateways: Vec<Gateway>,
     pub(super) forms: Forms,
     /// Held while a submitted form is handled, so that a double click sees the outcome of the first.
     pub(super) submission: tokio::sync::Mutex<()>,
-    pub(super) cards: Cards,
+    pub(crate) cards: Cards,
 }
 
 /// A gateway that the settings name.
@@ -39,7 +41,7 @@ pub(super) struct Gateway {
 }
 
 impl Relay {
-    pub(crate) fn new(cluster: ClusterRecord, cards: Cards, entries: Vec<GatewayEntry>) -> Result<Self, AgentError> {
+    pub(crate) fn new(roster: Arc<Roster>, cards: Cards, entries: Vec<GatewayEntry>) -> Result<Self, AgentError> {
         let open = |entry: GatewayEntry| {
             let ca_pem = files::read_as_pem(&entry.ca, "gateway's CA certificate", PEM_BYTES_MAX)?;
             let gateway = Gateway { ca_pem, proxy: proxy_of(entry.proxy.as_deref())?, entry };
@@ -47,7 +49,7 @@ impl Relay {
             Ok(gateway)
         };
         let gateways = entries.into_iter().map(open).collect::<Result<_, AgentError>>()?;
-        Ok(Self { cluster, gateways, forms: Forms::default(), submission: tokio::sync::Mutex::new(()), cards })
+        Ok(Self { roster, gateways, forms: Forms::default(), submission: tokio::sync::Mutex::new(()), cards })
     }
 
     /// Returns the gateway with this URL, if the settings name it for this facility.

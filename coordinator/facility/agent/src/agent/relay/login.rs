@@ -19,7 +19,7 @@ use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, U
 use zeroize::Zeroizing;
 
 use super::gateways::{Gateway, Relay};
-use crate::agent::pages::{HOME, PinPrompt, clock_time, day, reload_button};
+use crate::agent::pages::{HOME, PinPrompt, card_warning, clock_time, day, reload_button};
 use crate::shared::cards::{pin_for, read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{hidden, localized, page, refusal};
@@ -168,7 +168,7 @@ impl<'a> Login<'a> {
         };
         let next = self.gateway.ask(FIELDS, &request).await?;
         if let Next::Sign(fields) = &next {
-            check(&fields.statement, &self.relay.cluster, facility, now())?;
+            check(&fields.statement, self.relay.roster.configured(), facility, now())?;
         }
         Ok((card, next))
     }
@@ -207,6 +207,7 @@ impl<'a> Login<'a> {
         let content = self.page(|here| {
             html! {
                 (prompt.banners)
+                (card_warning(language, prompt.card_ends, None))
                 h2 { (fields.signer.display_name()) }
                 (self.terms(&fields))
                 @if prompt.is_locked {

@@ -1,6 +1,7 @@
 //! The agent's side of a gateway: pages on which the card of this machine opens and ends sessions there.
 
 mod gateways;
+mod handover;
 mod login;
 mod logout;
 mod routes;

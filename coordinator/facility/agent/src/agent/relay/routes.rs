@@ -13,7 +13,7 @@ use warifu_pages::negotiate_language;
 use super::gateways::Relay;
 use super::{login, logout};
 use crate::agent::checkup::{Finding, Part};
-use crate::agent::pages::{HOME, PageQuery};
+use crate::agent::pages::{HOME, PageQuery, handover_link};
 use crate::shared::layout::page;
 use crate::shared::login_steps::{ARRIVE, PIN};
 use crate::shared::page_texts::Texts;
@@ -66,6 +66,7 @@ pub(crate) async fn home(
             }
         }
         (logout::logout_link(language))
+        p { (handover_link(language, None)) }
     };
     page(language, None, HOME, &content)
 }

@@ -204,3 +204,15 @@ async fn a_chain_that_cannot_be_stored_survives_a_reload_and_is_stored_later() {
     let damaged = FollowedRoster::open(served.genesis, None, Some(&state));
     assert!(matches!(damaged, Err(ClusterFileError::MemoryDamaged { .. })), "{damaged:?}");
 }
+
+#[tokio::test]
+async fn a_chain_from_a_gateway_continues_the_known_one_with_consent() {
+    let founded = Served::founded(false);
+    let known = founded.with_ca(1);
+    let terminal = founded.terminal(None);
+    must_take(&terminal, &known).await;
+    let relayed = |served: Served| terminal.relayed(served.orders, &served.consents);
+    assert!(relayed(known.with_replacement(&[1, 2, 3])).is_ok());
+    assert!(matches!(relayed(known.with_replacement(&[1, 2])), Err(FollowFailure::Unconsented { .. })));
+    assert!(matches!(relayed(founded), Err(FollowFailure::Diverging)));
+}

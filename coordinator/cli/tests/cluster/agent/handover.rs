@@ -1,0 +1,182 @@
+//! A holder prepares her card's renewal at the command line, at an agent and through a gateway.
+
+use std::fs;
+
+use warifu_api::ProblemCode;
+use warifu_client::card::{Card as _, CardAlgorithm};
+use warifu_client::clock::now;
+use warifu_client::handover::{HandoverCode, HandoverDraft, HandoverPlace, HandoverRequest, read_handovers};
+use warifu_desk::credential::bind_command;
+use warifu_protocol::facts::{FactQuery, Question};
+use warifu_protocol::{AuthenticatorKind, OrderCommand, PublicKey, RosterChain};
+use warifu_trial::card::new_trial_my_number_card;
+use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+
+use super::hospital::{CLINIC, Hospital, contents, wrong_pin};
+use super::web::{Browser, Page};
+use super::*;
+use crate::cluster::commands::Ended;
+use crate::cluster::token::warifu;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<()> {
+    let run = crate::cluster::running_under(patient()).await?;
+    let doctor = run.holder("dr-1", "Medical Doctor").await?;
+    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    platforms_stay_within_their_facilities(&run, &doctor).await?;
+    let typed = at_the_command_line(&run, &doctor).await?;
+    let shown = at_an_agent(&run, &doctor, hospital.fresh.clone()).await?;
+
+    // The machine has only the genesis, and must check the nodes' answers under the gateway's newer roster.
+    run.cluster.order(OrderCommand::UpdatePolicy { policy: patient() }, None).await?;
+    let _gateway = hospital.start_gateway()?;
+    let _machine = hospital.start_machine()?;
+    let code = through_a_gateway(&hospital, &run, &doctor)?;
+
+    let old = Certificate::parse(&doctor.card()?.certificate()?)?;
+    let (from, until) = list_times(now());
+    let superseded = Revoked { serial: *old.serial(), since: from, reason: RevocationReason::Superseded };
+    let crl = run.cluster.jpki.authority().dated_crl(None, 2, &[superseded], from, until)?;
+    let card_file = run.directory.path().join("renewed.json");
+    new_trial_my_number_card(&card_file, CardAlgorithm::EcdsaP384Sha384, &run.cluster.jpki, &doctor.pin()?)?;
+    let renewed = Holder { card_file, ..doctor };
+    let early = bind(&run, &renewed, &old, &code).await.expect_err("no CRL lists the old card");
+    ensure_contains!(format!("{early:#}"), "try again after the next CRL");
+    run.cluster.order(OrderCommand::update_crl(&crl, 2, None), Some(&crl)).await?;
+    let replaced = bind(&run, &renewed, &old, &shown).await.expect_err("a newer code replaced it");
+    ensure_contains!(format!("{replaced:#}"), "no handover has this code");
+    bind(&run, &renewed, &old, &code).await?;
+    warifu_testkit::eventually(async || hospital.log_in("dr-1", &renewed)).await?;
+    signed(&hospital.sign("ehr", "dr-1", "visit-1")?)?;
+
+    let written = contents(&hospital.directory) + &contents(&run.directory.path().join("machine"));
+    ensure_contains!(written, "a card signed a handover statement");
+    ensure!([typed, shown, code].iter().all(|code| !written.contains(code.reveal().as_str())), "a code is on disk");
+    Ok(())
+}
+
+async fn platforms_stay_within_their_facilities(run: &Running, doctor: &Holder) -> anyhow::Result<()> {
+    let pharmacy = run.cluster.client(LocalCluster::CLIENT_PHARMACY, READY)?;
+    let statement = ending(run, doctor)?.countersign(&doctor.terminal)?;
+    ensure!(pharmacy.send_handover(&statement).await.is_err_and(|error| error.is(ProblemCode::FacilityNotYours)));
+    let questions = vec![Question::Handovers(doctor.credential), Question::Cards(doctor.credential)];
+    let answer = pharmacy.facts(&FactQuery { nonce: [1; 32].into(), questions }).await;
+    ensure!(answer.is_err_and(|error| error.is(ProblemCode::WrongRole)));
+    let clinic = run.cluster.client(LocalCluster::CLIENT_CLINIC, READY)?;
+    clinic.send_handover(&statement).await?;
+    ensure!(clinic.send_handover(&statement).await?.index.is_none(), "a repetition changes nothing");
+    Ok(())
+}
+
+async fn at_the_command_line(run: &Running, doctor: &Holder) -> anyhow::Result<HandoverCode> {
+    let handover = |flag: &str| {
+        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
+        command.args(["terminal", "handover", flag, "--facility", CLINIC, "--terminal-key"]).arg(&doctor.terminal_file);
+        let ended = Ended::of(command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file))?;
+        ensure!(ended.code == Some(0), "{}", ended.err);
+        anyhow::Ok(ended)
+    };
+    let code: HandoverCode = handover("--json")?.json()?["code"].as_str().context("a code")?.parse()?;
+    ensure_eq!(holding(run, doctor).await?, Some(code.public()));
+    let ended = handover("--end")?;
+    ensure_contains!(ended.err, "will no longer work");
+    ensure!(holding(run, doctor).await?.is_none());
+    Ok(code)
+}
+
+async fn at_an_agent(run: &Running, doctor: &Holder, mut browser: Browser) -> anyhow::Result<HandoverCode> {
+    let agent = Agent::start(&configure(run, "machine", &run.clinic, &[(doctor, true)])?, None)?;
+    let pin = fs::read_to_string(&doctor.pin_file)?;
+    let url = format!("http://{}/handover?lang=ja", agent.address);
+    browser.get(&url)?.must_refuse("login-needed")?;
+    let (status, session) = agent.log_in("dr-1")?;
+    ensure!(status == 200 && session["card_ends"].is_null(), "{session}");
+    browser.get(&format!("http://{}/", agent.address))?.must_say("href=\"/handover")?;
+
+    let form = browser.get(&url)?;
+    form.must_say("本人が取り消しました")?;
+    let form = browser.submit(&form.with_field("card", &"0".repeat(64))?, &pin)?;
+    form.must_say("カードが入れ替わった")?;
+    let form = browser.submit(&form, wrong_pin(&pin))?;
+    form.must_say("暗証番号が違います。残り2回です。")?;
+    let printout = browser.submit(&form, &pin)?;
+    ensure_eq!(printout.header("cache-control"), Some("no-store"));
+    let code = code_on(&printout)?;
+    let reloaded = browser.submit(&form, &pin)?;
+    ensure!(code_on(&reloaded).is_err(), "the code is shown twice");
+    reloaded.must_say("まで有効です")?;
+    ensure_eq!(holding(run, doctor).await?, Some(code.public()));
+    Ok(code)
+}
+
+fn through_a_gateway(hospital: &Hospital, run: &Running, doctor: &Holder) -> anyhow::Result<HandoverCode> {
+    let pin = hospital.insert(doctor)?;
+    let mut browser = hospital.fresh.clone();
+    let url = format!("{}/handover", hospital.agent_url);
+    browser.get(&url)?.must_refuse("login-needed")?;
+    let post = |request: &HandoverRequest| {
+        hospital.fresh.clone().send(
+            "POST",
+            &format!("{}/agent/handover", hospital.url),
+            &[],
+            &json!(request).to_string(),
+        )
+    };
+    let mut request = ending(run, doctor)?;
+    post(&request)?.must_say("login-needed")?;
+    hospital.log_in("dr-1", doctor)?;
+    request.card_signature.0[0] ^= 1;
+    post(&request)?.must_say("the card has not signed this statement")?;
+    let (_, session) = hospital.call("ehr", "GET /v1/sessions/dr-1", &["warifu-api-version: 5"], &Value::Null)?;
+    ensure!(session["card_ends"].is_u64(), "{session}");
+
+    let form = browser.get(&url)?;
+    browser.submit(&form, &format!("{pin}&end=true"))?.must_say("The handover has ended.")?;
+    let form = browser.get(&url)?;
+    code_on(&browser.submit(&form, &pin)?)
+}
+
+fn ending(run: &Running, doctor: &Holder) -> anyhow::Result<HandoverRequest> {
+    let place =
+        HandoverPlace { credential: doctor.credential, facility: CLINIC.parse()?, terminal: doctor.terminal.terminal };
+    Ok(HandoverDraft::end(run.cluster.genesis().cluster(), place, now()).sign(&mut doctor.card()?, &doctor.pin()?)?)
+}
+
+fn code_on(page: &Page) -> anyhow::Result<HandoverCode> {
+    let code = page.body.split("id=\"handover\"").nth(1).and_then(|rest| rest.split(['>', '<']).nth(1));
+    Ok(code.with_context(|| format!("no code: {page:?}"))?.parse()?)
+}
+
+/// Returns the key of the handover that holds.
+async fn holding(run: &Running, doctor: &Holder) -> anyhow::Result<Option<PublicKey>> {
+    let client = run.cluster.client(doctor.client, READY)?;
+    let all = read_handovers(&client, &RosterChain::founded(run.cluster.genesis()), doctor.credential).await?;
+    Ok(all.handovers.iter().find(|one| one.holds_at(now())).map(|one| one.key))
+}
+
+async fn bind(run: &Running, renewed: &Holder, old: &Certificate, code: &HandoverCode) -> anyhow::Result<()> {
+    let mut card = renewed.card()?;
+    let kind = AuthenticatorKind::MyNumberCard;
+    let first = bind_command(
+        run.cluster.genesis().cluster(),
+        renewed.credential,
+        kind,
+        Vec::new(),
+        &mut card,
+        &renewed.pin()?,
+    )?;
+    let OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, .. } = first else {
+        anyhow::bail!("no binding")
+    };
+    let handover = code.approve(&binding);
+    let order = OrderCommand::BindByHandover {
+        binding,
+        certificate,
+        intermediates,
+        card_signature,
+        old_card: old.hash(),
+        handover,
+    };
+    run.cluster.order(order, None).await?;
+    Ok(())
+}

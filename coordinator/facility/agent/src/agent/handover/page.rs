@@ -1,0 +1,275 @@
+//! The form of a handover, and the page with its code.
+
+use std::sync::{Arc, Weak};
+
+use axum::Router;
+use axum::body::Bytes;
+use axum::extract::{Form, Query, State};
+use axum::response::{Html, IntoResponse as _, Response};
+use axum::routing::get;
+use http::{HeaderMap, StatusCode};
+use maud::{Markup, PreEscaped, html};
+use parking_lot::Mutex;
+use serde::Deserialize;
+use tokio::sync::OnceCell;
+use warifu_client::clock::now;
+use warifu_client::handover::HandoverCode;
+use warifu_pages::forms::{Forms, is_same_secret};
+use warifu_pages::{Language, Localize as _, Text, messages, negotiate_language, text};
+use warifu_protocol::directory::CARD_NOTICE_MILLIS;
+use warifu_protocol::handover::{HandoverState, Handovers};
+use warifu_protocol::{Name, Sha256, UnixMillis};
+use zeroize::Zeroizing;
+
+use super::steps::Machine;
+use crate::agent::pages::{HANDOVER_PAGE, PinPrompt, day, handover_title, home_address, reload_button};
+use crate::agent::relay::Relay;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::{HANDOVER_REFUSED, HANDOVER_UNCONFIRMED, HANDOVER_UNSUPPORTED};
+use crate::shared::layout::{hidden, localized, page, refusal};
+use crate::shared::page_texts::Texts;
+use crate::shared::server::run_to_completion;
+use crate::shared::sessions::Agent;
+
+/// Marks the place of the code in a rendered page. Escaped text cannot contain it.
+const CODE_PLACE: &str = "<!--code-->";
+
+messages! {
+    enum Words {
+        Purpose => "市区町村の窓口でマイナンバーカードを更新する前に、引き継ぎコードを作成して印刷してください。更新後のカードを、予告期間なしで使えるようになります。新しく作成すると、以前のコードは使えなくなります。",
+            "Make a handover code and print it before the municipal office renews your My Number Card. The renewed card then needs no notice period. A new code replaces any earlier one.";
+        Early => "このカードの有効期限はまだ先です。コードは 120 日間有効なので、更新の直前に作成してください。",
+            "This card does not end soon. A code lasts 120 days, so make it shortly before the renewal.";
+        OtherCard => "引き継ぎコードを作成できるのは、マイナンバーカードだけです。このカードの更新は、認証局の窓口へご相談ください。",
+            "Only a My Number Card can make a handover code. Ask the CA's desk about renewing this card.";
+        Make => "引き継ぎコードを作成する", "Make a handover code";
+        End => "引き継ぎを取り消す", "End the handover";
+        Ended => "引き継ぎを取り消しました。以前のコードは使えません。", "The handover has ended. No earlier code works.";
+        FormUsed => "このページは使用済みで、コードを再表示することはできません。控えがない場合は、新しく作成してください。",
+            "This form was already used, and a code is never shown again. If you have no printout, make a new code.";
+        CardChanged => "カードが入れ替わったため、暗証番号は送信されていません。",
+            "The card was changed, so the PIN was not sent to it.";
+        PrintNow => "このコードは一度しか表示されません。今すぐ印刷（Ctrl+P）するか書き写して、このページを閉じてください。",
+            "This code is shown only once. Print it now (Ctrl+P) or write it down, and close this page.";
+        Keep => "コードは誰にも教えず、カードとは別に保管します。", "Tell the code to nobody, and keep it apart from your card.";
+        Renew => "市区町村の窓口でカードを更新します。休診日の前日がおすすめです。",
+            "Renew your card at the municipal office, ideally before a day off.";
+        Apply => "更新したカードとこのコードで申請します。承認されれば、通常は翌日から署名できます。",
+            "Apply with the renewed card and this code. Once that is approved, you can usually sign from the next day.";
+        Lost => "コードをなくしたときは、更新の前に新しく作成してください。更新の後なら、認証局の窓口へ連絡してください。",
+            "If you lose the code, make a new one before the renewal. After the renewal, call the CA's desk.";
+    }
+}
+
+struct Pages {
+    machine: Machine,
+    forms: Forms,
+    in_progress: InProgress,
+}
+
+/// The form that is being handled. After a double click, the browser shows only the second response.
+#[derive(Default)]
+struct InProgress(Mutex<(String, Weak<Submission>)>);
+
+impl InProgress {
+    /// Joins the handling of this form, or begins it. Its outcome lives only as long as a request waits for it.
+    fn join(&self, form: &str) -> Arc<Submission> {
+        let mut in_progress = self.0.lock();
+        let submission = in_progress.1.upgrade().filter(|_| is_same_secret(&in_progress.0, form)).unwrap_or_default();
+        *in_progress = (form.to_owned(), Arc::downgrade(&submission));
+        submission
+    }
+}
+
+type Submission = OnceCell<Result<Outcome, ErrorBody>>;
+
+enum Outcome {
+    Made {
+        name: String,
+        code: HandoverCode,
+        not_after: UnixMillis,
+    },
+    Ended,
+    /// The PIN was not tried.
+    Again(Words),
+}
+
+/// The query of the page, and its form.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Fields {
+    holder: Option<Name>,
+    lang: Option<String>,
+    form: String,
+    /// The hash of the card that the page was shown for.
+    card: Option<Sha256>,
+    end: bool,
+    pin: Zeroizing<String>,
+}
+
+impl Fields {
+    fn query(&self) -> Vec<(&str, &str)> {
+        self.holder.iter().map(|holder| ("holder", holder.as_str())).collect()
+    }
+}
+
+pub(crate) fn routes(agent: Option<Arc<Agent>>, relay: Arc<Relay>) -> Router {
+    let pages =
+        Pages { machine: Machine { agent, relay }, forms: Forms::default(), in_progress: InProgress::default() };
+    Router::new().route(HANDOVER_PAGE, get(ask).post(submit)).with_state(Arc::new(pages))
+}
+
+async fn ask(State(pages): State<Arc<Pages>>, Query(fields): Query<Fields>, headers: HeaderMap) -> Response {
+    pages.show(negotiate_language(fields.lang.as_deref(), &headers), &fields, None).await
+}
+
+async fn submit(State(pages): State<Arc<Pages>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
+    let language = negotiate_language(fields.lang.as_deref(), &headers);
+    let response = run_to_completion(async move {
+        let submission = pages.in_progress.join(&fields.form);
+        Ok(match submission.get_or_init(|| pages.carry_out(&fields)).await {
+            Ok(Outcome::Made { name, code, not_after }) => printout(language, name, code, *not_after),
+            Ok(Outcome::Ended) => {
+                let content = html! { p.banner.good role="status" { (Words::Ended.localize(language)) } };
+                framed(language, &fields, &content).into_response()
+            }
+            Ok(Outcome::Again(why)) => pages.show(language, &fields, Some(&why.localize(language))).await,
+            Err(failure) if failure.is(Code::PinWrong) => {
+                pages.show(language, &fields, Some(&localized(language, failure))).await
+            }
+            Err(failure) => fail(language, &fields, failure.clone()),
+        })
+    });
+    response.await.unwrap_or_else(|failure| fail(language, &Fields::default(), failure))
+}
+
+impl Pages {
+    async fn carry_out(&self, fields: &Fields) -> Result<Outcome, ErrorBody> {
+        if !self.forms.take(&fields.form) {
+            return Ok(Outcome::Again(Words::FormUsed));
+        }
+        let card = self.machine.card(fields.holder.as_ref()).await?;
+        if Some(card.hash()) != fields.card {
+            return Ok(Outcome::Again(Words::CardChanged));
+        }
+        let owner = self.machine.owner(&card.shown).await?;
+        let name = owner.name.clone();
+        let made = self.machine.carry_out(card, owner, fields.end, &fields.pin).await?;
+        Ok(made.map_or(Outcome::Ended, |(code, not_after)| Outcome::Made { name, code, not_after }))
+    }
+
+    /// Shows the form, with the reason why it is shown again.
+    async fn show(&self, language: Language, fields: &Fields, again: Option<&str>) -> Response {
+        let status = if again.is_some() { StatusCode::FORBIDDEN } else { StatusCode::OK };
+        match self.form(language, fields, again).await {
+            Ok(form) => (status, framed(language, fields, &form)).into_response(),
+            Err(failure) => fail(language, fields, failure),
+        }
+    }
+
+    async fn form(&self, language: Language, fields: &Fields, again: Option<&str>) -> Result<Markup, ErrorBody> {
+        let card = self.machine.card(fields.holder.as_ref()).await?;
+        let owner = self.machine.owner(&card.shown).await?;
+        let hash = card.hash().to_string();
+        let can_make = card.is_my_number_card;
+        let choice = card.choice.clone();
+        // The prompt opens the card itself.
+        drop(card);
+        let prompt = PinPrompt::of(&choice, language, again, true);
+        let is_early = prompt.card_ends.is_some_and(|ends| ends >= now().plus(CARD_NOTICE_MILLIS));
+        Ok(html! {
+            (prompt.banners)
+            p { strong { (owner.name) } }
+            @if let Some(known) = &owner.known { p role="status" { (standing(known, now()).get(language)) } }
+            p { @if can_make { (Words::Purpose.localize(language)) } @else { (Words::OtherCard.localize(language)) } }
+            @if can_make && is_early { p.quiet { (Words::Early.localize(language)) } }
+            @if !prompt.is_locked {
+                form.sheet method="post" action=(HANDOVER_PAGE) autocomplete="off" {
+                    (prompt.input)
+                    (hidden(&fields.query()))
+                    (hidden(&[("lang", language.code()), ("card", &hash), ("form", &self.forms.issue())]))
+                    @if can_make { button { (Words::Make.localize(language)) } " " }
+                    button.plain name="end" value="true" { (Words::End.localize(language)) }
+                }
+            }
+        })
+    }
+}
+
+fn standing(known: &Handovers, now: UnixMillis) -> Text {
+    if let Some(holding) = known.handovers.iter().rfind(|one| one.holds_at(now)) {
+        let made = day(holding.made_at);
+        let ends = day(holding.not_after);
+        return text!(
+            "{made} に作成した引き継ぎコードは、{ends} まで有効です。",
+            "Your code of {made} is valid until {ends}."
+        );
+    }
+    match known.handovers.last().map(|latest| latest.state) {
+        Some(HandoverState::Void(cause)) => {
+            let Text { ja, en } = cause.text();
+            text!("以前の引き継ぎコードは無効です。{ja}。", "Your earlier code is void, because {en}.")
+        }
+        _ => text!("有効な引き継ぎコードはありません。", "You have no valid handover code."),
+    }
+}
+
+/// Renders the code into a buffer that is zeroized. The page has no language switch, which would lose the code.
+fn printout(language: Language, name: &str, code: &HandoverCode, not_after: UnixMillis) -> Response {
+    let content = html! {
+        p.banner.good role="status" { (Words::PrintNow.localize(language)) }
+        h2 { (language.pick("引き継ぎコード", "Handover code")) }
+        div.sheet {
+            p #handover translate="no" { (PreEscaped(CODE_PLACE)) }
+            dl {
+                dt { (language.pick("氏名", "Name")) } dd { (name) }
+                dt { (language.pick("有効期限", "Valid until")) } dd { (not_after.format_in_japan("%Y-%m-%d %H:%M JST")) }
+            }
+            ol { @for step in [Words::Keep, Words::Renew, Words::Apply] { li { (step.localize(language)) } } }
+            p.quiet { (Words::Lost.localize(language)) }
+        }
+        p.quiet { (Texts::of(language).take_card) }
+    };
+    let rendered = page(language, None, ("", &[]), &content).into_string();
+    let (before, after) = rendered.split_once(CODE_PLACE).expect("the page has a place for the code");
+    let body = Zeroizing::new([before, code.reveal().as_str(), after].concat().into_bytes());
+    Html(Bytes::from_owner(body)).into_response()
+}
+
+/// Shows a failure. The usual messages of some codes speak of documents and paper.
+fn fail(language: Language, fields: &Fields, mut failure: ErrorBody) -> Response {
+    let of_documents = [Code::Refused, Code::DocumentRefused, Code::ClusterUnreachable];
+    if failure.is(Code::OutcomeUnknown) {
+        failure = failure.with_message(HANDOVER_UNCONFIRMED);
+    } else if of_documents.into_iter().any(|code| failure.is(code)) && failure.en != HANDOVER_UNSUPPORTED.1 {
+        failure = failure.with_message(HANDOVER_REFUSED);
+    }
+    let again = reload_button(language, (HANDOVER_PAGE, &fields.query()), language.pick("もう一度試す", "Try again"));
+    (failure.status_code(), framed(language, fields, &html! { (refusal(language, &failure)) (again) })).into_response()
+}
+
+fn framed(language: Language, fields: &Fields, content: &Markup) -> Markup {
+    let content = html! {
+        h2 { (handover_title(language)) }
+        (content)
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+    };
+    page(language, None, (HANDOVER_PAGE, &fields.query()), &content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_double_click_shares_an_outcome() {
+        let in_progress = InProgress::default();
+        let first = in_progress.join("hers");
+        assert!(first.set(Ok(Outcome::Ended)).is_ok());
+        assert!(in_progress.join("hers").initialized());
+        drop(first);
+        let later = in_progress.join("hers");
+        assert!(later.set(Ok(Outcome::Ended)).is_ok(), "the outcome was kept");
+        assert!(!in_progress.join("another").initialized());
+    }
+}
