@@ -86,6 +86,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         is_restless: false,
         has_goals: false,
         generates: false,
+        renews: false,
         netns: false,
         keep: false,
         html: html.as_deref(),

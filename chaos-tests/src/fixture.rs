@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
 use warifu_client::clock::now;
-use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
+use warifu_client::keys::{KeyKind, LocalKey, OfficerKey, OfficerKeyFile, Passphrase, TerminalKey};
 use warifu_client::terminal::{LoginTerms, prepare};
 use warifu_measure::Spent;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
@@ -184,6 +184,12 @@ pub(crate) fn opening(
     };
     let key = LocalKey::generate(KeyKind::Ed25519)?;
     Ok(prepare(&terms, &doctor.terminal, &key, card, pin, Vec::new())?)
+}
+
+/// Opens the officers' keys once more, for a task that cannot borrow the cluster.
+pub(crate) fn officer_keys(cluster: &LocalCluster) -> anyhow::Result<Vec<OfficerKey>> {
+    let passphrase = Passphrase::new(std::fs::read_to_string(&cluster.officers.passphrase_file)?)?;
+    cluster.officers.files.iter().map(|file| anyhow::Ok(OfficerKeyFile::read(file)?.open(&passphrase)?)).collect()
 }
 
 pub(crate) fn append(config: &Path, text: &str) -> anyhow::Result<()> {

@@ -7,7 +7,9 @@ use anyhow::{Context as _, ensure};
 use clap::Parser;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
+use warifu_core::origin::parameters;
 use warifu_measure::{LoadAverage, Memory, load_average, processor_seconds, write_load_averages};
+use warifu_protocol::ClusterRecord;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_testkit::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
 use warifu_threshold::rsa::KeySize;
@@ -18,6 +20,7 @@ use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::key_queue::OrderedKeys;
 use crate::open_loop::{Load, Phase};
 use crate::scenario::NUMBERS_SPENT;
+use crate::search_speed::SearchSpeed;
 use crate::sign_latency::{Bound, Goal};
 use crate::site::{node_page, value_of};
 use crate::torment::lay;
@@ -84,6 +87,7 @@ pub struct Report {
     bits: u32,
     /// Load of the machine before and after.
     load_average: [Option<LoadAverage>; 2],
+    search: SearchSpeed,
     /// The first is without signing and over clear links.
     series: Vec<Series>,
     /// The most that a node's peak memory after the first series exceeds its memory before.
@@ -124,6 +128,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     PROGRESS.tell("founding a cluster")?;
     let mut cluster = Fixture::found_of(&directory.path().join("cluster"), &program, 1, nodes, threshold).await?;
+    let members = parameters(&ClusterRecord::founded(cluster.genesis()), bits.bits() as u16)?;
+    let search = tokio::task::spawn_blocking(move || SearchSpeed::measure(members)).await??;
+    PROGRESS.tell(&search.to_string())?;
     // These links draw no random numbers, so any seed will do.
     let mesh = lay(&mut cluster, 1, None, 0).await?;
     let mut fixture = Fixture::open(cluster).await?;
@@ -152,7 +159,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     fixture.cluster.check_processes()?;
     let load_average = [before, load_average()];
     tokio::task::spawn_blocking(move || fixture.cluster.stop()).await?;
-    Ok(Report { nodes, threshold, bits: bits.bits(), load_average, series, further_memory_mb, signing, goals })
+    Ok(Report { nodes, threshold, bits: bits.bits(), load_average, search, series, further_memory_mb, signing, goals })
 }
 
 async fn beside_signing(fixture: &mut Fixture, options: &Options) -> anyhow::Result<(Series, Signing)> {
@@ -191,7 +198,7 @@ async fn generate(cluster: &LocalCluster, what: &'static str, keys: u32, size: K
     PROGRESS.tell(&format!("generating {keys} key(s): {what}"))?;
     let (before, started) = (Totals::read(cluster).await?, Instant::now());
     let mut ordered = OrderedKeys::begin(cluster, keys, size).await?;
-    ensure!(ordered.finish().await?, "a key was abandoned");
+    ordered.finish().await?;
     let (took, after) = (started.elapsed(), Totals::read(cluster).await?);
     let each = |total: fn(&Totals) -> f64| {
         (total(&after) - total(&before)) / f64::from(keys) / cluster.running().count() as f64
@@ -268,6 +275,7 @@ impl fmt::Display for Report {
         let Self { nodes, threshold, bits, .. } = self;
         writeln!(f, "generation: RSA-{bits}, {threshold} of {nodes} nodes and a coordinator on one machine")?;
         write_load_averages(f, &self.load_average)?;
+        writeln!(f, "  {}", self.search)?;
         self.series.iter().try_for_each(|series| writeln!(f, "  {series}"))?;
         if let Some(Signing { rate, alone, beside_generation }) = &self.signing {
             writeln!(f, "  {rate} documents/s alone:             {alone}")?;

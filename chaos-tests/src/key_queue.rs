@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
-use warifu_desk::orders::{OrderError, await_generated};
+use warifu_desk::inbox::{Inbox, Scope};
+use warifu_desk::orders::await_generated;
 use warifu_desk::{Desk, Request, Silent, StopWait};
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::{CredentialId, Enrolment};
+use warifu_testkit::Wait;
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{LocalCluster, NewHolder};
 
@@ -18,6 +20,28 @@ const CALL_DEADLINE: Duration = Duration::from_secs(60);
 /// attempts. A key has no deadline, because its search takes a random time.
 const STANDSTILL_MAX: Duration = Duration::from_secs(420);
 const POLL: Duration = Duration::from_millis(250);
+
+/// Has officers approve the orders that wait in the inbox after a change of the nodes. Returns the number of their keys.
+pub(crate) async fn approve_again(cluster: &LocalCluster) -> anyhow::Result<u32> {
+    let inbox = Inbox::open(&cluster.desk(CALL_DEADLINE)).await?;
+    let wait = Wait::at_most(CALL_DEADLINE).every(POLL);
+    let mut most = 0;
+    loop {
+        match inbox.sites().waiting_keys().await {
+            Some(waiting) if waiting.count == 0 => return Ok(most),
+            Some(waiting) => most = waiting.count.max(most),
+            None => {}
+        }
+        for item in inbox.list(Scope::Open).await?.into_iter().filter(|item| item.is_redraft) {
+            let class = item.command().context("an open entry has its order")?.class();
+            let officers = cluster.officers.approvers(&inbox.desk().cluster, class);
+            if let Some(officer) = officers.into_iter().find(|key| item.may_approve(key.officer())) {
+                inbox.approve(&[item], officer, StopWait::No, &Silent).await?;
+            }
+        }
+        wait.pause().await.context("keys still wait for a new approval")?;
+    }
+}
 
 /// Keys that were ordered while the queue was empty.
 pub(crate) struct OrderedKeys {
@@ -50,13 +74,10 @@ impl OrderedKeys {
         Ok(keys)
     }
 
-    /// Waits until the queue is empty, and verifies the proofs of origin. Returns false if a key was abandoned.
-    pub(crate) async fn finish(&mut self) -> anyhow::Result<bool> {
+    /// Waits until the queue is empty, and verifies the proofs of origin.
+    pub(crate) async fn finish(&mut self) -> anyhow::Result<()> {
         self.until(|status| status.queued == 0).await?;
-        match await_generated(self.desk.sites()?, &self.enrolments, &Silent).await {
-            Err(OrderError::KeysAbandoned { .. }) => Ok(false),
-            verified => Ok(verified.map(|()| true)?),
-        }
+        Ok(await_generated(self.desk.sites()?, &self.enrolments, &Silent).await?)
     }
 
     async fn until(&mut self, is_there: impl Fn(&GenerationStatus) -> bool) -> anyhow::Result<()> {

@@ -133,6 +133,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Ran> {
         is_restless: true,
         has_goals: false,
         generates: false,
+        renews: false,
         netns: false,
         keep: options.keep,
         html: options.html.as_deref(),

@@ -1,7 +1,7 @@
 //! `years`: the life of keys of both suites on a real cluster, by the commands of the runbooks and under load. Holders
-//! are enrolled in bulk; a site loses its disk and is repaired, and the lost disk comes back; every key is refreshed;
-//! all five sites are replaced, one after the other; a key is revoked and destroyed; and with two sites stopped, every
-//! key signs.
+//! are enrolled in bulk; a site loses its disk and is repaired, and the lost disk comes back; a key is switched
+//! and a card handed over; every key is refreshed; all five sites are replaced, one after the other; a key is revoked and
+//! destroyed; and with two sites stopped, every key signs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,17 @@ use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
+use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::{DocumentKind, NodeId, OfficerRole};
 use warifu_testkit::Wait;
+use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::command::{ClusterOptions, Progress};
 use crate::commands::text;
 use crate::fixture::{NODES, THRESHOLD, document_id};
+use crate::key_queue::approve_again;
+use crate::renewal::{Cardholder, prepare_switch};
 use crate::scenario::{Rates, Report, Scenario};
 use crate::site::{self, FOLLOW_DEADLINE};
 
@@ -103,6 +107,13 @@ async fn live(scenario: &mut Scenario, options: &Options) -> anyhow::Result<()> 
         Ok(format!("killed; {} is gone", lost.display()))
     };
     scenario.step(&format!("node {loser} loses its disk under load"), lose).await?;
+    let mut next = None;
+    let order = async |scenario: &mut Scenario| {
+        next = Some(scenario.fixture.cluster.order_next_key(scenario.fixture.credential(), KeySize::Rsa2048).await?);
+        Ok(format!("it waits in the queue for node {loser}"))
+    };
+    scenario.step("order a next key for a physician who is signing", order).await?;
+    let next = &next.context("the step has ordered a key")?;
     let admit = async |scenario: &mut Scenario| {
         site::replace_store(&mut scenario.fixture.cluster, &scenario.commands, loser).await?;
         scenario.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
@@ -117,6 +128,11 @@ async fn live(scenario: &mut Scenario, options: &Options) -> anyhow::Result<()> 
     let find =
         async |scenario: &mut Scenario| scenario.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
     scenario.step(&format!("node {loser}'s lost disk is found and started"), find).await?;
+
+    scenario.step("hand a renewed card over", async |scenario| scenario.hand_over().await).await?;
+    scenario
+        .step("approve the next key again, generate it and switch to it", async |scenario| scenario.switch(next).await)
+        .await?;
 
     let refresh = async |scenario: &mut Scenario| {
         let epochs = scenario.bulk(batch).epochs().await?;
@@ -164,6 +180,27 @@ async fn replace_site(scenario: &mut Scenario, leaver: NodeId, comer: NodeId) ->
 }
 
 impl Scenario {
+    async fn hand_over(&self) -> anyhow::Result<String> {
+        let cluster = &self.fixture.cluster;
+        let mut cardholder = Cardholder::enrol(&self.fixture).await?;
+        cluster.order(cardholder.prepare_binding(cluster).await?, None).await?;
+        cardholder.try_cards(cluster).await?;
+        Ok("the new card signs, and the old one cannot log in".to_owned())
+    }
+
+    async fn switch(&self, next: &NextKeyOrder) -> anyhow::Result<String> {
+        let cluster = &self.fixture.cluster;
+        ensure!(approve_again(cluster).await? == 1, "the next key did not wait for a new approval");
+        cluster.order(prepare_switch(cluster, next).await?, None).await?;
+        let desk = cluster.desk(FOLLOW_DEADLINE);
+        let wait = Wait::at_most(FOLLOW_DEADLINE).every(POLL);
+        // The first key has its credential's identifier as its handle.
+        while desk.sites()?.key_receipts(next.credential, next.credential).await?.len() < usize::from(NODES) {
+            wait.pause().await.context("not every node attests that the former key is gone")?;
+        }
+        Ok(format!("its proof of origin is verified, and all {NODES} nodes attest that the former key is gone"))
+    }
+
     /// Has each live key sign its certificate request, which needs no card, and verifies the signature.
     async fn sign_with_every_key(&self) -> anyhow::Result<String> {
         let client = self.fixture.cluster.client(LocalCluster::CLIENT_CA, FOLLOW_DEADLINE)?;

@@ -254,12 +254,20 @@ groups:
           summary: "Several attempts in a row to generate an RSA key were void. Existing keys keep signing."
           runbook: "deploy/runbooks/key-generation.md"
 
+      - alert: WarifuKeyGenerationUnapproved
+        expr: max(warifu_node_rsa_generation_unapproved) > 0
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Ordered RSA keys wait for a new approval, because the nodes changed. Existing keys keep signing."
+          runbook: "deploy/runbooks/key-generation.md"
+
       - alert: WarifuKeyGenerationAbandoned
         expr: max(warifu_node_rsa_generation_abandoned) > 0
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "Ordered RSA keys were abandoned. Their holders must be enrolled again."
+          summary: "Ordered RSA keys were abandoned. The desk must order them again."
           runbook: "deploy/runbooks/key-generation.md"
 
       - alert: WarifuOriginProofsMissing

@@ -22,7 +22,8 @@ use super::oracle::Oracle;
 use super::platform::Platform;
 use crate::commands::Commands;
 use crate::fixture::Fixture;
-use crate::key_queue::OrderedKeys;
+use crate::key_queue::{OrderedKeys, approve_again};
+use crate::renewal::Cardholder;
 use crate::site::numbered_holder;
 
 /// Time for a node to sign again after its start. A late one is in the report; one that never comes ends the run.
@@ -64,6 +65,8 @@ pub(super) struct Cluster {
     pub(super) is_restless: bool,
     /// Whether each fault meets the generation of an RSA key.
     pub(super) generates: bool,
+    /// Present if each fault meets a switch and a handover.
+    pub(super) cardholder: Option<Cardholder>,
 }
 
 impl Cluster {
@@ -92,10 +95,10 @@ impl Cluster {
         mut key: OrderedKeys,
         is_roster_changed: bool,
     ) -> anyhow::Result<String> {
-        if !key.finish().await? {
-            ensure!(is_roster_changed, "an RSA key was abandoned under the roster that it was ordered for");
-            return Ok("the RSA key was abandoned with its roster".to_owned());
+        if is_roster_changed {
+            approve_again(&self.fixture.cluster).await?;
         }
+        key.finish().await?;
         let credential = key.enrolments[0].credential;
         self.oracle.made(vec![credential]);
         self.fixture

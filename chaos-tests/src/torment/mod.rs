@@ -11,6 +11,7 @@ mod options;
 mod oracle;
 mod plan;
 mod platform;
+mod renewals;
 mod report;
 mod run;
 mod sessions;

@@ -49,6 +49,10 @@ pub struct Options {
     /// so select a few kinds with --only.
     #[arg(long)]
     pub generate: bool,
+    /// Let each fault meet the switch of the RSA key that signs, and the binding of a card by a handover. Each round
+    /// first generates a key, so select a few kinds with --only.
+    #[arg(long)]
+    pub renew: bool,
     /// Run each node in its own network namespace, with its own address. Needs root and `ip`.
     #[arg(long)]
     pub netns: bool,

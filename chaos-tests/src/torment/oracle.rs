@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use warifu_api::StopReport;
-use warifu_protocol::{CredentialId, Request, SessionId, StopObject};
+use warifu_protocol::{CredentialId, OrderCommand, Request, SessionId, StopObject};
 
 use super::writers::Write;
 
@@ -21,8 +21,10 @@ pub(super) struct Said {
     pub(super) opened: Vec<SessionId>,
     /// Credentials whose keys were made.
     pub(super) keys: Vec<CredentialId>,
-    /// Credentials whose RSA keys the nodes were ordered to generate.
+    /// Handles of the RSA keys that the nodes were ordered to generate.
     pub(super) ordered: Vec<CredentialId>,
+    /// Acknowledged switches and bindings by handover, the oldest first.
+    pub(super) renewed: Vec<OrderCommand>,
     /// Orders of clients that write.
     pub(super) writes: Vec<Write>,
     /// Stops that were acknowledged with as many receipts as it takes.
@@ -79,6 +81,10 @@ impl Oracle {
 
     pub(super) fn ordered(&self, credential: CredentialId) {
         self.0.lock().ordered.push(credential);
+    }
+
+    pub(super) fn renewed(&self, command: OrderCommand) {
+        self.0.lock().renewed.push(command);
     }
 
     pub(super) fn made(&self, keys: Vec<CredentialId>) {

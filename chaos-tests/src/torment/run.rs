@@ -27,6 +27,7 @@ use super::options::Options;
 use super::oracle::Oracle;
 use super::plan::{Planned, plan};
 use super::platform::Platform;
+use super::renewals::Renewals;
 use super::report::{Failure, Report, Round, SLICE};
 use super::sessions::{Sessions, Written};
 use super::writers::Writers;
@@ -35,6 +36,7 @@ use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load};
+use crate::renewal::Cardholder;
 use crate::scenario::NUMBERS_SPENT;
 
 /// Between rounds, and after the last: what was on its way is over.
@@ -95,6 +97,8 @@ pub(crate) struct Course<'a> {
     pub(crate) has_goals: bool,
     /// Whether each fault meets the generation of an RSA key.
     pub(crate) generates: bool,
+    /// Whether each fault meets a switch and a handover.
+    pub(crate) renews: bool,
     pub(crate) netns: bool,
     pub(crate) keep: bool,
     pub(crate) html: Option<&'a Path>,
@@ -105,7 +109,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let seed = options.seed.unwrap_or_else(rand::random);
     let kinds = if options.only.is_empty() { Nemesis::value_variants().to_vec() } else { options.only.clone() };
     let length = Duration::from_secs(options.length());
-    let for_keys = if options.generate { GENERATION_TIME * kinds.len() as u32 } else { Duration::ZERO };
+    let for_keys = GENERATION_TIME * kinds.len() as u32 * (u32::from(options.generate) + u32::from(options.renew));
     let course = Course {
         progress: Progress("torment"),
         cluster: &options.cluster,
@@ -123,6 +127,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         is_restless: false,
         has_goals: true,
         generates: options.generate,
+        renews: options.renew,
         netns: options.netns,
         keep: options.keep,
         html: options.html.as_deref(),
@@ -150,6 +155,7 @@ impl Course<'_> {
         let oracle = Oracle::default();
         let platform = Platform::new(&fixture.cluster, COORDINATORS, oracle.clone())?;
         let churner = fixture.physician("churner").await?;
+        let cardholder = if self.renews { Some(Cardholder::enrol(&fixture).await?) } else { None };
         let condemned = with_session(&fixture, "condemned", CONDEMNED_SIGNATURES).await?;
         let (_, batches) = with_session(&fixture, "batches", SESSION_SIGNATURES_MAX).await?;
         oracle.opened(batches.session());
@@ -187,6 +193,7 @@ impl Course<'_> {
             hold: self.hold,
             is_restless: self.is_restless,
             generates: self.generates,
+            cardholder,
         };
         let writers = Writers::start(
             &cluster.fixture.cluster,
@@ -328,6 +335,7 @@ async fn round(cluster: &mut Cluster, number: u64, planned: Planned, progress: P
     if planned.nemesis.needs_disks() {
         cluster.make_key(number).await?;
     }
+    let renewals = Box::pin(Renewals::prepare(cluster)).await?;
     // Before the refresh, which would go first.
     let key = if cluster.generates { Some(cluster.begin_generation().await?) } else { None };
     let replaced = cluster.replaced.len();
@@ -342,10 +350,16 @@ async fn round(cluster: &mut Cluster, number: u64, planned: Planned, progress: P
     if planned.untidy {
         cluster.everywhere(Faults::UNTIDY);
     }
+    // Some faults block their task for a while.
+    let renewing = renewals.map(|renewals| tokio::spawn(async move { renewals.submit().await }));
     let mut injection = planned.strike(cluster).await?;
     cluster.mesh.link_faults().clear();
     cluster.check_processes()?;
     let (until, datagrams) = (Instant::now(), cluster.mesh.link_faults().injected().since(&before));
+    if let Some((renewing, cardholder)) = renewing.zip(cluster.cardholder.as_ref()) {
+        injection.notes.push(renewing.await??);
+        cardholder.try_cards(&cluster.fixture.cluster).await?;
+    }
     // The pause doubles with each void attempt, so without this wait few faults would meet one.
     if let Some(key) = key {
         injection.notes.push(cluster.finish_generation(key, cluster.replaced.len() > replaced).await?);

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use warifu_client::clock::now;
-use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
+use warifu_client::keys::OfficerKey;
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{OrderCall, OrderReply};
@@ -20,6 +20,7 @@ use warifu_trial::cluster::LocalCluster;
 
 use super::cluster::COORDINATORS;
 use super::oracle::Oracle;
+use crate::fixture::officer_keys;
 
 /// Time for one call: a client that waited for a lost leader would find no other.
 const CALL_DEADLINE: Duration = Duration::from_secs(3);
@@ -64,9 +65,7 @@ impl Writers {
         let (stop, stopped) = watch::channel(false);
         let mut running = JoinSet::new();
         let entries = &cluster.genesis().body().nodes;
-        let passphrase = Passphrase::new(std::fs::read_to_string(&cluster.officers.passphrase_file)?)?;
-        let keys = cluster.officers.files.iter().map(|file| anyhow::Ok(OfficerKeyFile::read(file)?.open(&passphrase)?));
-        let operators = Arc::new(keys.collect::<Result<Vec<_>, _>>()?);
+        let operators = Arc::new(officer_keys(cluster)?);
         for number in 0..count {
             let place = number % COORDINATORS;
             let directory =

@@ -215,6 +215,7 @@ tests:
       - { series: 'warifu_node_rsa_generation_waits_for{job="warifu-node",instance="s1:7500",site="1",peer="5",cause="away"}', values: "1x15 stale" }
       - { series: 'warifu_node_rsa_generation_void_attempts{job="warifu-node",instance="s1:7500",site="1"}', values: "1x19 2x30" }
       - { series: 'warifu_node_rsa_generation_queued{job="warifu-node",instance="s1:7500",site="1"}', values: "1x29 0x20" }
+      - { series: 'warifu_node_rsa_generation_unapproved{job="warifu-node",instance="s1:7500",site="1"}', values: "3x39 0x10" }
       - { series: 'warifu_node_rsa_generation_abandoned{job="warifu-node",instance="s1:7500",site="1"}', values: "0x29 1x20" }
       - { series: 'warifu_node_origin_proofs_missing{job="warifu-node",instance="s1:7500",site="1"}', values: "1x50" }
     alert_rule_test:
@@ -235,13 +236,22 @@ tests:
             exp_annotations:
               summary: "Several attempts in a row to generate an RSA key were void. Existing keys keep signing."
               runbook: "deploy/runbooks/key-generation.md"
+      - { eval_time: 29m, alertname: WarifuKeyGenerationUnapproved }
+      - { eval_time: 45m, alertname: WarifuKeyGenerationUnapproved }
+      - eval_time: 35m
+        alertname: WarifuKeyGenerationUnapproved
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "Ordered RSA keys wait for a new approval, because the nodes changed. Existing keys keep signing."
+              runbook: "deploy/runbooks/key-generation.md"
       - { eval_time: 29m, alertname: WarifuKeyGenerationAbandoned }
       - eval_time: 35m
         alertname: WarifuKeyGenerationAbandoned
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "Ordered RSA keys were abandoned. Their holders must be enrolled again."
+              summary: "Ordered RSA keys were abandoned. The desk must order them again."
               runbook: "deploy/runbooks/key-generation.md"
       - { eval_time: 9m, alertname: WarifuOriginProofsMissing }
       - eval_time: 11m

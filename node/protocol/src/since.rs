@@ -239,8 +239,27 @@ impl Question {
     const fn since(&self) -> u8 {
         match self {
             #[cfg(feature = "version-5")]
-            Self::Conversion | Self::Lost(_) | Self::RecoveryLight | Self::Keys(_) | Self::Handovers(_) | Self::HandoverNews(_) | Self::WaitingKeys | Self::Redrafted(_) => 5,
-            Self::Credentials(_) | Self::Shares(_) | Self::Note(_) | Self::Facility(_) | Self::Terminal(_) | Self::Version(_) | Self::Order(_) | Self::Crls(_) | Self::Origin(_) | Self::BackedUp(_) | Self::Journalled(_) | Self::Cards(_) | Self::CardOwner(_) => 4,
+            Self::Conversion
+            | Self::Lost(_)
+            | Self::RecoveryLight
+            | Self::Keys(_)
+            | Self::Handovers(_)
+            | Self::HandoverNews(_)
+            | Self::WaitingKeys
+            | Self::Redrafted(_) => 5,
+            Self::Credentials(_)
+            | Self::Shares(_)
+            | Self::Note(_)
+            | Self::Facility(_)
+            | Self::Terminal(_)
+            | Self::Version(_)
+            | Self::Order(_)
+            | Self::Crls(_)
+            | Self::Origin(_)
+            | Self::BackedUp(_)
+            | Self::Journalled(_)
+            | Self::Cards(_)
+            | Self::CardOwner(_) => 4,
         }
     }
 }

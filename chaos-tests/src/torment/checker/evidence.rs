@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use warifu_archive::{Archive, StoreInfo};
-use warifu_core::registry::{NodeRecord, Registry as _};
+use warifu_core::registry::{KeyReads as _, NodeRecord, Registry as _};
 use warifu_node::config::NodeConfig;
 use warifu_node::local::LocalStore;
 use warifu_node::offline_store;
@@ -18,10 +18,11 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AuditEntry, AuditEvent, Checkpoint, ClusterId, Command, CredentialId, Genesis, LogEntry, Name, NodeId, NodeSigned,
-    NodeStarted, OrderId, PublicKey, SessionId, Sha256, StoreId,
+    NodeStarted, OrderCommand, OrderId, PublicKey, SessionId, Sha256, StoreId,
 };
 
 use super::generation_leaves_a_key_or_nothing::Remains;
+use super::renewals_hold::Renewed;
 use crate::torment::oracle::Said;
 
 /// Audit entries that are read at once.
@@ -55,6 +56,8 @@ pub(in crate::torment) struct Evidence {
     pub(super) identities: BTreeMap<NodeId, Vec<PublicKey>>,
     /// What each node that lives has of each RSA key that the nodes were to generate.
     pub(super) generated: Vec<Remains>,
+    /// What each node that lives has of each credential with a switch or a handover.
+    pub(super) renewed: Vec<Renewed>,
     /// Disks that were read to their end.
     pub(super) disks: u64,
     pub(super) damage: Vec<String>,
@@ -137,6 +140,7 @@ impl Evidence {
             remembered: Vec::new(),
             identities: BTreeMap::new(),
             generated: Vec::new(),
+            renewed: Vec::new(),
             disks: 0,
             damage: Vec::new(),
         }
@@ -173,8 +177,13 @@ impl Evidence {
             let state = StateDatabase::open(&file, DatabaseOptions::default(), Arc::new(genesis.clone()))?;
             evidence.states.push(evidence.read_state(node, &state)?);
             let view = state.view()?;
-            for credential in &evidence.said.ordered {
-                evidence.generated.push(Remains::read(genesis, &config, &view, *credential)?);
+            let mut handles = BTreeSet::from_iter(evidence.said.ordered.iter().copied());
+            for credential in BTreeSet::from_iter(evidence.said.renewed.iter().filter_map(OrderCommand::credential)) {
+                evidence.renewed.push(Renewed::read(node, &view, credential)?);
+                handles.extend(view.credential_keys(credential)?.former.iter().map(|former| former.handle));
+            }
+            for handle in handles {
+                evidence.generated.push(Remains::read(genesis, &config, &view, handle)?);
             }
             for entry in &view.cluster()?.nodes {
                 note(entry.id, entry.identity);

@@ -1,10 +1,10 @@
 //! Every node has a valid proof of origin of each generated RSA key in its archive, and shares that fit the key if the
-//! log says so. No node has shares of a void attempt.
+//! log says so. No node has shares of a void attempt or of a former key.
 
 use anyhow::Context as _;
 use warifu_archive::Archive;
 use warifu_core::origin::verify_origin;
-use warifu_core::registry::{CredentialRecord, Registry as _, RsaRefreshReads as _};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _, RsaRefreshReads as _};
 use warifu_node::config::NodeConfig;
 use warifu_node::kek::manager::connect;
 use warifu_node::local::LocalStore;
@@ -21,7 +21,7 @@ use super::{Checked, Evidence};
 pub(super) struct Remains {
     node: NodeId,
     credential: CredentialId,
-    /// The epoch of the attempt that gave the key, or what is wrong with its proof or shares; `None` without a key.
+    /// The epoch of the attempt that gave the key, or what is wrong with its proof or shares; `None` without a live key.
     key: Option<Result<Epoch, String>>,
     /// The epochs of which it has shares.
     stored: Vec<Epoch>,
@@ -45,15 +45,20 @@ impl Remains {
             let (public, archive) = (view.rsa_key(credential)?, Archive::new(&config.archive_directory(), None));
             let proof = archive.origin_proof(credential).context("the archive has no proof of origin")?;
             let rosters = revisions(genesis, &view.roster_orders(0, usize::MAX)?)?;
-            verify_origin(&rosters, &proof, (credential, Some(&record.holder)), Sha256::new(public.key().id().0))
-                .context("its proof of origin")?;
+            verify_origin(
+                &rosters,
+                &proof,
+                (view.owner_of_key(credential)?, Some(&record.holder)),
+                Sha256::new(public.key().id().0),
+            )
+            .context("its proof of origin")?;
             if view.store_numbers()?.holds(&record.share_nodes, node) {
                 let shares = store.share_record(credential, record.epoch)?.and_then(|stored| stored.open().ok()?.rsa());
                 Shares::read_back(&shares.context("its shares are missing")?.encode(), &public)?;
             }
             anyhow::Ok(proof.epoch)
         };
-        let record = view.credential(credential)?.filter(|record| record.key.is_some());
+        let record = view.key_record(credential)?.filter(CredentialRecord::needs_shares);
         Ok(Self {
             node,
             credential,
@@ -68,7 +73,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         match key.clone().transpose() {
             Err(fault) => checked.look(false, || format!("the generated key {credential} at node {node}: {fault}")),
             Ok(first) => checked.look(stored.iter().all(|epoch| first.is_some_and(|first| *epoch >= first)), || {
-                format!("node {node} has shares of a void attempt for {credential}, among {stored:?}")
+                format!("node {node} has shares of a void attempt or a former key for {credential}, among {stored:?}")
             }),
         }
     }

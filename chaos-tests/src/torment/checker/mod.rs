@@ -15,6 +15,7 @@ mod one_document_per_session_seq;
 mod one_leader_in_a_term;
 mod receipts_are_on_disk;
 mod released_signature_verifies;
+mod renewals_hold;
 mod signature_was_begun_before_the_stop;
 mod signers_recorded_what_was_released;
 mod stores_are_whole;
@@ -66,7 +67,7 @@ impl fmt::Display for Checked {
     }
 }
 
-/// Makes all checks; those of old disks and generated keys where there are any.
+/// Makes all checks; those of old disks, generated keys and renewals where there are any.
 pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
     let mut checks: Vec<(&'static str, Check)> = vec![
         ("released_signature_verifies", released_signature_verifies::check),
@@ -91,6 +92,9 @@ pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
     }
     if !evidence.said.ordered.is_empty() {
         checks.push(("generation_leaves_a_key_or_nothing", generation_leaves_a_key_or_nothing::check));
+    }
+    if !evidence.said.renewed.is_empty() {
+        checks.push(("renewals_hold", renewals_hold::check));
     }
     checks.into_iter().map(|(invariant, check)| make(invariant, check, evidence)).collect()
 }

@@ -58,12 +58,6 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     let says = |line: &str, text: &str| Ok(Ended::of(&mut desk.command(&words(line)))?.out.contains(text));
     until("the status names it", async || says("status", "waits for node(s) 3")).await?;
     by_both(&run, 1, "credential replace-key doctor")?.err_has("waits for node(s) 3")?;
-    let change = desk.ends(0, &words("roster minority-threshold allow --order-out change.json"))?;
-    ensure!(change.err.contains("abandons the 1 RSA key(s)"), "{}", change.err);
-    let socket = run.cluster.admin_socket(node(1)).display().to_string();
-    let Ended { out, err, .. } =
-        desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "consent", "--order", "change.json", "--yes"])?;
-    ensure!(format!("{out}{err}").contains("abandons the 1 RSA key(s)"), "{out}{err}");
     // The nodes enforce it until the log refuses it, and the CSR at the end needs that.
     desk.by("operator-1", 1, "credential suspend dr-1 --yes --approve-with")?;
     run.cluster.start_node(node(3))?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use warifu_protocol::NodeId;
+use warifu_protocol::{NodeId, OrderCommand};
 use warifu_testkit::{Wait, ensure_eq, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, LocalClusterOptions, NODE_COMMAND};
 
@@ -13,6 +13,8 @@ use crate::cluster::{READY, Running, running};
 
 /// The operator who replaces operator-2.
 const SUCCESSOR: &str = "operator-3";
+const ENROL_QUEUED: &str =
+    "credential enrol --holder queued --common-name Iryo --serial-number 9 --at-sites --suite rsa-2048";
 
 impl Desk<'_> {
     pub(super) fn key_of(&self, officer: &str) -> String {
@@ -124,7 +126,11 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
     );
     std::fs::write(desk.path("new.toml"), desk.ends(0, &words(&init))?.out)?;
     let replace = "roster replace-store new.toml";
-    desk.ends(0, &words(replace))?.out_has("consent --order")?;
+    desk.approves("security-2", &desk.posts("security-1", ENROL_QUEUED)?)?;
+    until("the key is queued", async || Ok(desk.json(&["status"])?["generation"]["queued"] == 1)).await?;
+    let drafted = desk.ends(0, &words(replace))?;
+    ensure!(drafted.err.contains("the 1 RSA key(s) in the queue then wait"), "{}", drafted.err);
+    drafted.out_has("consent --order")?;
     let direct = desk.by("security-1", 1, &format!("{replace} --yes --approve-with {}", desk.key_of("security-2")))?;
     ensure!(direct.err.contains("the approved order was saved"), "{}", direct.err);
     let reference = desk.posts("security-1", replace)?;
@@ -139,6 +145,7 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
     }
     desk.reaches(&reference, "done")?;
     until_all_applied(&run.cluster).await?;
+    approve_the_queue_again(&desk).await?;
     desk.json(&words("roster export --out cluster/roster.json"))?;
     set(3, "roster", "../roster.json".into())?;
     set(3, "roster_pin", desk.pin_at_site(1)?.into())?;
@@ -150,6 +157,24 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
     all_receipts(&desk).await?;
     desk.ends(0, &verify)?.out_has("UNLESS RESUMED")?;
     desk.json(&words("receipts verify r.before-revision-1.json")).map(drop)
+}
+
+/// Follows the status's advice, and then ends the key, whose generation would be dear.
+async fn approve_the_queue_again(desk: &Desk<'_>) -> anyhow::Result<()> {
+    let reference = eventually(async || {
+        let said = desk.ends(0, &["status"])?.out;
+        let (_, advice) = said.split_once("because the nodes changed: approve ").with_context(|| said.clone())?;
+        Ok(advice.split(' ').next().context("a reference")?.to_owned())
+    })
+    .await?;
+    desk.ends(0, &words("officer inbox"))?.out_has("written again by the sites")?;
+    desk.approves("security-1", &reference)?;
+    desk.approves("security-2", &reference)?;
+    until("the key is queued again", async || Ok(desk.json(&["status"])?["generation"]["queued"] == 1)).await?;
+    let credential =
+        serde_json::from_value(desk.json(&words("credential show queued"))?["credential"]["credential"].take())?;
+    desk.run.cluster.order(OrderCommand::Destroy { credential }, None).await?;
+    Ok(())
 }
 
 async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {

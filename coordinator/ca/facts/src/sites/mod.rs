@@ -169,7 +169,7 @@ impl Sites {
 
     /// Returns the time of the last recovery in the known roster.
     #[must_use]
-pub fn recovered_at(&self) -> Option<UnixMillis> {
+    pub fn recovered_at(&self) -> Option<UnixMillis> {
         let trust = self.trust()?;
         let first = trust.roster.orders().iter().rfind(|order| warifu_core::recovery::begins_recovery(order))?;
         Some(first.body.not_after)
@@ -205,16 +205,12 @@ pub fn recovered_at(&self) -> Option<UnixMillis> {
         }
     }
 
-    /// Returns those of the orders that t nodes show in time as written by the sites, for such keys.
+    /// Returns those of the orders that t nodes show as written by the sites, for such keys.
     pub async fn redrafted(&self, orders: &[Sha256]) -> BTreeSet<Sha256> {
-        let mut redrafted = BTreeSet::new();
-        for part in orders.chunks(QUESTIONS_MAX) {
-            let questions = Vec::from_iter(part.iter().copied().map(Question::Redrafted));
-            let answers = self.ask_briefly(&questions).await;
-            let shown = part.iter().zip(answers).filter(|(_, answer)| *answer == Answer::Redrafted(true));
-            redrafted.extend(shown.map(|(order, _)| *order));
-        }
-        redrafted
+        let questions = Vec::from_iter(orders.iter().copied().map(Question::Redrafted));
+        let answers = Box::pin(self.ask_since_5(&questions)).await.ok().flatten().unwrap_or_default();
+        let shown = orders.iter().zip(answers).filter(|(_, answer)| *answer == Answer::Redrafted(true));
+        shown.map(|(order, _)| *order).collect()
     }
 
     /// Asks once, without a fallback. Any failure gives no answers.
