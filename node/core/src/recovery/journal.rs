@@ -7,8 +7,7 @@ use warifu_pki::CrlNumber;
 use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{
-    CertificateHash, Consent, CredentialId, NodeSigned, Order, OrderCommand, RecoveryFate, Sha256, StopCommand, StopId,
-    UnixMillis,
+    Consent, NodeSigned, Order, OrderCommand, RecoveryFate, Sha256, StopCommand, StopId, UnixMillis,
 };
 
 use super::indexes::{begins_recovery, first_index, recoveries_before};
@@ -24,8 +23,6 @@ const DATE_INDEX: u64 = 0;
 const END: Sha256 = Sha256::new([0; 32]);
 /// The digest under which it dates the site's newest point, if the log had left version 4 by then.
 const UPGRADED: Sha256 = Sha256::new([1; 32]);
-/// The words in a summary before the credential and the card that a handover has unbound.
-const UNBOUND: &str = "; the old card stays unbound: ";
 
 /// One line of a journal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -84,16 +81,6 @@ pub struct LostOrder {
     pub summary: String,
 }
 
-impl LostOrder {
-    /// Returns the card that a binding by handover has unbound. It stands in the summary, because the whole order has a
-    /// card's certificate, and a new field would change the signed bytes.
-    pub(crate) fn unbound_card(&self) -> Option<(CredentialId, CertificateHash)> {
-        let (_, unbound) = self.summary.strip_prefix("authenticator-handed-over: ")?.rsplit_once(UNBOUND)?;
-        let (credential, card) = unbound.split_once(' ')?;
-        Some((credential.parse().ok()?, card.parse().ok()?))
-    }
-}
-
 impl JournalEntry {
     /// Returns the entry that follows [`Self::Begin`] in a store that a recovery has made, and that has applied nothing
     /// since. A file that was lost and begun again lacks it.
@@ -123,14 +110,11 @@ impl JournalEntry {
         if let Some(credential) = command.credential().filter(|_| holders.is_empty()) {
             holders.extend(state.credential(credential)?.map(|record| record.holder.to_string()));
         }
-        let mut summary = if holders.is_empty() {
+        let summary = if holders.is_empty() {
             order.body.describe().swap_remove(0)
         } else {
             format!("{}: {}", command.kind(), holders.join(", "))
         };
-        if let OrderCommand::BindByHandover { binding, old_card, .. } = command {
-            summary = format!("{summary}{UNBOUND}{} {old_card}", binding.credential);
-        }
         Ok(match index.filter(|_| command.spec().recovery != RecoveryFate::Applied) {
             Some(index) => {
                 Self::Other(LostOrder { digest: order.body.digest(), not_after: order.body.not_after, index, summary })

@@ -149,7 +149,7 @@ impl Plan {
         let mut agreed = BTreeMap::new();
         for offer in &self.body.offers {
             for one in offer.body.journal.other_orders() {
-                let sites = witnesses.entry((one.index, one.digest, one.not_after, one.unbound_card())).or_default();
+                let sites = witnesses.entry((one.index, one.digest, one.not_after)).or_default();
                 sites.insert(offer.node);
                 if sites.len() > self.chain.cluster().liars.into() {
                     agreed.insert(one.index, one);

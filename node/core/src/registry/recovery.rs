@@ -111,9 +111,6 @@ pub fn recover<S: StateStore>(
     steps.run(|state| Ok(lost_orders::lose_later(state, plan)?))?;
 
     let journalled = plan.agreed_orders();
-    for unbound in journalled.range(plan.point.index..).filter_map(|(_, order)| order.unbound_card()) {
-        steps.run(|state| handover::recovery::unbind_again(state, &context, unbound))?;
-    }
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
     let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
     let move_to_new_stores = |record: &mut CredentialRecord| {

@@ -1,12 +1,11 @@
 //! Handovers: how they are made, used and voided.
 
 use rcgen::RevocationReason;
-use warifu_core::recovery::JournalEntry;
+use warifu_core::recovery::{CrlNumbers, JournalEntry};
 use warifu_core::registry::{Registry as _, handover_news, handovers, table};
 use warifu_protocol::handover::{
     HandoverAction, HandoverNews, HandoverObstacle, HandoverState, HandoverStatement, HandoverVoid,
 };
-use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, Command, CredentialChange, CredentialId, LogEntry, OrderCommand, Refusal};
 use warifu_testkit::{Card, DAY, HOUR, NOW, RETIRED, Signer, World, name, set_validity};
 
@@ -387,7 +386,7 @@ fn none_is_valid_after_a_recovery_not_even_by_replay() {
 }
 
 #[test]
-fn the_old_card_stays_unbound_after_a_recovery() {
+fn the_old_card_cannot_log_in_after_a_recovery() {
     let mut her = Renewal::without_handover();
     let making = her.making();
     let binding = her.binding();
@@ -395,17 +394,13 @@ fn the_old_card_stays_unbound_after_a_recovery() {
     disaster.world.must(making);
     disaster.world.must_load_list(&disaster.world.card_ca.crl_of_renewed(2, NOW, &[her.old.serial]), 2);
     disaster.order(binding);
-    let [JournalEntry::Other(lost)] = &disaster.journal[..] else { panic!("a card's certificate is in the journal") };
-
-    // The last site names her other card for the same order.
-    let mut lie = lost.clone();
-    lie.summary = lie.summary.replace(&her.old.hash().to_string(), &her.hpki.hash().to_string());
-    let mut body = disaster.body(|offer| offer.journal.others.push(lost.clone()));
-    let mut offer = body.offers[2].body.clone();
-    offer.journal.others.push(lie);
-    body.offers[2] = warifu_testkit::identity(offer.cluster, 3).sign(offer);
-    disaster.world.store = disaster.recover_by(body, disaster.point.clone()).unwrap();
-    her.world = disaster.world;
-    assert_eq!(her.cards(), [her.hpki.hash()]);
-    assert_eq!(her.world.credential(her.credential).state, CredentialState::Active);
+    assert!(matches!(disaster.journal[..], [JournalEntry::Other(_)]), "a card's certificate is in the journal");
+    disaster.journal.extend(CrlNumbers::default().update(&disaster.world.store).unwrap());
+    her.world = disaster.recover();
+    her.world.refuses_login("before any CRL", "crl-stale", her.credential, &her.old);
+    let earlier = her.world.card_ca.crl(1, NOW, &[]);
+    assert_eq!(her.world.load_list(&earlier, 1).outcome, Err(Refusal::CrlOlder));
+    her.list(&[Some(RevocationReason::Superseded)]);
+    her.world.refuses_login("superseded", "card-revoked", her.credential, &her.old);
+    her.refuses(HandoverObstacle::WrongCode);
 }
