@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_protocol::wire::SignerRevocation;
-use warifu_protocol::{UnixMillis, Name, PublicKey, TerminalId};
+use warifu_protocol::{Name, PublicKey, TerminalId, UnixMillis};
 
 /// Terminals to check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -46,18 +46,21 @@ pub struct CardAnswer {
 #[schema(as = CardAnswer)]
 #[non_exhaustive]
 pub struct CardDetails {
-/// The reason why the card cannot log in.
-pub problem: Option<String>,
-/// The holder's name in Japanese, if the CA has recorded one.
-pub name: Option<String>,
-/// The end of the card's notice period, if that is the problem. Since interface version 5.
-#[serde(default, skip_serializing_if = "Option::is_none")]
-pub usable_from: Option<UnixMillis>,
+    /// The reason why the card cannot log in.
+    pub problem: Option<String>,
+    /// The holder's name in Japanese, if the CA has recorded one.
+    pub name: Option<String>,
+    /// The end of the card's notice period, if that is the problem. Since interface version 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usable_from: Option<UnixMillis>,
 }
 
 impl CardDetails {
-#[must_use]
-pub fn new(CardAnswer { problem, name }: CardAnswer, usable_from: Option<UnixMillis>) -> Self { Self { problem, name, usable_from } }
+    /// Adds the later fields to an answer of version 4.
+    #[must_use]
+    pub fn new(CardAnswer { problem, name }: CardAnswer, usable_from: Option<UnixMillis>) -> Self {
+        Self { problem, name, usable_from }
+    }
 }
 
 /// The revocation status of signing certificates.

@@ -13,8 +13,8 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{is_csr_of, is_next_csr_of};
-use warifu_protocol::key_directory::KeysRow;
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, verify_csr};
+use warifu_protocol::key_directory::KeysRow;
 
 use crate::command;
 use crate::config::Config;
@@ -35,12 +35,13 @@ impl Exchange {
     }
 
     /// Returns true if the file holds the CSR of this credential, or else of its `next` key, and nothing else that a CA
-/// could read instead.
+    /// could read instead.
     pub(crate) fn has_csr_of(&self, row: &HolderRow, next: Option<&KeysRow>) -> bool {
         let Ok(text) = block_in_place(|| files::read_text(&self.csr, "CSR", CSR_BYTES_MAX)) else { return false };
         pem::parse(&text).is_ok_and(|block| {
             let alone = pem::encode(&pem::Pem::new("CERTIFICATE REQUEST", block.contents()));
-            text.lines().eq(alone.lines()) && next.map_or_else(|| is_csr_of(block.contents(), row), |keys| is_next_csr_of(block.contents(), keys))
+            text.lines().eq(alone.lines())
+                && next.map_or_else(|| is_csr_of(block.contents(), row), |keys| is_next_csr_of(block.contents(), keys))
         })
     }
 

@@ -12,10 +12,10 @@ use warifu_pages::text;
 use warifu_protocol::wire::RevocationQuery;
 use warifu_protocol::{ClusterRecord, Sha256, UnixMillis};
 
-use crate::store::Store;
 use crate::authority::Exchange;
 use crate::error::Failure;
 use crate::service::{Registrar, verify};
+use crate::store::Store;
 use crate::{examine, holder, pinned};
 
 /// The time for the sites while a reader waits. She then gets the stored state, and is not told "ready to sign".
@@ -131,11 +131,18 @@ impl Registrar {
     /// Returns the holder who has the applicant's number, and whether the credential that the application names exists.
     pub(crate) async fn find_holder(&self, dossier: &Dossier) -> Result<(Option<Existing>, bool), Failure> {
         let application = &dossier.application;
-        let mut existing = self.existing(application.licence, &application.registration_number, dossier.card_number()).await?;
+        let mut existing =
+            self.existing(application.licence, &application.registration_number, dossier.card_number()).await?;
         if let Some(existing) = existing.as_mut().filter(|_| application.handover.is_some()) {
-existing.handovers = self.sites.handovers(&[existing.row.credential]).await.map_err(Failure::unavailable)?.pop().unwrap_or_default();
-}
-let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
+            existing.handovers = self
+                .sites
+                .handovers(&[existing.row.credential])
+                .await
+                .map_err(Failure::unavailable)?
+                .pop()
+                .unwrap_or_default();
+        }
+        let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
         Ok((existing, named.map_err(Failure::unavailable)?.iter().any(|rows| !rows.is_empty())))
     }
 
@@ -145,7 +152,8 @@ let named = self.sites.look_up(&[Lookup::Credential(application.binding.credenti
         dossiers: &[Dossier],
         cluster: &ClusterRecord,
     ) -> Result<Vec<(Dossier, Need)>, Failure> {
-        let (rules, mut followed) = (Rules::new(cluster, self.config.suite()).with_next_keys(self.config.keys.next_keys), Vec::new());
+        let (rules, mut followed) =
+            (Rules::new(cluster, self.config.suite()).with_next_keys(self.config.keys.next_keys), Vec::new());
         let observations = observe(&self.sites, cluster, dossiers).await.map_err(Failure::unavailable)?;
         for (seen, observed) in dossiers.iter().zip(observations) {
             let (id, stage) = (seen.id(), seen.standing.stage);
@@ -155,9 +163,14 @@ let named = self.sites.look_up(&[Lookup::Credential(application.binding.credenti
                 self.apply(id, Event::Certified(Ok(issued)))?;
             }
             let dossier = self.store(|store| record(store, seen, &observed, &rules, now()))?;
-if let Some(key) = dossier.findings.key.as_ref().filter(|key| key.is_fallback() && dossier.findings.key != seen.findings.key) {
-tracing::warn!(application = %id, "{key}");
-}
+            if let Some(key) = dossier
+                .findings
+                .key
+                .as_ref()
+                .filter(|key| key.is_fallback() && dossier.findings.key != seen.findings.key)
+            {
+                tracing::warn!(application = %id, "{key}");
+            }
             if dossier.problem.is_some() && dossier.problem != seen.problem {
                 tracing::warn!(application = %id, stage = dossier.standing.stage.word(), "an application needs a person; its dossier says why");
             } else if dossier.standing.stage != stage {
@@ -197,17 +210,25 @@ tracing::warn!(application = %id, "{key}");
 }
 
 /// Applies an observation, unless the application has left the stage in which it was `seen`.
-pub(crate) fn record(store: &mut Store, seen: &Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) -> Result<Dossier, Failure> {
-let stage = seen.standing.stage;
-let follow = |dossier: &mut Dossier| match dossier.standing.stage == stage {
-true => advance(dossier, Event::Observed(observed, rules), now).map_err(Failure::from),
-false => Ok(()),
-};
-if !Stage::DECIDED.contains(&stage) {
-// A read must not prolong the retention, so only a new stage is stored.
-let mut shown = seen.clone();
-follow(&mut shown)?;
-if shown.standing.stage == stage { return Ok(shown); }
-}
-store.update(seen.id(), now, follow)
+pub(crate) fn record(
+    store: &mut Store,
+    seen: &Dossier,
+    observed: &Observed,
+    rules: &Rules,
+    now: UnixMillis,
+) -> Result<Dossier, Failure> {
+    let stage = seen.standing.stage;
+    let follow = |dossier: &mut Dossier| match dossier.standing.stage == stage {
+        true => advance(dossier, Event::Observed(observed, rules), now).map_err(Failure::from),
+        false => Ok(()),
+    };
+    if !Stage::DECIDED.contains(&stage) {
+        // A read must not prolong the retention, so only a new stage is stored.
+        let mut shown = seen.clone();
+        follow(&mut shown)?;
+        if shown.standing.stage == stage {
+            return Ok(shown);
+        }
+    }
+    store.update(seen.id(), now, follow)
 }

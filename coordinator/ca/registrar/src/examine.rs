@@ -27,7 +27,15 @@ pub(crate) fn authenticate(
     }
     let (id, credential) = (Sha256::new(sha256(&verified.content)), application.binding.credential);
     Ok(Dossier {
-        standing: Standing { id, stage: Stage::Review, received_at: now, credential, refusal: None, hindrance: None, outlook: None },
+        standing: Standing {
+            id,
+            stage: Stage::Review,
+            received_at: now,
+            credential,
+            refusal: None,
+            hindrance: None,
+            outlook: None,
+        },
         portal: portal.clone(),
         holder: application.holder(),
         application,

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::handover::Handovers;
 use warifu_application::{Licence, RegistrationNumber};
 use warifu_facts::Sites;
 use warifu_facts::applications::{Existing, Match, has_licence, has_number};
 use warifu_facts::directory::Lookup;
 use warifu_protocol::CredentialId;
+use warifu_protocol::handover::Handovers;
 use warifu_protocol::wire::CredentialState;
 
 use crate::error::Failure;
@@ -45,5 +45,10 @@ pub(crate) async fn existing(
     let Some((row, how)) = found.into_iter().max_by_key(|(row, how)| (row.holder == holder, *how)) else {
         return Ok(None);
     };
-    Ok(Some(Existing { cards: sites.cards(row.credential).await.map_err(Failure::unavailable)?, handovers: Handovers::default(), row, how }))
+    Ok(Some(Existing {
+        cards: sites.cards(row.credential).await.map_err(Failure::unavailable)?,
+        handovers: Handovers::default(),
+        row,
+        how,
+    }))
 }

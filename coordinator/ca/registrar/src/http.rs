@@ -175,10 +175,10 @@ async fn dossiers(
     }
     registrar.bring_up_to_date(&mut page.applications).await;
     if version.0 < InterfaceVersion::V5 {
-page.applications.retain(|one| !one.needs_version_5());
-page.applications.iter_mut().for_each(Dossier::for_version_4);
-}
-if version.is_released() {
+        page.applications.retain(|one| !one.needs_version_5());
+        page.applications.iter_mut().for_each(Dossier::for_version_4);
+    }
+    if version.is_released() {
         // Such a desk asks for the running ones in order to carry them out, and knows of no hold.
         page.applications.retain(|one| stages != Stage::RUNNING || one.findings.hold.is_none());
         page.damaged_credentials.clear();
@@ -199,7 +199,9 @@ async fn checks(State(registrar): App, _: Desk, version: Version, body: Body) ->
     let stored =
         registrar.store(|store| applications.iter().map(|id| store.find(&id.to_string())).collect::<Result<_, _>>())?;
     let mut applications = Vec::from_iter(registrar.refresh(stored).await?.into_iter().map(|(dossier, _)| dossier));
-if version.0 < InterfaceVersion::V5 { applications.iter_mut().for_each(Dossier::for_version_4); }
+    if version.0 < InterfaceVersion::V5 {
+        applications.iter_mut().for_each(Dossier::for_version_4);
+    }
     Ok(Json(DossierPage { applications, ..DossierPage::default() }))
 }
 
@@ -227,13 +229,13 @@ async fn dossier(State(registrar): App, _: Desk, version: Version, Path(id): Pat
     let mut dossier = registrar.store(|store| store.find(&id))?;
     registrar.bring_up_to_date(std::slice::from_mut(&mut dossier)).await;
     if version.0 < InterfaceVersion::V5 {
-if dossier.needs_version_5() {
-let detail = "this desk knows neither handovers nor next keys; use a later `warifu` for this application";
-return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
-}
-dossier.for_version_4();
-}
-if version.is_released() {
+        if dossier.needs_version_5() {
+            let detail = "this desk knows neither handovers nor next keys; use a later `warifu` for this application";
+            return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
+        }
+        dossier.for_version_4();
+    }
+    if version.is_released() {
         dossier.for_released_client();
     }
     Ok(Json(dossier))
@@ -289,8 +291,9 @@ async fn decide(State(registrar): App, _: Desk, version: Version, body: Body) ->
 /// Returns the suite and the dealer of new keys.
 #[utoipa::path(get, path = "/v1/key-terms", tag = "desk",
     responses((status = 200, description = "The request succeeded.", body = KeyTerms), Failure))]
-async fn key_terms(State(registrar): App, _: Desk, version: Version) -> Json<KeyTerms> { let terms = registrar.config.keys.clone();
-Json(KeyTerms { next_keys: terms.next_keys && version.0 >= InterfaceVersion::V5, ..terms })
+async fn key_terms(State(registrar): App, _: Desk, version: Version) -> Json<KeyTerms> {
+    let terms = registrar.config.keys.clone();
+    Json(KeyTerms { next_keys: terms.next_keys && version.0 >= InterfaceVersion::V5, ..terms })
 }
 
 /// Lists the records of erased applications.
@@ -338,8 +341,10 @@ impl Version {
     }
 
     fn standing(self, mut standing: Standing) -> Json<Standing> {
-        if self.0 < InterfaceVersion::V5 { standing.for_version_4(); }
-if self.is_released() {
+        if self.0 < InterfaceVersion::V5 {
+            standing.for_version_4();
+        }
+        if self.is_released() {
             standing.for_released_client();
         }
         Json(standing)

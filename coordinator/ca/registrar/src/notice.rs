@@ -1,11 +1,11 @@
 //! What officers, applicants and holders are told.
 
 use serde::{Deserialize, Serialize};
-use warifu_protocol::handover::{Handover, HandoverState};
 use warifu_application::{Dossier, Outlook, RenewedKey, Stage, Task};
 use warifu_facts::applications::{has_card, is_cluster_clear};
 use warifu_facts::directory::PendingRow;
 use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::handover::{Handover, HandoverState};
 use warifu_protocol::{InboxEntry, Name, Note, Reference, Sha256, UnixMillis};
 
 /// The input of the command in `[notices]`.
@@ -30,7 +30,11 @@ pub(crate) enum Kind {
     Refused,
     Ready,
     CardRequested,
-    CardPending, PresentKeyKept, HandoverMade, HandoverUsed, }
+    CardPending,
+    PresentKeyKept,
+    HandoverMade,
+    HandoverUsed,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -47,8 +51,8 @@ impl Notice {
         let (stage, was, short) = (new.standing.stage, old.map(|old| old.standing.stage), new.short_id());
         let mut notices = Vec::new();
         // A renewal with a new card waits for operators twice: for the card, and for the certificate.
-let occasion = if new.issued.is_some() { "issued" } else { "" };
-let mut tell = |event, to, Text { ja, en }| {
+        let occasion = if new.issued.is_some() { "issued" } else { "" };
+        let mut tell = |event, to, Text { ja, en }| {
             let text = text!("申請 {short}：{ja}", "Application {short}: {en}");
             notices.push(Self {
                 application: Some(new.id()),
@@ -69,16 +73,21 @@ let mut tell = |event, to, Text { ja, en }| {
             new.problem.is_some() && old.is_none_or(|old| old.problem != new.problem && !is_retried(old));
         let is_known = !new.findings.leftovers.contains(&warifu_application::Leftover::Unknown);
         // The wait for the old card's CRL needs no officer, but its end does.
-let is_installable = |one: &Dossier| one.standing.stage == Stage::Installation && one.standing.outlook != Some(Outlook::AfterOldCard);
-let needs_key = stage == Stage::Key && new.findings.key == Some(RenewedKey::Next);
-let needs_officer = (is_entered && (stage == Stage::Review || needs_key)) || (is_installable(new) && !old.is_some_and(is_installable));
-if (has_new_problem && is_known) || needs_officer {
+        let is_installable = |one: &Dossier| {
+            one.standing.stage == Stage::Installation && one.standing.outlook != Some(Outlook::AfterOldCard)
+        };
+        let needs_key = stage == Stage::Key && new.findings.key == Some(RenewedKey::Next);
+        let needs_officer = (is_entered && (stage == Stage::Review || needs_key))
+            || (is_installable(new) && !old.is_some_and(is_installable));
+        if (has_new_problem && is_known) || needs_officer {
             tell(Kind::ApplicationWaiting, Recipient::Officers, state);
         }
-        if let Some(key) = new.findings.key.as_ref().filter(|key| key.is_fallback()) && old.is_none_or(|old| old.findings.key != new.findings.key) {
-tell(Kind::PresentKeyKept, Recipient::Officers, key.text());
-}
-if was == Some(Stage::Review) && Stage::RUNNING.contains(&stage) {
+        if let Some(key) = new.findings.key.as_ref().filter(|key| key.is_fallback())
+            && old.is_none_or(|old| old.findings.key != new.findings.key)
+        {
+            tell(Kind::PresentKeyKept, Recipient::Officers, key.text());
+        }
+        if was == Some(Stage::Review) && Stage::RUNNING.contains(&stage) {
             tell(Kind::Accepted, Recipient::Applicant, text!("受理されました。", "it is accepted."));
         }
         // She is told as soon as she may apply again.
@@ -128,21 +137,38 @@ if was == Some(Stage::Review) && Stage::RUNNING.contains(&stage) {
     }
 
     /// Returns the notices that a handover was made and used, as far as that happened at or after `since`.
-pub(crate) fn of_handover(handover: &Handover, since: UnixMillis) -> Vec<Self> {
-let made = (handover.made_at, Kind::HandoverMade, text!("マイナンバーカードの引き継ぎコードが発行されました", "a handover code was made for your My Number Card"));
-let used = match handover.state {
-HandoverState::Used { at, .. } => Some((at, Kind::HandoverUsed, text!("引き継ぎコードが使われ、更新後のカードで署名できるようになりました", "your handover code was used, and the renewed card can sign"))),
-HandoverState::Open | HandoverState::Void(_) => None,
-};
-let notice = |(at, event, Text { ja, en }): (UnixMillis, Kind, Text)| {
-let at = at.format_in_japan("%Y-%m-%d %H:%M");
-let text = text!("{at} に、{ja}。お心当たりがなければ、ただちに登録局へご連絡ください。", "At {at} JST, {en}. If that was not you, tell the registration authority at once.");
-Self::new(event, Recipient::Holder, text, &format!("{} {}", handover.card, handover.key))
-};
-std::iter::once(made).chain(used).filter(|(at, ..)| *at >= since).map(notice).collect()
-}
+    pub(crate) fn of_handover(handover: &Handover, since: UnixMillis) -> Vec<Self> {
+        let made = (
+            handover.made_at,
+            Kind::HandoverMade,
+            text!(
+                "マイナンバーカードの引き継ぎコードが発行されました",
+                "a handover code was made for your My Number Card"
+            ),
+        );
+        let used = match handover.state {
+            HandoverState::Used { at, .. } => Some((
+                at,
+                Kind::HandoverUsed,
+                text!(
+                    "引き継ぎコードが使われ、更新後のカードで署名できるようになりました",
+                    "your handover code was used, and the renewed card can sign"
+                ),
+            )),
+            HandoverState::Open | HandoverState::Void(_) => None,
+        };
+        let notice = |(at, event, Text { ja, en }): (UnixMillis, Kind, Text)| {
+            let at = at.format_in_japan("%Y-%m-%d %H:%M");
+            let text = text!(
+                "{at} に、{ja}。お心当たりがなければ、ただちに登録局へご連絡ください。",
+                "At {at} JST, {en}. If that was not you, tell the registration authority at once."
+            );
+            Self::new(event, Recipient::Holder, text, &format!("{} {}", handover.card, handover.key))
+        };
+        std::iter::once(made).chain(used).filter(|(at, ..)| *at >= since).map(notice).collect()
+    }
 
-/// `occasion` tells notices with the same text apart.
+    /// `occasion` tells notices with the same text apart.
     fn new(event: Kind, to: Recipient, text: Text, occasion: &str) -> Self {
         let id = hex::encode(&warifu_protocol::canonical::sha256(format!("{} {occasion}", text.en).as_bytes())[..16]);
         Self { id, event, to, contact: None, application: None, holder: None, text }

@@ -80,7 +80,7 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
     let [advancing, keeping, watching] = [(); 3].map(|()| Arc::clone(&registrar));
     tasks.spawn(async move { worker::advance(&advancing).await });
     tasks.spawn(async move { worker::upkeep(&keeping).await });
-tasks.spawn(async move { worker::watch_recoveries(&watching).await });
+    tasks.spawn(async move { worker::watch_recoveries(&watching).await });
     if let Some(notices) = registrar.config.notices.clone() {
         let registrar = Arc::clone(&registrar);
         tasks.spawn(async move { notifier::deliver(&registrar, &notices.command).await });

@@ -76,9 +76,7 @@ async fn compare(registrar: &Registrar, register: Option<&Register>, row: &Holde
                 .credential(&CredentialRef::Credential(row.credential))
                 .await
                 .map_err(Failure::unavailable)?;
-            if has_licence(&registrar.sites, &row, entry.licence).await.map_err(Failure::unavailable)?
-                == Some(false)
-            {
+            if has_licence(&registrar.sites, &row, entry.licence).await.map_err(Failure::unavailable)? == Some(false) {
                 continue;
             }
         }

@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::task::block_in_place;
-use warifu_protocol::key_directory::KeysRow;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_facts::applications::{Event, Need, Rules};
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{Fact, FactsError};
+use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::{ClusterRecord, Sha256};
 use warifu_threshold::Suite;
 
-use crate::store::Mark;
 use crate::authority::Exchange;
 use crate::error::Failure;
 use crate::service::Registrar;
+use crate::store::Mark;
 
 /// The longest pause between passes. A decision or a question about an application ends it.
 const IDLE_PAUSE: Duration = Duration::from_secs(10);
@@ -68,16 +68,24 @@ async fn pass(registrar: &Registrar, checks: bool, failed: &mut BTreeMap<Sha256,
         for (dossier, need) in registrar.follow(&dossiers, cluster).await? {
             let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, &dossier));
             let (row, next_key) = match need {
-Need::Certificate(row) => (row, None),
-Need::NextCertificate(row, keys) => (row, Some(keys)),
-// A card may be bound before the certificate has arrived.
-Need::Orders(changes) if !changes.bind || dossier.issued.is_some() => { exchange.clear(); continue; }
-_ => { exchange.withdraw_csr(); continue; }
-};
-if !failed.contains_key(&id) {
-jobs.push(async move { Ok((id, certify(registrar, dossier, &row, next_key.as_deref(), cluster).await?)) });
-}
-}
+                Need::Certificate(row) => (row, None),
+                Need::NextCertificate(row, keys) => (row, Some(keys)),
+                // A card may be bound before the certificate has arrived.
+                Need::Orders(changes) if !changes.bind || dossier.issued.is_some() => {
+                    exchange.clear();
+                    continue;
+                }
+                _ => {
+                    exchange.withdraw_csr();
+                    continue;
+                }
+            };
+            if !failed.contains_key(&id) {
+                jobs.push(
+                    async move { Ok((id, certify(registrar, dossier, &row, next_key.as_deref(), cluster).await?)) },
+                );
+            }
+        }
         let note = |(id, is_fine): (Sha256, bool)| failed.extend((!is_fine).then(|| (id, Instant::now())));
         run_together(jobs, registrar.config.ca.workers.into(), note).await?;
     }
@@ -107,7 +115,8 @@ async fn run_together<T>(
 async fn certify(
     registrar: &Registrar,
     mut dossier: Dossier,
-    row: &Fact<HolderRow>, next: Option<&Fact<KeysRow>>,
+    row: &Fact<HolderRow>,
+    next: Option<&Fact<KeysRow>>,
     cluster: &ClusterRecord,
 ) -> Result<bool, Failure> {
     let (config, exchange) = (&registrar.config, Exchange::of(&registrar.config, &dossier));
@@ -120,8 +129,10 @@ async fn certify(
         return Ok(true);
     }
     let written = write_csr(registrar, &dossier, row, next, &exchange).await;
-if next.is_some() && written != Ok(true) { registrar.apply(dossier.id(), Event::NextCsrFailed(row))?; }
-let (outcome, was_asked) = match written {
+    if next.is_some() && written != Ok(true) {
+        registrar.apply(dossier.id(), Event::NextCsrFailed(row))?;
+    }
+    let (outcome, was_asked) = match written {
         Ok(false) => return Ok(true),
         Ok(true) => (
             exchange.certificate(config, &dossier, &Rules::new(cluster, config.suite()).anchors).await,
@@ -146,7 +157,8 @@ let (outcome, was_asked) = match written {
 async fn write_csr(
     registrar: &Registrar,
     dossier: &Dossier,
-    row: &Fact<HolderRow>, next: Option<&Fact<KeysRow>>,
+    row: &Fact<HolderRow>,
+    next: Option<&Fact<KeysRow>>,
     exchange: &Exchange,
 ) -> Result<bool, String> {
     if exchange.has_csr_of(row, next.map(|keys| &**keys)) {
@@ -156,7 +168,9 @@ async fn write_csr(
     let config = &registrar.config;
     let needs_proof = config.keys.at_sites && config.suite() != Suite::Ed25519 && row.certificate.is_none();
     let csr = async {
-if let Some(keys) = next { return registrar.sites.next_csr(keys).await; }
+        if let Some(keys) = next {
+            return registrar.sites.next_csr(keys).await;
+        }
         let key = registrar.sites.check_origin(row).await?;
         registrar.sites.csr_for(&if needs_proof { key.require_generated()? } else { key }).await
     };
@@ -178,25 +192,29 @@ if let Some(keys) = next { return registrar.sites.next_csr(keys).await; }
 
 /// Checks every finished application once after each recovery of the cluster, so that those which it undid are refused.
 pub(crate) async fn watch_recoveries(registrar: &Registrar) {
-loop {
-// The readiness check reports a cluster that does not answer.
-if let Ok(cluster) = registrar.cluster().await && let Err(error) = follow_recovery(registrar, &cluster).await {
-tracing::warn!(%error, "cannot check which applications the recovery has undone");
-}
-tokio::time::sleep(RECOVERY_PAUSE).await;
-}
+    loop {
+        // The readiness check reports a cluster that does not answer.
+        if let Ok(cluster) = registrar.cluster().await
+            && let Err(error) = follow_recovery(registrar, &cluster).await
+        {
+            tracing::warn!(%error, "cannot check which applications the recovery has undone");
+        }
+        tokio::time::sleep(RECOVERY_PAUSE).await;
+    }
 }
 
 async fn follow_recovery(registrar: &Registrar, cluster: &ClusterRecord) -> Result<(), Failure> {
-let Some(recovery) = registrar.sites.recovered_at() else { return Ok(()) };
-if registrar.store(|store| store.mark(Mark::Recovery))? == recovery { return Ok(()); }
-let mut next = Some(0);
-while let Some(after) = next {
-let page = registrar.store(|store| store.page(&[Stage::Done], after))?;
-registrar.follow(&page.applications, cluster).await?;
-next = page.next;
-}
-registrar.store(|store| store.set_mark(Mark::Recovery, recovery))
+    let Some(recovery) = registrar.sites.recovered_at() else { return Ok(()) };
+    if registrar.store(|store| store.mark(Mark::Recovery))? == recovery {
+        return Ok(());
+    }
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let page = registrar.store(|store| store.page(&[Stage::Done], after))?;
+        registrar.follow(&page.applications, cluster).await?;
+        next = page.next;
+    }
+    registrar.store(|store| store.set_mark(Mark::Recovery, recovery))
 }
 
 /// Erases applications whose retention has ended and warns of stale CRLs and forbidden settings, every hour.

@@ -4,13 +4,13 @@ use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_pages::Explain as _;
-use warifu_client::handover::{HandoverCode, HandoverCodeError};
 use warifu_application::{Applicant, Date, Licence, Outlook, RegistrationNumber, Standing, Submission, cms};
 use warifu_client::card::{CardChoice, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::handover::{HandoverCode, HandoverCodeError};
+use warifu_pages::Explain as _;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, CredentialId, Note, Sha256};
 use zeroize::Zeroizing;
@@ -77,12 +77,12 @@ pub(crate) struct ApplyArgs {
     #[arg(long, value_name = "FILE", requires = "bound_card")]
     bound_pin_file: Option<PathBuf>,
     /// Ask for the handover code that the old My Number Card made; the renewed card then needs no notice period
-#[arg(long, conflicts_with = "bound_card")]
-handover: bool,
-/// Read the handover code from this file instead of prompting
-#[arg(long, value_name = "FILE", conflicts_with = "bound_card")]
-handover_file: Option<PathBuf>,
-/// Signed genesis file of the cluster
+    #[arg(long, conflicts_with = "bound_card")]
+    handover: bool,
+    /// Read the handover code from this file instead of prompting
+    #[arg(long, value_name = "FILE", conflicts_with = "bound_card")]
+    handover_file: Option<PathBuf>,
+    /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
     /// Write the application to this file instead of sending it; a signed one has the applicant's address
@@ -131,16 +131,18 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
     };
 
     let code = handover_code(&args)?;
-if code.is_some() && credential.is_none() {
-return Err(CommandError::Usage("a handover needs the holder's credential: check --licence and --number, or pass --credential".to_owned()));
-}
+    if code.is_some() && credential.is_none() {
+        return Err(CommandError::Usage(
+            "a handover needs the holder's credential: check --licence and --number, or pass --credential".to_owned(),
+        ));
+    }
 
-let selected = CardArgs::for_trial_card(args.card.clone(), args.pin_file.clone());
+    let selected = CardArgs::for_trial_card(args.card.clone(), args.pin_file.clone());
     let mut card = args.choice().open(Some(prompt_pin))?;
     let (pin, kind) = (selected.pin(card.as_ref())?, args.choice().kind(card.as_ref()));
     let mut application = applicant.fill_in(cluster, credential, kind, card.as_mut(), &pin, now())?;
     application.handover = code.map(|code| code.approve(&application.binding));
-application.kana = args.kana.clone();
+    application.kana = args.kana.clone();
     application.intermediates = intermediates.into_iter().map(Blob).collect();
     if let Some(name) = &args.bound_card {
         let selected = CardArgs::for_trial_card(name.clone(), args.bound_pin_file.clone());
@@ -175,17 +177,19 @@ impl ApplyArgs {
 const CODE_FILE_BYTES_MAX: usize = 1024;
 
 fn handover_code(args: &ApplyArgs) -> Result<Option<HandoverCode>, CommandError> {
-let typed = match &args.handover_file {
-Some(path) => files::read_secret_text(path, "handover code", CODE_FILE_BYTES_MAX)?,
-None if args.handover => {
-let typed = std::io::stdin().is_terminal().then(|| rpassword::prompt_password("Handover code / 引き継ぎコード: "));
-let unread = || CommandError::Usage("no terminal can ask for the handover code; pass --handover-file".to_owned());
-Zeroizing::new(typed.and_then(Result::ok).ok_or_else(unread)?.into_bytes())
-}
-None => return Ok(None),
-};
-let mistyped = |error: HandoverCodeError| CommandError::Usage(format!("{error} / {}", error.japanese()));
-String::from_utf8_lossy(&typed).parse().map(Some).map_err(mistyped)
+    let typed = match &args.handover_file {
+        Some(path) => files::read_secret_text(path, "handover code", CODE_FILE_BYTES_MAX)?,
+        None if args.handover => {
+            let typed =
+                std::io::stdin().is_terminal().then(|| rpassword::prompt_password("Handover code / 引き継ぎコード: "));
+            let unread =
+                || CommandError::Usage("no terminal can ask for the handover code; pass --handover-file".to_owned());
+            Zeroizing::new(typed.and_then(Result::ok).ok_or_else(unread)?.into_bytes())
+        }
+        None => return Ok(None),
+    };
+    let mistyped = |error: HandoverCodeError| CommandError::Usage(format!("{error} / {}", error.japanese()));
+    String::from_utf8_lossy(&typed).parse().map(Some).map_err(mistyped)
 }
 
 fn sign(args: &ApplyArgs, file: &[u8]) -> Result<Vec<u8>, CardError> {
@@ -201,7 +205,8 @@ pub(crate) fn print_standing(console: Console, standing: &Standing) {
     console.data(standing, || {
         let (id, state) = (standing.id, standing.text());
         let refusal = standing.refusal.as_ref().map(|refusal| format!("\n{refusal}")).unwrap_or_default();
-        let outlook = standing.outlook.map(Outlook::text).map(|text| format!("\n{}\n{}", text.en, text.ja)).unwrap_or_default();
-format!("application {id}: {} / {}{refusal}{outlook}", state.en, state.ja)
+        let outlook =
+            standing.outlook.map(Outlook::text).map(|text| format!("\n{}\n{}", text.en, text.ja)).unwrap_or_default();
+        format!("application {id}: {} / {}{refusal}{outlook}", state.en, state.ja)
     });
 }

@@ -4,7 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_protocol::handover::{HandoverApproval, HandoverObstacle};
 use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::files;
 use warifu_client::time::Date;
@@ -12,6 +11,7 @@ use warifu_pki::Certificate;
 use warifu_pki::folding::half_width;
 use warifu_pki::folding::name_forms;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::handover::{HandoverApproval, HandoverObstacle};
 use warifu_protocol::{
     AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialId, Name,
     Note, SubjectFields, UnixMillis,
@@ -58,9 +58,9 @@ pub struct Application {
     /// For an additional card: the approval of a card that is bound already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound_card: Option<BoundCardApproval>,
-/// For a renewed My Number Card: the approval that her machine has made from the handover code. Since version 5.
-#[serde(default, skip_serializing_if = "Option::is_none")]
-pub handover: Option<HandoverApproval>,
+    /// For a renewed My Number Card: the approval that her machine has made from the handover code. Since version 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub handover: Option<HandoverApproval>,
 }
 
 /// The facts that an applicant states.
@@ -142,7 +142,8 @@ impl Applicant {
             intermediates: Vec::new(),
             card_signature: Blob(card.sign(pin, &binding.message())?),
             binding,
-            bound_card: None, handover: None,
+            bound_card: None,
+            handover: None,
         })
     }
 }
@@ -166,12 +167,18 @@ impl Application {
             return Err(Reason::Replay.because("the card signed its binding for another application"));
         }
         if let Some(approval) = &application.handover {
-if application.bound_card.is_some() { return Err(malformed("it may have a bound card or a handover, not both".to_owned())); }
-if binding.kind != AuthenticatorKind::MyNumberCard { return Err(Reason::CardRefused.because(HandoverObstacle::CardKind.to_string())); }
-if approval.verify(binding).is_err() { return Err(Reason::HandoverUnknown.because("its signature does not verify")); }
-}
-application.subject()?;
-Ok(application)
+            if application.bound_card.is_some() {
+                return Err(malformed("it may have a bound card or a handover, not both".to_owned()));
+            }
+            if binding.kind != AuthenticatorKind::MyNumberCard {
+                return Err(Reason::CardRefused.because(HandoverObstacle::CardKind.to_string()));
+            }
+            if approval.verify(binding).is_err() {
+                return Err(Reason::HandoverUnknown.because("its signature does not verify"));
+            }
+        }
+        application.subject()?;
+        Ok(application)
     }
 
     /// Returns the file.

@@ -293,29 +293,38 @@ impl Dossier {
     }
 
     /// Describes the handover, the key of a renewal, and the time from which the card can sign.
-#[must_use]
-pub fn remarks(&self) -> Vec<Text> {
-let handover = text!("カードの引き継ぎです。更新前のカードと置き換え、予告期間はありません。", "a handover: the card replaces her old one, without a notice period");
-let all = [self.application.handover.is_some().then_some(handover), self.findings.key.as_ref().map(Explain::text), self.standing.outlook.map(Outlook::text)];
-all.into_iter().flatten().filter(|_| self.standing.stage <= Stage::Done).collect()
-}
+    #[must_use]
+    pub fn remarks(&self) -> Vec<Text> {
+        let handover = text!(
+            "カードの引き継ぎです。更新前のカードと置き換え、予告期間はありません。",
+            "a handover: the card replaces her old one, without a notice period"
+        );
+        let all = [
+            self.application.handover.is_some().then_some(handover),
+            self.findings.key.as_ref().map(Explain::text),
+            self.standing.outlook.map(Outlook::text),
+        ];
+        all.into_iter().flatten().filter(|_| self.standing.stage <= Stage::Done).collect()
+    }
 
-/// Returns true if a desk before version 5 would take it for a forgery, or its certificate for a wrong one.
-#[must_use]
-pub fn needs_version_5(&self) -> bool {
-let stage = self.standing.stage;
-(self.application.handover.is_some() && Stage::OPEN.contains(&stage)) || (self.findings.key == Some(RenewedKey::Next) && Stage::RUNNING.contains(&stage))
-}
+    /// Returns true if a desk before version 5 would take it for a forgery, or its certificate for a wrong one.
+    #[must_use]
+    pub fn needs_version_5(&self) -> bool {
+        let stage = self.standing.stage;
+        (self.application.handover.is_some() && Stage::OPEN.contains(&stage))
+            || (self.findings.key == Some(RenewedKey::Next) && Stage::RUNNING.contains(&stage))
+    }
 
-/// Removes what a client before version 5 does not know.
-pub fn for_version_4(&mut self) {
-self.standing.for_version_4();
-self.application.handover = None;
-self.findings.key = None;
-self.findings.earlier_recovery = None;
-}
+    /// Removes what a client before version 5 does not know.
+    pub fn for_version_4(&mut self) {
+        self.standing.for_version_4();
+        self.application.handover = None;
+        self.findings.key = None;
+        self.findings.had_card = false;
+        self.findings.earlier_recovery = None;
+    }
 
-/// Removes what a client before version 4 does not know. A doubt stays a doubt.
+    /// Removes what a client before version 4 does not know. A doubt stays a doubt.
     pub fn for_released_client(&mut self) {
         let unchecked = self.findings.hold.is_some() || self.standing.stage == Stage::Withdrawal;
         let doubts = std::mem::take(&mut self.doubts).into_iter().map(|doubt| match doubt {

@@ -25,6 +25,9 @@ pub struct Findings {
     /// The key that a renewal certifies, if the registrar's settings ask for next keys. Since version 5.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<RenewedKey>,
+    /// True once the card was seen bound or pending during a renewal, which may then last for weeks. Since version 5.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub had_card: bool,
     /// The cluster's latest recovery before the application was done, which cannot have undone it. Since version 5.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier_recovery: Option<UnixMillis>,

@@ -129,9 +129,9 @@ pub struct Standing {
     /// The reason why a login would fail now, also in the stage `done`. Since version 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<Hindrance>,
-/// The time from which the card can sign, if that is known while the application is open. Since version 5.
-#[serde(default, skip_serializing_if = "Option::is_none")]
-pub outlook: Option<Outlook>,
+    /// The time from which the card can sign, if that is known while the application is open. Since version 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outlook: Option<Outlook>,
 }
 
 impl Standing {
@@ -143,14 +143,18 @@ impl Standing {
     }
 
     /// Removes what a client before version 5 does not know.
-pub fn for_version_4(&mut self) {
-self.outlook = None;
-if let Some(Refusal { reason: reason @ (Reason::HandoverUnknown | Reason::HandoverUsed | Reason::HandoverVoid), .. }) = self.refusal {
-self.refusal = Some(Reason::CardRefused.because(reason.code()));
-}
-}
+    pub fn for_version_4(&mut self) {
+        self.outlook = None;
+        if let Some(Refusal {
+            reason: reason @ (Reason::HandoverUnknown | Reason::HandoverUsed | Reason::HandoverVoid),
+            ..
+        }) = self.refusal
+        {
+            self.refusal = Some(Reason::CardRefused.because(reason.code()));
+        }
+    }
 
-/// Removes what a client before version 4 does not know.
+    /// Removes what a client before version 4 does not know.
     pub fn for_released_client(&mut self) {
         self.hindrance = None;
         if self.stage == Stage::Withdrawal {
@@ -212,9 +216,9 @@ pub struct KeyTerms {
     /// then refuse the terms instead of dealing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub at_sites: bool,
-/// True if a renewal gets a next key of this suite, which the sites generate. It is sent only if true. Since version 5.
-#[serde(skip_serializing_if = "std::ops::Not::not")]
-pub next_keys: bool,
+    /// True if a renewal gets a next key of this suite, which the sites generate. It is sent only if true. Since version 5.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub next_keys: bool,
 }
 
 impl KeyTerms {
@@ -222,7 +226,8 @@ impl KeyTerms {
     #[must_use]
     pub fn is_contradictory(&self) -> bool {
         let is_suite = |name| self.suite.eq_ignore_ascii_case(name);
-(self.at_sites && (self.dealer.is_some() || is_suite("rsa-4096"))) || (self.next_keys && !is_suite("rsa-2048") && !is_suite("rsa-3072"))
+        (self.at_sites && (self.dealer.is_some() || is_suite("rsa-4096")))
+            || (self.next_keys && !is_suite("rsa-2048") && !is_suite("rsa-3072"))
     }
 
     /// The rule that such terms break.
@@ -249,7 +254,7 @@ impl std::fmt::Display for KeyTerms {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} keys{}", self.suite, if self.at_sites { " generated at the sites" } else { "" })?;
         self.dealer.as_ref().map_or(Ok(()), |dealer| write!(f, " dealt by {dealer}"))?;
-f.write_str(if self.next_keys { ", and next keys at renewals" } else { "" })
+        f.write_str(if self.next_keys { ", and next keys at renewals" } else { "" })
     }
 }
 

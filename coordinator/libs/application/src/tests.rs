@@ -3,8 +3,8 @@
 
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair};
-use warifu_client::handover::HandoverCode;
 use warifu_client::card::{Card, CardDescription, CardError, Pin};
+use warifu_client::handover::HandoverCode;
 use warifu_protocol::{AuthenticatorKind, Blob, BoundCardApproval, ClusterId, UnixMillis};
 
 use crate::{Applicant, Application, FieldError, Licence, Reason, cms};
@@ -121,17 +121,19 @@ fn a_problem_with_a_refusals_code_has_that_refusals_japanese_text() {
 
 #[test]
 fn a_handover_approves_only_its_own_my_number_card_and_the_file_lacks_the_code() {
-let code = HandoverCode::generate();
-let approved = |one: Application| Application { handover: Some(code.approve(&one.binding)), ..one };
-let reason = |one: Application| Application::parse(&one.to_bytes()).err().map(|refusal| refusal.reason);
-let good = approved(application(&mut SelfSigned::new()));
-assert!(!String::from_utf8_lossy(&good.to_bytes()).contains(code.reveal().as_str()));
-assert_eq!(reason(good.clone()), None);
-let copied = Application { handover: good.handover.clone(), ..application(&mut SelfSigned::new()) };
-assert_eq!(reason(copied), Some(Reason::HandoverUnknown));
-let mut hpki = good.clone();
-hpki.binding.kind = AuthenticatorKind::HpkiCard;
-assert!(Application::parse(&approved(hpki).to_bytes()).is_err_and(|refusal| refusal.english().contains("handed over")));
-let bound_card = Some(BoundCardApproval { certificate: Blob(Vec::new()), signature: Blob(Vec::new()) });
-assert_eq!(reason(Application { bound_card, ..good }), Some(Reason::ApplicationMalformed));
+    let code = HandoverCode::generate();
+    let approved = |one: Application| Application { handover: Some(code.approve(&one.binding)), ..one };
+    let reason = |one: Application| Application::parse(&one.to_bytes()).err().map(|refusal| refusal.reason);
+    let good = approved(application(&mut SelfSigned::new()));
+    assert!(!String::from_utf8_lossy(&good.to_bytes()).contains(code.reveal().as_str()));
+    assert_eq!(reason(good.clone()), None);
+    let copied = Application { handover: good.handover.clone(), ..application(&mut SelfSigned::new()) };
+    assert_eq!(reason(copied), Some(Reason::HandoverUnknown));
+    let mut hpki = good.clone();
+    hpki.binding.kind = AuthenticatorKind::HpkiCard;
+    assert!(
+        Application::parse(&approved(hpki).to_bytes()).is_err_and(|refusal| refusal.english().contains("handed over"))
+    );
+    let bound_card = Some(BoundCardApproval { certificate: Blob(Vec::new()), signature: Blob(Vec::new()) });
+    assert_eq!(reason(Application { bound_card, ..good }), Some(Reason::ApplicationMalformed));
 }

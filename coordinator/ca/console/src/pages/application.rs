@@ -43,7 +43,9 @@ fn state(page: &Page, dossier: &Dossier) -> Markup {
         Stage::Review if dossier.has_passed() => badge(Tone::Good, page.t("すべての確認を通過", "passed every check")),
         Stage::Review => badge(Tone::Warning, page.t("人の確認が必要", "needs a person")),
         Stage::Done => badge(Tone::Good, stage),
-_ if dossier.standing.outlook == Some(Outlook::AfterOldCard) => badge(Tone::Info, page.t("更新前のカードの CRL 待ち", "waiting for the old card's CRL")),
+        _ if dossier.standing.outlook == Some(Outlook::AfterOldCard) => {
+            badge(Tone::Info, page.t("更新前のカードの CRL 待ち", "waiting for the old card's CRL"))
+        }
         _ if dossier.problem.is_some() => badge(Tone::Warning, stage),
         _ => badge(Tone::Info, stage),
     }

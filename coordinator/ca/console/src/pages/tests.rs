@@ -297,10 +297,12 @@ fn dossier(number: usize) -> Dossier {
         intermediates: Vec::new(),
         binding: Binding { cluster, credential, kind: AuthenticatorKind::MyNumberCard, card: id(number), nonce },
         card_signature: Blob(Vec::new()),
-        bound_card: None, handover: None,
+        bound_card: None,
+        handover: None,
     };
     Dossier {
-        standing: Standing { outlook: None,
+        standing: Standing {
+            outlook: None,
             id: id(number),
             stage: Stage::Review,
             received_at: NOW,

@@ -11,7 +11,7 @@ pub(super) fn ground(dossier: &Dossier) -> Text {
         "application {id}: {name} ({latin_name}), {licence} {number}"
     )];
     parts.extend(dossier.remarks());
-if !dossier.doubts.is_empty() || dossier.application.handover.is_some() {
+    if !dossier.doubts.is_empty() || dossier.application.handover.is_some() {
         let identity = &dossier.signer.identity;
         parts.push(match identity.name.as_deref().or(identity.latin_name.as_deref()) {
             Some(name) => text!("署名者は {name}", "signed by {name}"),

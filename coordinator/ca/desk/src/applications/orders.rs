@@ -2,19 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_threshold::rsa::KeySize;
-use warifu_protocol::renewal::NextKeyOrder;
 use warifu_application::{Dossier, Leftover, Stage, Task};
 use warifu_facts::applications::{
-    Changes, Need, Obstacle, Pause, cards, is_handle_of, new_handle, carries_out, credentials_of, has_licence, is_cluster_clear, orders_for,
+    Changes, Need, Obstacle, Pause, cards, carries_out, credentials_of, has_licence, is_cluster_clear, is_handle_of,
+    new_handle, orders_for,
 };
 use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     CredentialId, Enrolment, InboxState, Name, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference, Sha256,
 };
 use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
 
 use super::error::ApplicationError;
 use super::terms::Terms;
@@ -56,11 +57,11 @@ impl Agenda {
             if is_clear(credentials_of(command)) {
                 self.new.push(order);
             } else if let OrderCommand::GenerateNextKeys { keys, bits } = command {
-let keys = Vec::from_iter(keys.iter().filter(|one| !credentials.contains(&one.credential)).cloned());
-if let Some(size) = KeySize::from_bits((*bits).into()).filter(|_| !keys.is_empty()) {
-self.new.extend_from_slice(desk.plan(Request::NextKeys { keys, size }, &Silent).await?.orders());
-}
-} else if let Some((all, (terms, officer))) = command.ordered_keys().zip(self.terms.as_ref()) {
+                let keys = Vec::from_iter(keys.iter().filter(|one| !credentials.contains(&one.credential)).cloned());
+                if let Some(size) = KeySize::from_bits((*bits).into()).filter(|_| !keys.is_empty()) {
+                    self.new.extend_from_slice(desk.plan(Request::NextKeys { keys, size }, &Silent).await?.orders());
+                }
+            } else if let Some((all, (terms, officer))) = command.ordered_keys().zip(self.terms.as_ref()) {
                 let others = all.iter().filter(|one| !credentials.contains(&one.credential)).cloned().collect();
                 self.new.extend_from_slice(desk.plan(key_request(others, terms, officer), &Silent).await?.orders());
             }
@@ -124,7 +125,7 @@ impl<'a> Planner<'a> {
         terms: &Terms,
     ) -> Result<Agenda, ApplicationError> {
         let mut keys = Vec::new();
-let mut next_keys = BTreeMap::<_, Vec<_>>::new();
+        let mut next_keys = BTreeMap::<_, Vec<_>>::new();
         for (dossier, need) in applications {
             match (need, self.objection(dossier)) {
                 // The registrar could present an old refusal again, after the holder has applied with the same card.
@@ -143,8 +144,8 @@ let mut next_keys = BTreeMap::<_, Vec<_>>::new();
                 (Need::Blocked(reason), _) => self.wait(dossier, reason.text()),
                 (_, Some(reason)) => self.wait(dossier, reason),
                 (Need::Pause(_, pause), None) => self.wait(dossier, pause.text()),
-(Need::NextKey(row, size), None) => next_keys.entry(*size).or_default().push((dossier, &**row)),
-(Need::Certificate(_) | Need::NextCertificate(..), None) => {
+                (Need::NextKey(row, size), None) => next_keys.entry(*size).or_default().push((dossier, &**row)),
+                (Need::Certificate(_) | Need::NextCertificate(..), None) => {
                     let coming =
                         || text!("登録局が証明書を取得しています。", "the registrar is getting the certificate");
                     self.wait(dossier, dossier.problem_text().unwrap_or_else(coming));
@@ -156,7 +157,9 @@ let mut next_keys = BTreeMap::<_, Vec<_>>::new();
             }
         }
         self.plan_keys(keys, terms).await?;
-for (size, wanted) in next_keys { self.plan_next_keys(&wanted, size).await; }
+        for (size, wanted) in next_keys {
+            self.plan_next_keys(&wanted, size).await;
+        }
         Ok(self.agenda)
     }
 
@@ -288,10 +291,7 @@ for (size, wanted) in next_keys { self.plan_next_keys(&wanted, size).await; }
                     }
                 }
                 None if is_absent => enrolments.extend(wanted.get(&dossier.standing.credential).cloned()),
-                None => self.wait(
-                    dossier,
-                    Pause::Generation.text()
-                ),
+                None => self.wait(dossier, Pause::Generation.text()),
             }
         }
         if enrolments.is_empty() {
@@ -307,53 +307,68 @@ for (size, wanted) in next_keys { self.plan_next_keys(&wanted, size).await; }
     }
 
     /// Joins an open order only if these applications account for all its keys, and writes one for the others.
-async fn plan_next_keys(&mut self, wanted: &[(&Dossier, &HolderRow)], size: KeySize) {
-let by_credential = BTreeMap::from_iter(wanted.iter().map(|(dossier, row)| (row.credential, *dossier)));
-let is_wanted = |one: &NextKeyOrder| by_credential.get(&one.credential).is_some_and(|dossier| is_handle_of(one.key, dossier));
-let is_exact = |command: &OrderCommand| command.generated_bits() == Some(size.bits() as u16) && command.next_keys().iter().all(is_wanted);
-let mut keys = Vec::new();
-for &(dossier, row) in wanted {
-let asks = |item: &&Item| item.state.is_open() && item.command().is_some_and(|one| !one.next_keys().is_empty());
-if let Some(item) = self.items_of(dossier).find(asks) {
-if item.command().is_some_and(is_exact) {
-self.join(dossier, item);
-continue;
-}
-let is_outdated = self.selection == Selection::All && is_for(item, dossier) && item.credentials().len() > 1;
-if !(is_outdated && self.decline(item, APPLICATION_HELD)) {
-let Text { ja, en } = item.order_status().text();
-self.wait(dossier, text!("次の鍵を求める別の指示があります。{ja}", "another order for her next key {en}"));
-continue;
-}
-}
-keys.push(NextKeyOrder { credential: row.credential, holder: row.holder.clone(), key: new_handle(dossier) });
-}
-if keys.is_empty() { return; }
-match self.desk.plan(Request::NextKeys { keys: keys.clone(), size }, &Silent).await {
-Ok(plan) => self.agenda.new.extend_from_slice(plan.orders()),
-// Sites that cannot generate must not hold up the cards and certificates of this sitting.
-Err(error) => keys.iter().for_each(|one| self.wait(by_credential[&one.credential], error.text())),
-}
-}
+    async fn plan_next_keys(&mut self, wanted: &[(&Dossier, &HolderRow)], size: KeySize) {
+        let by_credential = BTreeMap::from_iter(wanted.iter().map(|(dossier, row)| (row.credential, *dossier)));
+        let is_wanted = |one: &NextKeyOrder| {
+            by_credential.get(&one.credential).is_some_and(|dossier| is_handle_of(one.key, dossier))
+        };
+        let is_exact = |command: &OrderCommand| {
+            command.generated_bits() == Some(size.bits() as u16) && command.next_keys().iter().all(is_wanted)
+        };
+        let mut keys = Vec::new();
+        for &(dossier, row) in wanted {
+            let asks =
+                |item: &&Item| item.state.is_open() && item.command().is_some_and(|one| !one.next_keys().is_empty());
+            if let Some(item) = self.items_of(dossier).find(asks) {
+                if item.command().is_some_and(is_exact) {
+                    self.join(dossier, item);
+                    continue;
+                }
+                let is_outdated =
+                    self.selection == Selection::All && is_for(item, dossier) && item.credentials().len() > 1;
+                if !(is_outdated && self.decline(item, APPLICATION_HELD)) {
+                    let Text { ja, en } = item.order_status().text();
+                    self.wait(
+                        dossier,
+                        text!("次の鍵を求める別の指示があります。{ja}", "another order for her next key {en}"),
+                    );
+                    continue;
+                }
+            }
+            keys.push(NextKeyOrder {
+                credential: row.credential,
+                holder: row.holder.clone(),
+                key: new_handle(dossier),
+            });
+        }
+        if keys.is_empty() {
+            return;
+        }
+        match self.desk.plan(Request::NextKeys { keys: keys.clone(), size }, &Silent).await {
+            Ok(plan) => self.agenda.new.extend_from_slice(plan.orders()),
+            // Sites that cannot generate must not hold up the cards and certificates of this sitting.
+            Err(error) => keys.iter().for_each(|one| self.wait(by_credential[&one.credential], error.text())),
+        }
+    }
 
-async fn plan_changes(
+    async fn plan_changes(
         &mut self,
         dossier: &Dossier,
         need: &Need,
         row: &Fact<HolderRow>,
     ) -> Result<(), ApplicationError> {
         let application = &dossier.application;
-        if row.holder != application.holder()
-            && has_licence(self.sites, row, application.licence).await? == Some(false)
+        if row.holder != application.holder() && has_licence(self.sites, row, application.licence).await? == Some(false)
         {
             self.wait(dossier, Obstacle::OtherLicence.text());
             return Ok(());
         }
         // The registrar could present a finished application again after its card was lost and unbound. A handover
-// works only once.
+        // works only once.
         if matches!(need, Need::Orders(Changes { bind: true, annotate: false, .. }))
             && self.selection != Selection::Named
-            && application.handover.is_none() && !self.is_under_way(dossier)
+            && application.handover.is_none()
+            && !self.is_under_way(dossier)
         {
             self.wait(dossier, Obstacle::CarriedOut.text());
             return Ok(());

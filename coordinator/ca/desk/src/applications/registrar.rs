@@ -66,7 +66,8 @@ impl Registrar {
         Ok(Terms {
             suite: stated.suite.parse().map_err(unknown)?,
             dealer: stated.dealer,
-            at_sites: stated.at_sites, next_keys: stated.next_keys,
+            at_sites: stated.at_sites,
+            next_keys: stated.next_keys,
             is_own: own.is_some(),
         })
     }

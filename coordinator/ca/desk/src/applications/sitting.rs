@@ -149,7 +149,9 @@ impl Sitting {
     ) -> Result<Self, ApplicationError> {
         let planner = Planner::new(&inbox, officer, &survey.items, selection);
         let mut agenda = planner.plan(&survey.applications, &survey.terms).await?;
-        let has_grounds = |dossier: &&Dossier| !dossier.decisions.is_empty() || !dossier.doubts.is_empty() || !dossier.remarks().is_empty();
+        let has_grounds = |dossier: &&Dossier| {
+            !dossier.decisions.is_empty() || !dossier.doubts.is_empty() || !dossier.remarks().is_empty()
+        };
         agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
         let dossiers = survey.unblocked().cloned().collect();
         Ok(Self {
@@ -250,7 +252,8 @@ impl Sitting {
             let needs = needs(&inbox, &terms, &uncertified).await?;
             let awaits_keys = terms.at_sites && Instant::now() < keys_until;
             let keys = needs.iter().filter(|need| awaits_keys && matches!(need, Need::Generation)).count();
-            let coming = keys + needs.iter().filter(|need| matches!(need, Need::Certificate(_) | Need::NextCertificate(..))).count();
+            let coming = keys
+                + needs.iter().filter(|need| matches!(need, Need::Certificate(_) | Need::NextCertificate(..))).count();
             if coming < fewest {
                 (fewest, until) = (coming, Instant::now() + CERTIFICATE_DEADLINE);
             }
@@ -470,8 +473,6 @@ async fn checked_again(
     }
     Ok((passed, left_out))
 }
-
-
 
 fn is_undecided(dossier: &Dossier) -> bool {
     dossier.standing.stage == Stage::Review || !is_accepted(dossier)

@@ -9,8 +9,8 @@ pub(super) struct Terms {
     pub(super) suite: Suite,
     pub(super) dealer: Option<Name>,
     pub(super) at_sites: bool,
-/// True if renewals get next keys.
-pub(super) next_keys: bool,
+    /// True if renewals get next keys.
+    pub(super) next_keys: bool,
     /// True if this machine's settings state them, and not only the registrar's.
     pub(super) is_own: bool,
 }

@@ -209,8 +209,11 @@ pub(super) fn block_void_bindings(items: &mut [Item]) {
         }
     }
     for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
-        if let Some(OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } | OrderCommand::BindByHandover { binding, .. }) =
-            item.command()
+        if let Some(
+            OrderCommand::BindAuthenticator { binding, .. }
+            | OrderCommand::BindWithNotice { binding, .. }
+            | OrderCommand::BindByHandover { binding, .. },
+        ) = item.command()
             && void.contains(binding.void_note().note.as_str())
         {
             item.block(text!("もとになった申請は却下されています。", "an officer has refused its application"));

@@ -1,9 +1,9 @@
 //! Whether an existing credential is the applicant's, and what her application then asks for.
 
-use warifu_protocol::handover::Handovers;
 use warifu_application::{Application, Dossier, Doubt, Licence, Outlook, Reason, Refusal, RegistrationNumber, Task};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::handover::Handovers;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
@@ -23,8 +23,8 @@ const PREDECESSORS_MAX: u16 = 32;
 pub struct Existing {
     pub row: HolderRow,
     pub cards: Vec<CardStatus>,
-/// Her handovers, if the application has one.
-pub handovers: Handovers,
+    /// Her handovers, if the application has one.
+    pub handovers: Handovers,
     pub how: Match,
 }
 
@@ -63,23 +63,21 @@ pub(super) fn has_latin_name(row: &HolderRow, application: &Application) -> bool
 
 /// Returns the latest destroyed credential with this holder and subject. A coordinator can hide it, but not invent it.
 async fn predecessor(sites: &Sites, row: &HolderRow) -> Result<Option<Fact<HolderRow>>, FactsError> {
-let text = format!("{} {}", row.holder, row.subject.serial_number());
-let search = Search { text, states: vec![CredentialState::Destroyed], ..Search::default() };
-let found = find(sites.client(), &search, None, PREDECESSORS_MAX).await?.holders;
-let signed = sites.by_id(&Vec::from_iter(found.iter().map(|one| one.credential))).await?.into_values();
-Ok(signed.filter(|old| old.holder == row.holder && old.subject == row.subject).max_by_key(|old| old.certificate_ends))
+    let text = format!("{} {}", row.holder, row.subject.serial_number());
+    let search = Search { text, states: vec![CredentialState::Destroyed], ..Search::default() };
+    let found = find(sites.client(), &search, None, PREDECESSORS_MAX).await?.holders;
+    let signed = sites.by_id(&Vec::from_iter(found.iter().map(|one| one.credential))).await?.into_values();
+    Ok(signed
+        .filter(|old| old.holder == row.holder && old.subject == row.subject)
+        .max_by_key(|old| old.certificate_ends))
 }
 
 /// Returns whether the credential's certificate shows this licence. Until it has one, that of the credential which it
 /// replaced counts. The result is `None` without either.
-pub async fn has_licence(
-    sites: &Sites,
-    row: &Fact<HolderRow>,
-    licence: Licence,
-) -> Result<Option<bool>, FactsError> {
+pub async fn has_licence(sites: &Sites, row: &Fact<HolderRow>, licence: Licence) -> Result<Option<bool>, FactsError> {
     let earlier = if row.certificate.is_none() { predecessor(sites, row).await? } else { None };
-let row = earlier.as_ref().unwrap_or(row);
-let Some(hash) = row.certificate else { return Ok(None) };
+    let row = earlier.as_ref().unwrap_or(row);
+    let Some(hash) = row.certificate else { return Ok(None) };
     let mut failure = None;
     for one in sites.client().each() {
         let error = match one.credential(row.credential).await {
@@ -106,7 +104,10 @@ pub fn placement(application: &Application, row: &HolderRow, is_licensed: bool, 
     let is_unlinked_card = !is_linked && !has_card(row, card);
     let is_renamed = has_other_kanji(row, application) || !has_latin_name(row, application);
     let found = [
-        (Doubt::HolderUncertain, is_unlinked_card || (row.holder != application.holder() && row.certificate.is_none() && !is_licensed)),
+        (
+            Doubt::HolderUncertain,
+            is_unlinked_card || (row.holder != application.holder() && row.certificate.is_none() && !is_licensed),
+        ),
         (Doubt::NewName, is_renamed),
         (Doubt::NumberDiffers, !has_number(row, application.licence, &application.registration_number)),
         (Doubt::CredentialSuspended, row.state == CredentialState::Suspended || row.suspended_cards.contains(&card)),
@@ -150,7 +151,7 @@ pub fn place(
             return Err(Reason::HolderHasCredential.because(row.credential.to_string()));
         }
         _ if application.handover.is_some() => return Err(Reason::HandoverUnknown.into()),
-_ if application.bound_card.is_some() => {
+        _ if application.bound_card.is_some() => {
             return Err(Reason::CardRefused.because("the holder has no bound card"));
         }
         other => {
@@ -169,8 +170,9 @@ _ if application.bound_card.is_some() => {
         return Err(Reason::CardRefused.because("the approving card is not bound, or is suspended, revoked or expired"));
     }
     if let Some(approval) = &application.handover {
-dossier.standing.outlook = handover::old_card(approval, &handovers, now)?.is_none().then_some(Outlook::AfterOldCard);
-} else if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
+        dossier.standing.outlook =
+            handover::old_card(approval, &handovers, now)?.is_none().then_some(Outlook::AfterOldCard);
+    } else if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
         return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
     }
     let (task, doubts) = placement(application, &row, how == Match::Licence, now);

@@ -10,17 +10,17 @@
 //! take one by other commands. An application that was done is refused once a recovery has undone it.
 
 use warifu_application::{
-    Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Outlook, Reason, Refusal, RenewedKey, SignedDecision,
-    Signer, Stage, Task, Verdict,
+    Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Outlook, Reason, Refusal,
+    RenewedKey, SignedDecision, Signer, Stage, Task, Verdict,
 };
 use warifu_pages::{Explain, text};
 use warifu_protocol::UnixMillis;
 
-use crate::directory::HolderRow;
-use super::next_key::is_near_end;
-use super::holder::{Existing, place};
+use super::holder::{Existing, has_card, place};
 use super::needs::{Need, Pause, Rules, hindrance, is_undone, need, renewed_key};
+use super::next_key::is_near_end;
 use super::observed::Observed;
+use crate::directory::HolderRow;
 
 /// Something that happens to an application.
 #[derive(Debug)]
@@ -32,8 +32,8 @@ pub enum Event<'a> {
     /// The CA issued its certificate, or did not for this reason.
     Certified(Result<Issued, String>),
     /// The sites did not sign the CSR of this credential's next key.
-NextCsrFailed(&'a HolderRow),
-/// The cluster was read in its present stage.
+    NextCsrFailed(&'a HolderRow),
+    /// The cluster was read in its present stage.
     Observed(&'a Observed, &'a Rules),
 }
 
@@ -75,7 +75,7 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
         }
         Event::Certified(Err(reason)) => dossier.findings.ca_problem = Some(reason),
         Event::NextCsrFailed(row) if is_near_end(row, now) => dossier.findings.key = Some(RenewedKey::PresentNearEnd),
-// It is not opened again: its card may have been bound by a later application, and been stolen since.
+        // It is not opened again: its card may have been bound by a later application, and been stolen since.
         Event::Observed(observed, _) if stage == Stage::Done && is_undone(dossier, observed) => {
             dossier.standing.stage = Stage::Refused;
             dossier.standing.refusal = Some(Refusal::lost());
@@ -85,8 +85,11 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now)
         }
         Event::Observed(observed, rules) if Stage::DECIDED.contains(&stage) => follow(dossier, observed, rules, now),
-        Event::Checked(_) | Event::Observed(..) | Event::NextCsrFailed(_) => {} }
-if dossier.standing.stage >= Stage::Done { dossier.standing.outlook = None; }
+        Event::Checked(_) | Event::Observed(..) | Event::NextCsrFailed(_) => {}
+    }
+    if dossier.standing.stage >= Stage::Done {
+        dossier.standing.outlook = None;
+    }
     Ok(())
 }
 
@@ -182,18 +185,22 @@ fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
 
 fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) {
     dossier.standing.hindrance = None;
-    if dossier.issued.is_none() { dossier.findings.key = renewed_key(dossier, observed, rules, now); }
-let need = need(dossier, observed, rules, now);
-dossier.standing.outlook = match need {
-Need::Pause(_, Pause::OldCard) => Some(Outlook::AfterOldCard),
-_ if hindrance(&dossier.application, observed, now).is_none() => Some(Outlook::Now),
-_ => observed.notice_ends.map(Outlook::From),
-};
-let (stage, problem) = match need {
+    if dossier.issued.is_none() {
+        dossier.findings.key = renewed_key(dossier, observed, rules, now);
+    }
+    dossier.findings.had_card |= matches!(dossier.task, Task::Renewal { .. })
+        && observed.row.iter().any(|row| has_card(row, dossier.application.binding.card));
+    let need = need(dossier, observed, rules, now);
+    dossier.standing.outlook = match need {
+        Need::Pause(_, Pause::OldCard) => Some(Outlook::AfterOldCard),
+        _ if hindrance(&dossier.application, observed, now).is_none() => Some(Outlook::Now),
+        _ => observed.notice_ends.map(Outlook::From),
+    };
+    let (stage, problem) = match need {
         Need::Withdrawal(left, _) => return withdraw(dossier, left),
         Need::Blocked(obstacle) => (dossier.standing.stage, Some(obstacle.text())),
         Need::Pause(_, Pause::OldCard) => (Stage::Installation, None),
-Need::Key | Need::Generation | Need::NextKey(..) | Need::Pause(..) => (Stage::Key, None),
+        Need::Key | Need::Generation | Need::NextKey(..) | Need::Pause(..) => (Stage::Key, None),
         Need::Rename(..) => (
             Stage::Certificate,
             Some(text!(
@@ -211,7 +218,7 @@ Need::Key | Need::Generation | Need::NextKey(..) | Need::Pause(..) => (Stage::Ke
             (Stage::Notice, dossier.findings.hold.as_ref().map(Hold::text))
         }
         Need::Orders(_) => {
-dossier.findings.earlier_recovery = observed.recovery;
+            dossier.findings.earlier_recovery = observed.recovery;
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now);
             let has_failed = dossier.findings.hold.take().is_some_and(|hold| !matches!(hold, Hold::Unchecked(_)));
             let warning = text!(

@@ -1,22 +1,24 @@
 //! The next step of an application, according to the sites.
 
-use warifu_threshold::rsa::KeySize;
-use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::key_directory::KeysRow;
-use warifu_pages::{Text, text};
-use warifu_application::{Application, Dossier, Doubt, Hindrance, Hold, Issued, Leftover, Outlook, RenewedKey, Stage, Task};
+use warifu_application::{
+    Application, Dossier, Doubt, Hindrance, Hold, Issued, Leftover, Outlook, RenewedKey, Stage, Task,
+};
 use warifu_client::error::chain;
+use warifu_pages::{Text, text};
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, names_and_serial};
+use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
+use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, ClusterRecord, Sha256, SubjectFields, UnixMillis};
 use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
 
-use super::{handover, next_key};
 use super::holder::{approver, cards, has_card, has_latin_name, has_number};
 use super::observed::Observed;
 use super::obstacle::{IssuedFault, Obstacle};
 use super::withdrawal::leftovers;
+use super::{handover, next_key};
 use crate::directory::HolderRow;
 use crate::{Fact, key_id};
 
@@ -32,12 +34,12 @@ pub enum Need {
     /// A certificate from the CA for this credential, which has the applicant's name and number.
     Certificate(Fact<HolderRow>),
     /// An order for this credential's next key, of that size.
-NextKey(Fact<HolderRow>, KeySize),
-/// As [`Self::Certificate`], for the next key.
-NextCertificate(Fact<HolderRow>, Box<Fact<KeysRow>>),
-/// Something that comes without an officer.
-Pause(Fact<HolderRow>, Pause),
-/// These orders, which may be none.
+    NextKey(Fact<HolderRow>, KeySize),
+    /// As [`Self::Certificate`], for the next key.
+    NextCertificate(Fact<HolderRow>, Box<Fact<KeysRow>>),
+    /// Something that comes without an officer.
+    Pause(Fact<HolderRow>, Pause),
+    /// These orders, which may be none.
     Orders(Changes),
     /// The withdrawal of what it began, which may be nothing, from this credential.
     Withdrawal(Vec<Leftover>, Option<Fact<HolderRow>>),
@@ -48,22 +50,27 @@ Pause(Fact<HolderRow>, Pause),
 /// What an application for an existing credential waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Pause {
-Generation,
-/// A complete backup point with the next key. The CA is asked only then, so that its certificate can be installed.
-Backup,
-/// The end of the card that made the handover.
-OldCard,
+    Generation,
+    /// A complete backup point with the next key. The CA is asked only then, so that its certificate can be installed.
+    Backup,
+    /// The end of the card that made the handover.
+    OldCard,
 }
 
 impl Pause {
-#[must_use]
-pub fn text(self) -> Text {
-match self {
-Self::Generation => text!("ノードが鍵を生成しています。", "the nodes are generating the key; the status shows their progress"),
-Self::Backup => text!("次の鍵がバックアップされるのを待っています。", "the next key waits for a complete backup point"),
-Self::OldCard => Outlook::AfterOldCard.text(),
-}
-}
+    #[must_use]
+    pub fn text(self) -> Text {
+        match self {
+            Self::Generation => text!(
+                "ノードが鍵を生成しています。",
+                "the nodes are generating the key; the status shows their progress"
+            ),
+            Self::Backup => {
+                text!("次の鍵がバックアップされるのを待っています。", "the next key waits for a complete backup point")
+            }
+            Self::OldCard => Outlook::AfterOldCard.text(),
+        }
+    }
 }
 
 impl Need {
@@ -71,7 +78,12 @@ impl Need {
     #[must_use]
     pub const fn row(&self) -> Option<&Fact<HolderRow>> {
         match self {
-            Self::Rename(row, _) | Self::NextKey(row, _) | Self::NextCertificate(row, _) | Self::Pause(row, _) | Self::Certificate(row) | Self::Orders(Changes { row, .. }) => Some(row),
+            Self::Rename(row, _)
+            | Self::NextKey(row, _)
+            | Self::NextCertificate(row, _)
+            | Self::Pause(row, _)
+            | Self::Certificate(row)
+            | Self::Orders(Changes { row, .. }) => Some(row),
             Self::Withdrawal(_, row) => row.as_ref(),
             Self::Key | Self::Generation | Self::Blocked(_) => None,
         }
@@ -84,13 +96,13 @@ pub struct Changes {
     /// The note that names the application in the credential's history, and the holder's name in Japanese.
     pub annotate: bool,
     pub install: bool,
-/// The next key, if the certificate is for it.
-pub switch: Option<KeyHandle>,
+    /// The next key, if the certificate is for it.
+    pub switch: Option<KeyHandle>,
     /// A revoked or expired card that must make room for the new one.
     pub unbind: Option<CertificateHash>,
     pub bind: bool,
-/// The card whose handover approves the new one.
-pub old_card: Option<CertificateHash>,
+    /// The card whose handover approves the new one.
+    pub old_card: Option<CertificateHash>,
     pub row: Fact<HolderRow>,
 }
 
@@ -105,25 +117,28 @@ impl Changes {
 pub struct Rules {
     pub anchors: Vec<TrustAnchor>,
     suite: Suite,
-next_keys: bool,
+    next_keys: bool,
 }
 
 impl Rules {
     #[must_use]
     pub fn new(cluster: &ClusterRecord, suite: Suite) -> Self {
-        Self { anchors: TrustAnchor::usable(&cluster.anchors), suite, next_keys: false } }
+        Self { anchors: TrustAnchor::usable(&cluster.anchors), suite, next_keys: false }
+    }
 
-/// Sets whether renewals get next keys.
-#[must_use]
-pub fn with_next_keys(self, next_keys: bool) -> Self { Self { next_keys, ..self } }
+    /// Sets whether renewals get next keys.
+    #[must_use]
+    pub fn with_next_keys(self, next_keys: bool) -> Self {
+        Self { next_keys, ..self }
+    }
 
-/// Returns the size of the next key that the application asks for. A holder's key does not shrink to the usual size.
-fn next_size(&self, dossier: &Dossier, row: &HolderRow) -> Option<KeySize> {
-let Suite::Rsa(usual) = self.suite else { return None };
-let is_large = matches!(row.suite.as_deref(), Some("rsa-3072" | "rsa-4096"));
-let size = if is_large { KeySize::from_bits(3072)? } else { usual };
-(self.next_keys && next_key::is_renewing(dossier, row)).then_some(size)
-}
+    /// Returns the size of the next key that the application asks for. A holder's key does not shrink to the usual size.
+    fn next_size(&self, dossier: &Dossier, row: &HolderRow) -> Option<KeySize> {
+        let Suite::Rsa(usual) = self.suite else { return None };
+        let is_large = matches!(row.suite.as_deref(), Some("rsa-3072" | "rsa-4096"));
+        let size = if is_large { KeySize::from_bits(3072)? } else { usual };
+        (self.next_keys && next_key::is_renewing(dossier, row)).then_some(size)
+    }
 }
 
 /// Returns the next step. No step but a withdrawal follows while the latest checks hold the application.
@@ -187,12 +202,12 @@ fn step(
         return Err(Obstacle::OtherSuite { suite: rules.suite.to_string() });
     }
     let approval = application.handover.as_ref().filter(|_| bind);
-let old_card = match approval.map(|approval| handover::old_card(approval, &observed.handovers, now)) {
-None => None,
-Some(Ok(None)) => return Ok(Need::Pause(row.clone(), Pause::OldCard)),
-Some(found) => found.map_err(|_| Obstacle::HandoverEnded)?,
-};
-let unbind = if bind { room_for_card(dossier, row, observed, now)? } else { None };
+    let old_card = match approval.map(|approval| handover::old_card(approval, &observed.handovers, now)) {
+        None => None,
+        Some(Ok(None)) => return Ok(Need::Pause(row.clone(), Pause::OldCard)),
+        Some(found) => found.map_err(|_| Obstacle::HandoverEnded)?,
+    };
+    let unbind = if bind { room_for_card(dossier, row, observed, now)? } else { None };
     if install && !has_latin_name(row, application) {
         let (old, name) = (&row.subject, application.latin_name.as_str());
         let new = SubjectFields::new(old.country(), old.organization().map(str::to_owned), name, old.serial_number());
@@ -209,40 +224,56 @@ let unbind = if bind { room_for_card(dossier, row, observed, now)? } else { None
     {
         return Err(other_subject());
     }
-    let changes = Changes { annotate: !observed.is_noted, install, switch: None, unbind, bind, old_card, row: row.clone() };
-if !install { return Ok(Need::Orders(changes)); }
-let Some(issued) = &dossier.issued else {
-let need = before_certificate(dossier, row, observed, rules, now);
-// A next key may take weeks, in which her card can sign under the present certificate.
-let is_slow = !matches!(need, Ok(Need::Certificate(_)));
-let binds_first = bind && (is_slow || old_card.is_some()) && row.state == CredentialState::Active;
-return if binds_first { Ok(Need::Orders(Changes { install: false, ..changes })) } else { need };
-};
-let next = observed.keys.as_deref().and_then(|keys| next_key::certified(dossier, keys));
-let key = next.and_then(|next| next.generated).map(|generated| generated.key).or(row.key);
-check_issued(issued, dossier, row, key, &rules.anchors, now)
-.map_err(|fault| Obstacle::Certificate { reason: warifu_pages::Detail(chain(&fault)) })?;
-Ok(Need::Orders(Changes { switch: next.map(|next| next.handle), ..changes }))
+    let changes =
+        Changes { annotate: !observed.is_noted, install, switch: None, unbind, bind, old_card, row: row.clone() };
+    if !install {
+        return Ok(Need::Orders(changes));
+    }
+    let Some(issued) = &dossier.issued else {
+        let need = before_certificate(dossier, row, observed, rules, now);
+        // A next key may take weeks, in which her card can sign under the present certificate.
+        let is_slow = !matches!(need, Ok(Need::Certificate(_)));
+        let binds_first = bind && (is_slow || old_card.is_some()) && row.state == CredentialState::Active;
+        return if binds_first { Ok(Need::Orders(Changes { install: false, ..changes })) } else { need };
+    };
+    let next = observed.keys.as_deref().and_then(|keys| next_key::certified(dossier, keys));
+    let key = next.and_then(|next| next.generated).map(|generated| generated.key).or(row.key);
+    check_issued(issued, dossier, row, key, &rules.anchors, now)
+        .map_err(|fault| Obstacle::Certificate { reason: warifu_pages::Detail(chain(&fault)) })?;
+    Ok(Need::Orders(Changes { switch: next.map(|next| next.handle), ..changes }))
 }
 
 /// Returns the key that the CA is to certify, if the application has that choice now.
-pub(super) fn renewed_key(dossier: &Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) -> Option<RenewedKey> {
-let row = observed.row.as_deref()?;
-rules.next_size(dossier, row).map(|_| next_key::choose(dossier, row, observed.keys.as_deref(), now))
+pub(super) fn renewed_key(
+    dossier: &Dossier,
+    observed: &Observed,
+    rules: &Rules,
+    now: UnixMillis,
+) -> Option<RenewedKey> {
+    let row = observed.row.as_deref()?;
+    rules.next_size(dossier, row).map(|_| next_key::choose(dossier, row, observed.keys.as_deref(), now))
 }
 
-fn before_certificate(dossier: &Dossier, row: &Fact<HolderRow>, observed: &Observed, rules: &Rules, now: UnixMillis) -> Result<Need, Obstacle> {
-let (Some(size), Some(RenewedKey::Next)) = (rules.next_size(dossier, row), renewed_key(dossier, observed, rules, now)) else {
-return Ok(Need::Certificate(row.clone()));
-};
-let keys = observed.keys.as_ref().ok_or(Obstacle::NoNextKeys)?;
-Ok(match keys.keys.next {
-None => Need::NextKey(row.clone(), size),
-Some(next) if next.bits < size.bits() as u16 => return Err(Obstacle::SmallNextKey),
-Some(next) if next.generated.is_none() => Need::Pause(row.clone(), Pause::Generation),
-Some(_) if keys.is_next_backed_up == Some(false) => Need::Pause(row.clone(), Pause::Backup),
-Some(_) => Need::NextCertificate(row.clone(), Box::new(keys.clone())),
-})
+fn before_certificate(
+    dossier: &Dossier,
+    row: &Fact<HolderRow>,
+    observed: &Observed,
+    rules: &Rules,
+    now: UnixMillis,
+) -> Result<Need, Obstacle> {
+    let (Some(size), Some(RenewedKey::Next)) =
+        (rules.next_size(dossier, row), renewed_key(dossier, observed, rules, now))
+    else {
+        return Ok(Need::Certificate(row.clone()));
+    };
+    let keys = observed.keys.as_ref().ok_or(Obstacle::NoNextKeys)?;
+    Ok(match keys.keys.next {
+        None => Need::NextKey(row.clone(), size),
+        Some(next) if next.bits < size.bits() as u16 => return Err(Obstacle::SmallNextKey),
+        Some(next) if next.generated.is_none() => Need::Pause(row.clone(), Pause::Generation),
+        Some(_) if keys.is_next_backed_up == Some(false) => Need::Pause(row.clone(), Pause::Backup),
+        Some(_) => Need::NextCertificate(row.clone(), Box::new(keys.clone())),
+    })
 }
 
 fn lacks_certificate(dossier: &Dossier, row: &HolderRow) -> bool {
@@ -255,8 +286,8 @@ pub(super) fn is_undone(dossier: &Dossier, observed: &Observed) -> bool {
     let lacks_card = |row: &HolderRow| !observed.is_noted && !has_card(row, dossier.application.binding.card);
     let is_incomplete = |row: &HolderRow| !has_ended(row) && (lacks_certificate(dossier, row) || lacks_card(row));
     // Nodes that are behind may not show an application that was done after the recovery.
-let is_later = observed.recovery.is_some() && observed.recovery == dossier.findings.earlier_recovery;
-observed.was_recovered && !is_later && observed.row.as_deref().is_none_or(is_incomplete)
+    let is_later = observed.recovery.is_some() && observed.recovery == dossier.findings.earlier_recovery;
+    observed.was_recovered && !is_later && observed.row.as_deref().is_none_or(is_incomplete)
 }
 
 /// Checks that the nodes would bind one more card. Returns the card that must be unbound first.
@@ -269,6 +300,8 @@ fn room_for_card(
     let ended = || observed.cards.cards.iter().filter(|status| status.has_ended(now)).map(|status| status.card);
     if dossier.standing.stage == Stage::Notice {
         Err(Obstacle::BindingCancelled)
+    } else if dossier.findings.had_card {
+        Err(Obstacle::CardUnbound)
     } else if row.suspended_by_order && dossier.standing.stage != Stage::Review {
         Err(Obstacle::Suspended)
     } else if approver(&dossier.application)
@@ -286,7 +319,9 @@ fn room_for_card(
 fn check_issued(
     issued: &Issued,
     Dossier { application, doubts, .. }: &Dossier,
-    row: &HolderRow, expected: Option<Sha256>, anchors: &[TrustAnchor],
+    row: &HolderRow,
+    expected: Option<Sha256>,
+    anchors: &[TrustAnchor],
     now: UnixMillis,
 ) -> Result<(), IssuedFault> {
     let parse = |der: &Blob| Certificate::parse(der.as_slice());

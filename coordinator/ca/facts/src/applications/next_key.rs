@@ -41,7 +41,9 @@ pub(super) fn is_near_end(row: &HolderRow, now: UnixMillis) -> bool {
 
 /// Chooses the key of a renewal that has no certificate yet. A fallback is final, since its CSR may be at the CA.
 pub(super) fn choose(dossier: &Dossier, row: &HolderRow, keys: Option<&KeysRow>, now: UnixMillis) -> RenewedKey {
-    let is_ready = |all: &KeysRow| all.keys.next.is_some_and(|next| next.generated.is_some()) && all.is_next_backed_up != Some(false);
+    let is_ready = |all: &KeysRow| {
+        all.keys.next.is_some_and(|next| next.generated.is_some()) && all.is_next_backed_up != Some(false)
+    };
     let is_spent = |all: &KeysRow| all.keys.next.is_none() && all.keys.handles().any(|one| is_handle_of(one, dossier));
     match &dossier.findings.key {
         Some(chosen) if chosen.is_fallback() => chosen.clone(),

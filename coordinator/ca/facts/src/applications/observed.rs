@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::handover::Handovers;
-use warifu_protocol::key_directory::KeysRow;
 use warifu_api::{ApiClient, RevocationsBody};
 use warifu_application::{Dossier, Outlook, Stage, Task};
 use warifu_pki::Certificate;
 use warifu_protocol::directory::Annotation;
 use warifu_protocol::facts::{Answer, Cards, Question};
+use warifu_protocol::handover::Handovers;
+use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
-use warifu_protocol::{ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis};
+use warifu_protocol::{
+    ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis,
+};
 
 use super::orders::carries_out;
 use crate::directory::{DirectoryError, HolderRow, Lookup, look_up};
@@ -31,14 +33,14 @@ pub struct Observed {
     pub is_void: bool,
     /// True if the cluster was recovered after the application came in.
     pub was_recovered: bool,
-/// The time that names the cluster's latest recovery.
-pub recovery: Option<UnixMillis>,
-/// For an open renewal: the credential's keys, if the cluster knows next keys.
-pub keys: Option<Fact<KeysRow>>,
-/// For an open application with a handover: those of the credential.
-pub handovers: Handovers,
-/// For display, on a coordinator's word: the end of its card's notice period.
-pub notice_ends: Option<UnixMillis>,
+    /// The time that names the cluster's latest recovery.
+    pub recovery: Option<UnixMillis>,
+    /// For an open renewal: the credential's keys, if the cluster knows next keys.
+    pub keys: Option<Fact<KeysRow>>,
+    /// For an open application with a handover: those of the credential.
+    pub handovers: Handovers,
+    /// For display, on a coordinator's word: the end of its card's notice period.
+    pub notice_ends: Option<UnixMillis>,
     /// For a withdrawal, on a coordinator's word: true if an order for it is open.
     pub has_open_order: bool,
     /// Likewise: true if a CRL lists the certificate that the CA issued for it.
@@ -99,33 +101,33 @@ pub async fn observe(
     let open = if dossiers.iter().any(withdraws) { open_entries(client).await? } else { Vec::new() };
     let open = Vec::from_iter(open.iter().filter_map(|entry| Some(&entry.order.as_ref()?.body.command)));
     // Likewise, a handover must not be seen as used before its card is seen as bound.
-let with_code = open_credentials(dossiers, |one| one.application.handover.is_some());
-let signed = sites.handovers(&with_code).await?;
-let handovers = BTreeMap::from_iter(with_code.into_iter().zip(signed));
-let questions = Vec::from_iter(dossiers.iter().flat_map(Observed::questions));
+    let with_code = open_credentials(dossiers, |one| one.application.handover.is_some());
+    let signed = sites.handovers(&with_code).await?;
+    let handovers = BTreeMap::from_iter(with_code.into_iter().zip(signed));
+    let questions = Vec::from_iter(dossiers.iter().flat_map(Observed::questions));
     let answers = match sites.ask(&questions).await? {
         Some(answers) => answers,
         None => unsigned_answers(client, dossiers).await?,
     };
     let recovered_at = sites.recovered_at();
-let renewals = open_credentials(dossiers, |one| matches!(one.task, Task::Renewal { .. }));
-let keys = sites.keys(&renewals).await?.unwrap_or_default();
+    let renewals = open_credentials(dossiers, |one| matches!(one.task, Task::Renewal { .. }));
+    let keys = sites.keys(&renewals).await?.unwrap_or_default();
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
         let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
         observed.was_recovered = recovered_at > Some(dossier.standing.received_at);
         observed.recovery = recovered_at;
-let binding = &dossier.application.binding;
-observed.keys = keys.get(&binding.credential).cloned();
-observed.handovers = handovers.get(&binding.credential).cloned().unwrap_or_default();
-if let Some(keys) = &observed.keys {
-// A switch between the two reads would otherwise look like a certificate for a foreign key.
-observed.row = Some(keys.holder_row());
-}
-if observed.row.iter().any(|row| row.pending_cards.contains(&binding.card)) {
-observed.notice_ends = notice_end(client, dossier).await;
-}
-if withdraws(dossier) {
+        let binding = &dossier.application.binding;
+        observed.keys = keys.get(&binding.credential).cloned();
+        observed.handovers = handovers.get(&binding.credential).cloned().unwrap_or_default();
+        if let Some(keys) = &observed.keys {
+            // A switch between the two reads would otherwise look like a certificate for a foreign key.
+            observed.row = Some(keys.holder_row());
+        }
+        if observed.row.iter().any(|row| row.pending_cards.contains(&binding.card)) {
+            observed.notice_ends = notice_end(client, dossier).await;
+        }
+        if withdraws(dossier) {
             observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
             observed.is_issued_revoked =
                 revocations(client, &issued_queries(dossier, cluster)).await?.iter().any(|view| view.listed);
@@ -136,14 +138,16 @@ if withdraws(dossier) {
 }
 
 fn open_credentials(dossiers: &[Dossier], is_wanted: fn(&Dossier) -> bool) -> Vec<CredentialId> {
-let open = dossiers.iter().filter(|one| one.standing.stage < Stage::Done && is_wanted(one));
-open.map(|one| one.application.binding.credential).collect()
+    let open = dossiers.iter().filter(|one| one.standing.stage < Stage::Done && is_wanted(one));
+    open.map(|one| one.application.binding.credential).collect()
 }
 
 async fn notice_end(client: &ApiClient, Dossier { standing, application, .. }: &Dossier) -> Option<UnixMillis> {
-if let Some(Outlook::From(known)) = standing.outlook { return Some(known); }
-let pending = client.credential(application.binding.credential).await.ok()?.pending;
-pending.iter().find(|one| one.card == application.binding.card).map(|one| one.effective_at)
+    if let Some(Outlook::From(known)) = standing.outlook {
+        return Some(known);
+    }
+    let pending = client.credential(application.binding.credential).await.ok()?.pending;
+    pending.iter().find(|one| one.card == application.binding.card).map(|one| one.effective_at)
 }
 
 /// Asks a coordinator whether the cluster's CRLs list these certificates.

@@ -37,6 +37,9 @@ messages! {
         BindingCancelled =>
             "カードのひも付けが、予告期間中に取り消されたか、クラスターの復旧で失われました。申請を却下してください。",
             "the card's binding was cancelled during its notice period, or lost in a recovery; refuse the application";
+        CardUnbound =>
+            "更新の途中で、申請のカードのひも付けがなくなりました。申請を却下して、申請し直してもらってください。",
+            "its card has lost its binding during the renewal; refuse the application, and have her apply again";
         BindingVoid =>
             "この申請は以前に却下され、ひも付けが無効になっています。もう一度却下してください。",
             "its binding is void after an earlier refusal; repeat the refusal";

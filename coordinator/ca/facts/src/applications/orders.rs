@@ -5,8 +5,8 @@ use warifu_protocol::directory::Naming;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, ObjectVersion, OrderCommand};
 
-use super::next_key::is_handle_of;
 use super::needs::{Changes, Need, has_ended};
+use super::next_key::is_handle_of;
 use crate::directory::HolderRow;
 
 const UNVERSIONED: ObjectVersion = ObjectVersion(0);
@@ -27,7 +27,10 @@ pub fn orders_for(dossier: &Dossier, need: &Need, is_first_card: bool) -> Vec<(O
                 orders.extend(has_new_names(dossier, row).then(|| (names(&dossier.application), UNVERSIONED)));
                 orders.push((OrderCommand::Annotate { credential, note: dossier.note() }, row.version));
             }
-            let installation = |Issued { certificate, intermediates }| match *switch { Some(key) => OrderCommand::SwitchKey { credential, key, certificate, intermediates }, None => OrderCommand::InstallCertificate { credential, certificate, intermediates } };
+            let installation = |Issued { certificate, intermediates }| match *switch {
+                Some(key) => OrderCommand::SwitchKey { credential, key, certificate, intermediates },
+                None => OrderCommand::InstallCertificate { credential, certificate, intermediates },
+            };
             let versioned = [
                 dossier.issued.clone().filter(|_| *install).map(installation),
                 unbind.map(|card| OrderCommand::UnbindAuthenticator { credential, card }),
@@ -61,9 +64,12 @@ fn names(Application { name, kana, binding, .. }: &Application) -> OrderCommand 
 }
 
 fn binding(application: &Application, is_first: bool, old_card: Option<CertificateHash>) -> OrderCommand {
-    let Application { binding, card_certificate: certificate, intermediates, card_signature, bound_card, handover, .. } =
-        application.clone();
-    if let Some((handover, old_card)) = handover.zip(old_card) { OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover } } else if is_first || bound_card.is_some() {
+    let Application {
+        binding, card_certificate: certificate, intermediates, card_signature, bound_card, handover, ..
+    } = application.clone();
+    if let Some((handover, old_card)) = handover.zip(old_card) {
+        OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover }
+    } else if is_first || bound_card.is_some() {
         OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card }
     } else {
         OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature }
@@ -107,12 +113,12 @@ pub fn carries_out(command: &OrderCommand, dossier: &Dossier) -> bool {
                 subject.common_name() == application.latin_name && dossier.doubts.contains(&Doubt::NewName)
             }
             OrderCommand::GenerateNextKeys { keys, .. } => keys.iter().any(|one| is_handle_of(one.key, dossier)),
-OrderCommand::InstallCertificate { certificate, .. } | OrderCommand::SwitchKey { certificate, .. } => {
+            OrderCommand::InstallCertificate { certificate, .. } | OrderCommand::SwitchKey { certificate, .. } => {
                 dossier.issued.as_ref().is_some_and(|issued| issued.certificate == *certificate)
             }
-            OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } | OrderCommand::BindByHandover { binding, .. } => {
-                *binding == application.binding
-            }
+            OrderCommand::BindAuthenticator { binding, .. }
+            | OrderCommand::BindWithNotice { binding, .. }
+            | OrderCommand::BindByHandover { binding, .. } => *binding == application.binding,
             _ => command.ordered_keys().is_some(),
         }
 }
@@ -124,7 +130,7 @@ pub fn credentials_of(command: &OrderCommand) -> Vec<CredentialId> {
     match (command, command.ordered_keys()) {
         (_, Some(enrolments)) => enrolments.iter().map(|enrolment| enrolment.credential).collect(),
         (OrderCommand::GenerateNextKeys { keys, .. }, _) => keys.iter().map(|one| one.credential).collect(),
-(OrderCommand::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
+        (OrderCommand::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
         (OrderCommand::RecordNames { names, .. }, _) => names.iter().filter_map(named).collect(),
         _ => command.credential().into_iter().collect(),
     }

@@ -11,20 +11,20 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use serde_json::json;
-use warifu_protocol::facts::{Answer, Question};
 use warifu_application::{
     Decision, Dossier, Hold, Issued, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision, Stage, Task,
     Verdict,
 };
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::registry::Registry as _;
+use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, ObjectVersion, OrderBody, OrderCommand, SubjectFields};
 use warifu_testkit::{Card, DAY, World, name, trial_key_pair};
 
-use crate::Fact;
 use super::{
     Checks, Event, Existing, Match, Need, Observed, Obstacle, Rules, advance, cards, carries_out, need, orders_for,
 };
+use crate::Fact;
 
 const ID: CredentialId = CredentialId::new([7; 16]);
 const SEEDS: u64 = 48;
@@ -63,7 +63,8 @@ struct Model {
     world: World,
     rules: Rules,
     rng: StdRng,
-    card: Card, old: Card,
+    card: Card,
+    old: Card,
     dossier: Dossier,
     licence: LicenceVerdict,
     revoked: Vec<u64>,
@@ -111,7 +112,10 @@ impl Model {
             at_ca: None,
             signed: Vec::new(),
             inbox: Vec::new(),
-            world, card, old };
+            world,
+            card,
+            old,
+        };
         if let Some((earlier, _)) = earlier {
             model.world.generate_as_if(enrolment(earlier), 0);
             let Issued { certificate, intermediates } = model.issue(21);
@@ -133,9 +137,13 @@ impl Model {
             index.build(&self.world.store).unwrap();
         }
         let answers = answer_all(&self.world.store, &index, &Observed::questions(&self.dossier)).unwrap().unwrap();
-        let further = answer_all(&self.world.store, &index, &[Question::Keys(ID), Question::Handovers(ID)]).unwrap().unwrap();
-let [Answer::Keys(keys), Answer::Handovers(handovers)] = &further[..] else { panic!("{further:?}") };
-Observed { keys: keys.as_deref().cloned().map(Fact), handovers: handovers.clone(), has_open_order: self.inbox.iter().any(|(command, _)| carries_out(command, &self.dossier)),
+        let further =
+            answer_all(&self.world.store, &index, &[Question::Keys(ID), Question::Handovers(ID)]).unwrap().unwrap();
+        let [Answer::Keys(keys), Answer::Handovers(handovers)] = &further[..] else { panic!("{further:?}") };
+        Observed {
+            keys: keys.as_deref().cloned().map(Fact),
+            handovers: handovers.clone(),
+            has_open_order: self.inbox.iter().any(|(command, _)| carries_out(command, &self.dossier)),
             is_issued_revoked: self.revoked.contains(&ISSUED_SERIAL),
             ..Observed::of(&answers).unwrap()
         }

@@ -7,8 +7,8 @@ mod reference;
 
 pub use error::DirectoryError;
 pub use queries::{
-    Listing, drop_ended_cards, ending_cards, facilities, find, find_all, find_all_keys, find_keys, key_counts, look_up, look_up_to_stop,
-    pending_bindings, sessions, terminals,
+    Listing, drop_ended_cards, ending_cards, facilities, find, find_all, find_all_keys, find_keys, key_counts, look_up,
+    look_up_to_stop, pending_bindings, sessions, terminals,
 };
 pub(crate) use queries::{facilities_by_id, terminals_by_id};
 pub use reference::CredentialRef;

@@ -100,7 +100,7 @@ pub(super) fn connect(path: &Path, sealer: &Sealer) -> Result<Connection, Box<dy
         transaction.execute_batch(&format!("{SCHEMA_2} PRAGMA user_version = 2;"))?;
     }
     transaction.execute_batch(MARKS)?;
-transaction.commit()?;
+    transaction.commit()?;
     Ok(database)
 }
 

@@ -30,10 +30,10 @@ pub(crate) struct Store {
 /// A time up to which the registrar has followed the cluster. The numbers are stored.
 #[derive(Clone, Copy)]
 pub(crate) enum Mark {
-/// The recovery after which every finished application was checked.
-Recovery = 1,
-/// The latest handover whose notice was queued.
-Handovers = 2,
+    /// The recovery after which every finished application was checked.
+    Recovery = 1,
+    /// The latest handover whose notice was queued.
+    Handovers = 2,
 }
 
 /// Rows in one response, and erasures in one transaction. A dossier has about 8 KiB.
@@ -229,17 +229,20 @@ impl Store {
     }
 
     /// Returns a mark, or the earliest time if it was never set.
-pub(crate) fn mark(&self, mark: Mark) -> Result<UnixMillis, Failure> {
-let sql = "SELECT coalesce(max(at), 0) FROM marks WHERE kind = ?1";
-let at: i64 = self.database.query_row(sql, [mark as i64], |row| row.get(0))?;
-Ok(UnixMillis(at.unsigned_abs()))
-}
+    pub(crate) fn mark(&self, mark: Mark) -> Result<UnixMillis, Failure> {
+        let sql = "SELECT coalesce(max(at), 0) FROM marks WHERE kind = ?1";
+        let at: i64 = self.database.query_row(sql, [mark as i64], |row| row.get(0))?;
+        Ok(UnixMillis(at.unsigned_abs()))
+    }
 
-pub(crate) fn set_mark(&self, mark: Mark, at: UnixMillis) -> Result<(), Failure> {
-Ok(self.database.execute("INSERT OR REPLACE INTO marks VALUES (?1, ?2)", [mark as i64, number(at)]).map(drop)?)
-}
+    pub(crate) fn set_mark(&self, mark: Mark, at: UnixMillis) -> Result<(), Failure> {
+        Ok(self
+            .database
+            .execute("INSERT OR REPLACE INTO marks VALUES (?1, ?2)", [mark as i64, number(at)])
+            .map(drop)?)
+    }
 
-/// Makes a write that changes nothing, and so finds a disk that is full or read-only.
+    /// Makes a write that changes nothing, and so finds a disk that is full or read-only.
     pub(crate) fn check_writable(&self) -> Result<(), Failure> {
         Ok(self.database.pragma_update(None, "user_version", SCHEMA_VERSION)?)
     }

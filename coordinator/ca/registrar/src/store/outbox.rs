@@ -29,11 +29,17 @@ impl Store {
     /// Returns the latest contact in an application that was carried out for this credential.
     pub(crate) fn known_contact(&self, credential: CredentialId) -> Result<Option<Note>, Failure> {
         self.contact_before(credential, None)
-}
+    }
 
-/// As [`Self::known_contact`], without the application that used this handover: a thief may have made it.
-pub(crate) fn contact_before(&self, credential: CredentialId, handover: Option<PublicKey>) -> Result<Option<Note>, Failure> {
-self.done_for(credential)?.iter().filter(|done| done.application.handover.as_ref().is_none_or(|one| Some(one.key) != handover))
+    /// As [`Self::known_contact`], without the application that used this handover: a thief may have made it.
+    pub(crate) fn contact_before(
+        &self,
+        credential: CredentialId,
+        handover: Option<PublicKey>,
+    ) -> Result<Option<Note>, Failure> {
+        self.done_for(credential)?
+            .iter()
+            .filter(|done| done.application.handover.as_ref().is_none_or(|one| Some(one.key) != handover))
             .find_map(|done| self.submission(done.id()).map(|one| one.contact).transpose())
             .transpose()
     }

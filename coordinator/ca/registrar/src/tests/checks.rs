@@ -3,10 +3,10 @@
 use std::fs;
 
 use rcgen::CustomExtension;
-use warifu_protocol::handover::Handovers;
 use warifu_application::{Application, Dossier, Doubt, Reason, Stage, Submission, Task};
 use warifu_facts::applications::{Existing, Match, place};
 use warifu_facts::directory::HolderRow;
+use warifu_protocol::handover::Handovers;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, Blob, BoundCardApproval, CertificateHash, ClusterId, CredentialId, ObjectVersion, SubjectFields,
@@ -188,7 +188,8 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
             &mut dossier,
             row.map(|row| Existing {
                 row,
-                cards: Vec::new(), handovers: Handovers::default(),
+                cards: Vec::new(),
+                handovers: Handovers::default(),
                 how: if is_certain { Match::Licence } else { Match::Number },
             }),
             is_id_used,

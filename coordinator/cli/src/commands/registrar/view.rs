@@ -49,7 +49,8 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
             (None, _) => dossier
                 .problem
                 .clone()
-                .or_else(|| dossier.standing.hindrance.as_ref().map(ToString::to_string)).unwrap_or_else(|| Vec::from_iter(dossier.remarks().into_iter().map(|text| text.en)).join("; ")),
+                .or_else(|| dossier.standing.hindrance.as_ref().map(ToString::to_string))
+                .unwrap_or_else(|| Vec::from_iter(dossier.remarks().into_iter().map(|text| text.en)).join("; ")),
         };
         [
             dossier.short_id(),
@@ -124,7 +125,7 @@ pub(super) fn details(dossier: &Dossier) -> String {
         ("evidence", licence.evidence.trim().to_owned()),
     ];
     facts.extend(dossier.remarks().into_iter().map(|text| ("note", text.en)));
-facts.extend(dossier.card_number().map(|number| ("card's number", number)));
+    facts.extend(dossier.card_number().map(|number| ("card's number", number)));
     facts.extend(dossier.doubts.iter().map(|doubt| ("CHECK", doubt.texts().1.to_owned())));
     for decision in dossier.decisions.iter().map(|signed| &signed.decision) {
         let (label, words) = match &decision.verdict {

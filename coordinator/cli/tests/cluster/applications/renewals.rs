@@ -116,6 +116,7 @@ async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_appr
     fs::write(office.path("at-gateway"), signed(&hospital.sign("ehr", "dentist-1", "second")?)?)?;
     office.run.proves("at-agent").await?;
     office.run.proves("at-gateway").await?;
+    ensure_contains!(office.printed("audit verify evidence --document at-gateway")?, "signed its handover");
 
     office.all_are_done().await?;
     office.tells("handover-used", "holder").await?;

@@ -124,6 +124,13 @@ fn a_ready_next_key_is_used_near_the_end_unless_it_cannot_sign() {
 }
 
 #[test]
+fn a_card_that_is_unbound_while_the_key_waits_is_not_bound_again() {
+    let mut model = Model::renewing();
+    model.world.must_order(OrderCommand::UnbindAuthenticator { credential: ID, card: model.card.hash() });
+    assert!(matches!(model.next(), Need::Blocked(Obstacle::CardUnbound)));
+}
+
+#[test]
 fn a_cancelled_next_key_is_not_ordered_again() {
     let mut model = Model::renewing();
     let key = model.generate_next();
