@@ -2,7 +2,6 @@
 
 use warifu_api::ApiClient;
 pub use warifu_facts::directory::*;
-use warifu_protocol::key_directory::{KeyFilter, KeysPage};
 use warifu_protocol::{AuthenticatorKind, Blob, UnixMillis};
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
