@@ -222,7 +222,7 @@ async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> any
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_never_confirmed_does_not_begin_an_empty_journal() -> anyhow::Result<()> {
-    let (mut cluster, [node, ..]) = with_journals().await?;
+    let (mut cluster, [node, peers @ ..]) = with_journals().await?;
     let data = cluster.config(node).node.data.clone();
     let old_disk = cluster.directory.path().join("old-disk");
     cluster.stop_node(node).await?;
@@ -234,8 +234,16 @@ async fn a_node_that_was_never_confirmed_does_not_begin_an_empty_journal() -> an
     fs::rename(old_disk, data)?;
     let emptied = journal(&cluster, node)?;
     fs::write(&emptied, "")?;
+    // Peers that run would end its start at once.
+    for peer in peers {
+        cluster.stop_node(peer).await?;
+    }
     cluster.start_node(node, false);
-    until_closed(&cluster, node, "ALARM").await?;
+    until_closed(&cluster, node, "not been compared").await?;
+    for peer in peers {
+        cluster.start_node(peer, false);
+    }
+    cluster.until_confirmed(&peers).await?;
 
     // The look that finds the marker follows one that has found the empty journal.
     fs::write(marker(&cluster, node)?, "")?;

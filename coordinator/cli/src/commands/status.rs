@@ -472,7 +472,7 @@ mod tests {
     fn does_not_say_that_a_retired_cluster_can_sign() {
         for is_retired in [true, false] {
             let roster = Assessment { is_retired, ..Assessment::default() };
-            assert_eq!(super::can_sign(&answer(&[], 0), &roster), !is_retired);
+            assert_eq!(can_sign(&answer(&[], 0), &roster), !is_retired);
             let said = super::text(&answer(&[], 0), None, &roster);
             assert_eq!(said.contains("signing is possible"), !is_retired, "{said}");
         }
