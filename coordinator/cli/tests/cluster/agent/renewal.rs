@@ -11,6 +11,7 @@ use warifu_client::keys::Kdf;
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
 use warifu_desk::audit::evidence::{Verdict, prove_either};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{Blob, KeyRules, NodeId, OrderCommand, Policy};
 use warifu_testkit::{eventually, until_some};
 use warifu_threshold::rsa::KeySize;
@@ -25,10 +26,11 @@ use crate::cluster::commands::{Desk, until_all_applied};
 const STEP_LIMIT: Duration = Duration::from_secs(30 * 60);
 /// The pause between two documents, whoever signs them. It leaves a small machine the time to generate keys.
 const PAUSE: Duration = Duration::from_millis(500);
+const USUAL: (KeyAlgorithm, KeySize) = (KeyAlgorithm::Rsa, KeySize::Rsa2048);
 
 struct Scenario {
-    /// The size of each holder's next key.
-    sizes: Vec<KeySize>,
+    /// Each holder's first kind of key, and the size of her next one.
+    keys: Vec<(KeyAlgorithm, KeySize)>,
     /// The commit of a released agent. That needs a legacy cluster, and the CA stays.
     released_agent: Option<&'static str>,
     /// Each step meets a refresh, the loss of the leader's site, and an election.
@@ -37,20 +39,26 @@ struct Scenario {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_holder_signs_on_through_a_new_key_and_a_new_ca() -> anyhow::Result<()> {
-    Scenario { sizes: vec![KeySize::Rsa2048], released_agent: None, is_disturbed: false }.run().await
+    Scenario { keys: vec![USUAL], released_agent: None, is_disturbed: false }.run().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs WARIFU_RELEASED and some minutes"]
 async fn the_released_agent_signs_on_through_a_new_key_while_sites_fail() -> anyhow::Result<()> {
-    Scenario { sizes: vec![KeySize::Rsa2048], released_agent: Some("51cd4c6"), is_disturbed: true }.run().await
+    Scenario {
+        keys: vec![USUAL, (KeyAlgorithm::Ed25519, KeySize::Rsa2048)],
+        released_agent: Some("51cd4c6"),
+        is_disturbed: true,
+    }
+    .run()
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
 async fn twenty_holders_sign_on_through_new_keys_and_a_new_ca_while_sites_fail() -> anyhow::Result<()> {
-    let sizes = [vec![KeySize::Rsa2048; 19], vec![KeySize::Rsa3072]].concat();
-    Scenario { sizes, released_agent: None, is_disturbed: true }.run().await
+    let keys = [vec![USUAL; 19], vec![(KeyAlgorithm::Rsa, KeySize::Rsa3072)]].concat();
+    Scenario { keys, released_agent: None, is_disturbed: true }.run().await
 }
 
 impl Scenario {
@@ -64,7 +72,8 @@ impl Scenario {
         cluster.share_the_machine()?;
         let mut run = Running::start(cluster, directory).await?;
         let mut holders = Vec::new();
-        for place in 0..self.sizes.len() {
+        for (place, (algorithm, _)) in self.keys.iter().enumerate() {
+            run.algorithm = *algorithm;
             holders.push(run.holder(&name(place), DOCTOR).await?);
         }
         let program = match self.released_agent {
@@ -80,7 +89,7 @@ impl Scenario {
         for (place, document) in last_round.map(|(number, document)| (number % holders.len(), document)) {
             let der = certificates[place].as_slice();
             ensure_contains!(String::from_utf8_lossy(document), &BASE64.encode(der), "her last document");
-            ensure_eq!(Certificate::parse(der)?.key().suite(), Some(warifu_threshold::Suite::Rsa(self.sizes[place])));
+            ensure_eq!(Certificate::parse(der)?.key().suite(), Some(warifu_threshold::Suite::Rsa(self.keys[place].1)));
         }
         let log = fs::read_to_string(run.cluster.coordinator_directory(0).context("a coordinator")?.join("log"))?;
         ensure_lacks!(log, "temporarily excluded");
@@ -98,7 +107,7 @@ impl Scenario {
 
         let lost = self.lose_the_leader(run).await?;
         let mut orders = Vec::new();
-        for (holder, size) in holders.iter().zip(&self.sizes) {
+        for (holder, (_, size)) in holders.iter().zip(&self.keys) {
             orders.push(run.cluster.order_next_key(holder.credential, *size).await?);
         }
         bring_back(run, lost, clinic).await?;
@@ -114,8 +123,7 @@ impl Scenario {
         let lost = self.lose_the_leader(run).await?;
         let mut certificates = Vec::new();
         for holder in holders {
-            // A refresh may end the epoch that the request names.
-            let csr = eventually(async || Ok(run.cluster.next_csr(holder.credential).await?)).await?;
+            let csr = run.cluster.next_csr(holder.credential).await?;
             let validity = signing_validity(now());
             certificates.push(Blob(match &new_ca {
                 Some(ca) => ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], validity)?,
