@@ -347,7 +347,7 @@ impl World {
                 // A ceremony that was given up leaves nothing behind: the holder is enrolled anew.
                 self.maybe_withdraw(number, credential, &record);
             }
-            CredentialState::Generated => match &holder.certificate {
+            CredentialState::Generated => match &self.workload.holders[number].certificate {
                 None => self.want(number, Wish::Csr(credential)),
                 Some(certificate) if has_ended(certificate, self.unix()) => {
                     self.renew_certificate(number, credential, &record)
