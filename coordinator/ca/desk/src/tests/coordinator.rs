@@ -46,6 +46,7 @@ pub(super) struct Script {
     pub(super) shown: Option<Vec<FinishedPlan>>,
     pub(super) facts: Facts,
     pub(super) has_directory: bool,
+    pub(super) takes_posts: bool,
     /// The state of its inbox and its searches, if that is not the one for which the nodes sign.
     pub(super) pretended: Option<MemoryStore>,
     /// The next search finds the index incomplete.
@@ -113,6 +114,7 @@ impl Coordinator {
             shown: Some(Vec::new()),
             facts: Facts::Relayed,
             has_directory: true,
+            takes_posts: false,
             pretended: None,
             is_indexing: false,
             csr: None,
@@ -226,11 +228,17 @@ async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Jso
     Json(if inbox.is_empty() { page } else { InboxPage { entries: inbox.clone(), ..page } })
 }
 
-async fn change_inbox(State(script): Shared, Json(command): Json<InboxCommand>) -> Json<InboxChanged> {
-    let Script { store, pretended, calls, .. } = &mut *script.lock();
+async fn change_inbox(
+    State(script): Shared,
+    Json(command): Json<InboxCommand>,
+) -> Result<Json<InboxChanged>, StatusCode> {
+    let Script { store, pretended, calls, takes_posts, .. } = &mut *script.lock();
+    if !*takes_posts {
+        return Err(StatusCode::NOT_FOUND);
+    }
     let entry = LogEntry::new(now(), Command::Inbox(command)).encode().expect("an entry");
     apply_to(pretended.as_mut().unwrap_or(store), 1_000 + calls.len() as u64, &entry);
-    Json(InboxChanged { index: None })
+    Ok(Json(InboxChanged { index: None }))
 }
 
 async fn show_plan(State(script): Shared, Json(plan): Json<FinishedPlan>) -> Result<Json<PlanShown>, StatusCode> {

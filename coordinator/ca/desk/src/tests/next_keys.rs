@@ -13,8 +13,10 @@ use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::key_directory::{OriginKind, RSA_2048_ENDS};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle, NextKeyOrder};
-use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, OrderCommand, Origin, UnixMillis};
-use warifu_testkit::{Ca, DAY, MockTls, World, identity, set_validity, trial_key, trial_key_der, trial_key_pair};
+use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Genesis, OrderCommand, Origin, UnixMillis};
+use warifu_testkit::{
+    Ca, DAY, MockTls, World, founded_store, identity, set_validity, trial_key, trial_key_der, trial_key_pair,
+};
 use warifu_threshold::rsa::KeySize::{self, Rsa2048, Rsa3072, Rsa4096};
 
 use super::coordinator::{Coordinator, desk};
@@ -40,7 +42,7 @@ struct Office {
     operator: OfficerKey,
     coordinator: Coordinator,
     desk: Desk,
-    tls: MockTls,
+    _tls: MockTls,
 }
 
 fn id(number: u8) -> CredentialId {
@@ -74,10 +76,14 @@ impl Office {
     fn open() -> Self {
         let ca = Ca::at(AnchorKind::HpkiSigning, "Present CA", now());
         let operator = operator_key();
-        let mut world = World::founded_with(|body| {
-            body.anchors[0] = ca.anchor();
-            body.officers.insert(0, operator.officer().clone());
-        });
+        let mut world = World::founded();
+        let mut body = world.genesis.body().clone();
+        body.anchors[0] = ca.anchor();
+        body.officers.insert(0, operator.officer().clone());
+        let mut document = world.officers.sign_genesis(body);
+        document.signatures.insert(0, operator.sign_genesis(&document.genesis).expect("signs"));
+        world.genesis = Genesis::new(document).expect("a genesis");
+        world.store = founded_store(&world.genesis);
         world.now = now();
         world.upgrade();
         world.must_load_list(&ca.crl(1, world.now, &[]), 1);
@@ -87,8 +93,9 @@ impl Office {
         world.put_credential(id(1), &record);
         let tls = MockTls::default();
         let coordinator = Coordinator::of(&world, &tls).with(|script| script.proofs = proofs.into());
+        coordinator.script.lock().takes_posts = true;
         let desk = desk(&world, &tls, &[&coordinator]);
-        let mut office = Self { world, ca, operator, coordinator, desk, tls };
+        let mut office = Self { world, ca, operator, coordinator, desk, _tls: tls };
         for number in [1, 2] {
             let certificate = office.certificate_until(number, number, now().plus(u64::from(number) * 10 * DAY));
             office.order(OrderCommand::InstallCertificate {
@@ -361,8 +368,7 @@ async fn a_switch_that_only_the_coordinator_keeps_is_not_called_waiting() {
     let mut office = Office::open();
     office.back_up();
     office.generate(2, 3);
-    let liar = Coordinator::of(&office.world, &office.tls).with(|script| script.pretended = Some(script.store.clone()));
-    office.desk = desk(&office.world, &office.tls, &[&liar]);
+    office.coordinator.script.lock().pretended = Some(office.world.store.clone());
     office.desk.connection.timeout = Duration::from_secs(10);
     assert_lines(&office.post(install(&office.certificate(2, 3))).await, &[(Unknown, "do not confirm")]);
 }
@@ -413,7 +419,10 @@ async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
     assert!(certificate.en.contains("MUST REVOKE") && shares.en.contains("no receipt"), "{certificate:?} {shares:?}");
 
     let crl = office.ca.crl(2, now().plus(1000), &[1]);
-    office.change(|world| world.must_load_list(&crl, 2));
+    office.change(|world| {
+        world.now = world.now.plus(1000);
+        world.must_load_list(&crl, 2);
+    });
     assert_eq!(office.owed().await, owed[1..]);
 }
 

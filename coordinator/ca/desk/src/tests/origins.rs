@@ -104,9 +104,11 @@ async fn old_key_is_kept_unless_a_new_one_can_follow() {
         also_destroyed: false,
     });
     // Nothing was posted to the inbox.
-    for (size, first) in [(None, Status::NotSent), (Some(KeySize::Rsa4096), Status::Invalid)] {
+    for (size, first, last) in
+        [(None, Status::NotSent, Status::AlreadyDone), (Some(KeySize::Rsa4096), Status::Invalid, Status::Invalid)]
+    {
         let lines = run(&world, &desk, request(size)).await;
-        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.status)), [first, Status::Invalid, Status::AlreadyDone]);
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.status)), [first, Status::Invalid, last]);
     }
     let planned_before = approved(&world, &desk, request(None)).await;
     one.script.lock().queue.queued = 10_000;
@@ -175,6 +177,8 @@ async fn replacement_fails_if_the_new_key_is_abandoned_before_the_report() {
     let request = BatchRequest::ReplaceKeys { holders: holders(&[1]), size: None, also_destroyed: true };
     let batch = approved(&world, &desk(&world, &tls, &[&Coordinator::of(&world, &tls)]), request).await;
     world.now = warifu_client::clock::now();
+    // From version 5 on, the queue survives a change of the policy.
+    world.put(warifu_core::registry::table::LOG_VERSION, &[], vec![4]);
     world.must(Command::Order(batch.plan.orders()[0].0.clone()));
     let mut policy = world.genesis.body().policy.clone();
     policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 2 });
