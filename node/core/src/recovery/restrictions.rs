@@ -79,9 +79,12 @@ impl Restrictions {
             of_point.flat_map(|(_, keys)| keys).for_each(|ready| switches.note_key(offer.node, ready));
         }
         self.certain.iter().for_each(|one| switches.note_order(&one.order.body.command));
+        let earlier = before_the_point(body, point, cluster);
         for one in std::mem::take(&mut self.certain) {
             match switches.check(&one.order.body.command) {
                 Ok(()) => self.certain.push(one),
+                // One site's false index must not have a key called lost that the point has in use.
+                Err(_) if earlier.contains(&one.order.body.digest()) => {}
                 Err(fault) => self.failed_switches.push((one, fault)),
             }
         }
@@ -106,6 +109,19 @@ impl Restrictions {
         self.doubtful.extend(overtaken.into_values().cloned());
         offered.into_iter().map(|(digest, by_site)| (digest, by_site.into_values().collect())).collect()
     }
+}
+
+/// Returns the digests of the orders that f + 1 journals place before the point.
+fn before_the_point(body: &PlanBody, point: &PointSummary, cluster: &ClusterRecord) -> BTreeSet<Sha256> {
+    let mut witnesses = BTreeMap::<_, BTreeSet<_>>::new();
+    for offer in &body.offers {
+        let is_earlier = |one: &&Restriction| one.index.is_some_and(|index| index < point.index);
+        for one in offer.body.journal.restrictions.iter().filter(is_earlier) {
+            witnesses.entry(one.order.body.digest()).or_default().insert(offer.node);
+        }
+    }
+    witnesses.retain(|_, sites| sites.len() > usize::from(cluster.liars));
+    witnesses.into_keys().collect()
 }
 
 fn authorizes(roster: &ClusterRecord, order: &Order) -> bool {

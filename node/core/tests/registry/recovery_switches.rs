@@ -90,6 +90,9 @@ fn a_switch_to_a_key_after_the_point_only_suspends_and_the_plan_says_so() {
     assert!(section.contains("dentist") && section.contains("she has LOST it"), "{text}");
     let lie = disaster.body(|offer| offer.journal.add_next_keys(later.clone(), offer.points[0].point.index));
     assert_eq!(faults(&disaster, lie), [SwitchFault::KeyMissing]);
+    let backdated = Restriction { order: order.clone(), index: Some(1), summary: String::new() };
+    let lie = disaster.body(|offer| offer.journal.restrictions.push(backdated.clone()));
+    assert_eq!(faults(&disaster, lie), [SwitchFault::KeyMissing]);
     for signed in [disaster.signed(disaster.body(|_| {})), second_plan(&disaster, disaster.body(|_| {}))] {
         let (store, carried) = derive(&disaster, &signed);
         assert_eq!((state_of(&store, credential), fact(&store, &order)), (CredentialState::Suspended, "lost"));
@@ -186,4 +189,24 @@ fn stops_on_either_side_of_the_switch_hold_for_both_keys() {
 fn an_offer_without_next_keys_has_the_released_form() {
     let body = Disaster::after(with_rsa_key().0).body(|_| {});
     assert!(!serde_json::to_string(&body).unwrap().contains("next_keys"));
+}
+
+#[test]
+fn one_site_cannot_pass_an_earlier_switch_off_as_a_later_one() {
+    for is_expired in [false, true] {
+        let (mut earlier, credential) = before_the_switch();
+        let order = switch(&mut earlier, credential);
+        if is_expired {
+            earlier.journal.clear();
+            earlier.world.now = order.body.not_after.plus(DAY);
+        }
+        store_everywhere(&mut earlier.world);
+        let disaster = Disaster { journal: earlier.journal, ..Disaster::after(earlier.world) };
+        for index in [None, Some(1_000)] {
+            let lie = Restriction { order: order.clone(), index, summary: String::new() };
+            let signed = disaster.signed(disaster.body(|offer| offer.journal.restrictions.push(lie.clone())));
+            assert_eq!(signed.0.restrictions.failed_switches, []);
+            assert_eq!(state_of(&derive(&disaster, &signed).0, credential), CredentialState::Certified);
+        }
+    }
 }
