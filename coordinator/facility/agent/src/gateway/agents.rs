@@ -22,7 +22,7 @@ use super::state::Gateway;
 use super::tenants::Facility;
 use crate::shared::cards::card_hash;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::handover::{HANDOVER, HANDOVER_FIELDS, HandoverFields, log_in_first};
+use crate::shared::handover_steps::{HANDOVER, HANDOVER_FIELDS, HandoverFields, log_in_first};
 use crate::shared::login::Offer;
 use crate::shared::login_steps::{
     CLOSING, CardSession, FIELDS, Fields, FieldsRequest, GatewayStatus, Next, Nonce, SESSIONS, SIGNATURE, STATUS,

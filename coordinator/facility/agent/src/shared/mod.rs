@@ -6,7 +6,7 @@
 //!    documents), `activity`.
 //! 3. State: `session_state`, `closings`, `login_requests`, `holder_state`, `holders`, and `sessions`, which defines
 //!    [`Agent`](crate::Agent).
-//! 4. Operations: `obstacles`, `review`, `signing`, `login`, `logout`, `handover`, `upkeep`.
+//! 4. Operations: `obstacles`, `review`, `signing`, `login`, `logout`, `handover_steps`, `upkeep`.
 //! 5. HTTP: `server`, `body`, `tokens`, `api`, `description` (OpenAPI), `page_texts`, `layout`.
 
 pub(crate) mod activity;
@@ -21,7 +21,7 @@ pub(crate) mod disk;
 pub(crate) mod error;
 pub(crate) mod error_body;
 pub(crate) mod error_texts;
-pub(crate) mod handover;
+pub(crate) mod handover_steps;
 pub(crate) mod holder_state;
 pub(crate) mod holders;
 pub(crate) mod keyed_lock;

@@ -7,7 +7,7 @@ use warifu_protocol::{NodeSigned, RosterChain, Sha256};
 
 use super::gateways::{Gateway, Relay};
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::handover::{HANDOVER, HANDOVER_FIELDS, HandoverFields, log_in_first};
+use crate::shared::handover_steps::{HANDOVER, HANDOVER_FIELDS, HandoverFields, log_in_first};
 use crate::shared::login_steps::SessionsRequest;
 
 /// A gateway at which a card is logged in.
