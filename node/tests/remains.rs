@@ -184,7 +184,8 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
 async fn the_end_of_a_first_key_is_not_the_end_of_its_credential() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let kek = Arc::new(FileKek::init(&directory.path().join("kek"))?);
-    let store = LocalStore::open(&directory.path().join("local.redb"), OPTIONS, kek, node(1), CLUSTER)?;
+    let path = directory.path().join("local.redb");
+    let store = tokio::task::block_in_place(|| LocalStore::open(&path, OPTIONS, kek, node(1), CLUSTER))?;
     let [first, next] = [1, 2].map(credential);
     let shares = [first, next].map(|key| ShareRecord::new(key, Epoch(1), &must_deal()));
     store.store_shares(&shares).await?;
