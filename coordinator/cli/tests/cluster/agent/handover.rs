@@ -28,7 +28,7 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
     let shown = at_an_agent(&run, &doctor, hospital.fresh.clone()).await?;
 
     // The machine has only the genesis, and must check the nodes' answers under the gateway's newer roster.
-    run.cluster.order(OrderCommand::UpdatePolicy { policy: patient() }, None).await?;
+    new_ca::under_a_new_root(&run).await?;
     let _gateway = hospital.start_gateway()?;
     let _machine = hospital.start_machine()?;
     let code = through_a_gateway(&hospital, &run, &doctor)?;
@@ -46,7 +46,8 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
     let replaced = bind(&run, &renewed, &old, &shown).await.expect_err("a newer code replaced it");
     ensure_contains!(format!("{replaced:#}"), "no handover has this code");
     bind(&run, &renewed, &old, &code).await?;
-    warifu_testkit::eventually(async || hospital.log_in("dr-1", &renewed)).await?;
+    hospital.call("ehr", "DELETE /v1/sessions/dr-1", &[], &Value::Null)?;
+    hospital.log_in("dr-1", &renewed)?;
     signed(&hospital.sign("ehr", "dr-1", "visit-1")?)?;
 
     let written = contents(&hospital.directory) + &contents(&run.directory.path().join("machine"));
@@ -79,7 +80,7 @@ async fn at_the_command_line(run: &Running, doctor: &Holder) -> anyhow::Result<H
     let code: HandoverCode = handover("--json")?.json()?["code"].as_str().context("a code")?.parse()?;
     ensure_eq!(holding(run, doctor).await?, Some(code.public()));
     let ended = handover("--end")?;
-    ensure_contains!(ended.err, "will no longer work");
+    ensure_contains!(ended.out, "will no longer work");
     ensure!(holding(run, doctor).await?.is_none());
     Ok(code)
 }
