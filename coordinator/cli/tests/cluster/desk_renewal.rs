@@ -31,7 +31,10 @@ impl Browser {
     async fn of(run: &Running, officer: usize) -> anyhow::Result<Self> {
         let officers = &run.cluster.officers;
         let officer_key = officers.files[officer].clone();
-        let config = ConsoleConfig { port: 0, desk: run.cluster.desk(READY), officer_key, registrar: None };
+        let mut desk = run.cluster.desk(READY);
+        // No command joins an order that is about to expire.
+        desk.order_life_millis = warifu_testkit::DAY;
+        let config = ConsoleConfig { port: 0, desk, officer_key, registrar: None };
         let console = warifu_console::start(config).await?;
         let invitation = console.invite();
         let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
