@@ -463,6 +463,12 @@ impl<T> fmt::Debug for Unshown<T> {
 }
 
 impl ShareGiven {
+    /// Returns true for the CSR of a suspended holder's next key. A logged suspension allows it: she may need it most.
+    pub fn is_csr_while_suspended(&self) -> bool {
+        matches!(self.item.work, SignWork::NextCsr { .. })
+            && self.checked.credential_state == Some(CredentialState::Suspended)
+    }
+
     /// The nonce pair of the node that was used; none with an RSA key.
     pub fn nonce(&self) -> Option<NonceId> {
         if !matches!(self.share, Contribution::Share(_)) {

@@ -238,7 +238,11 @@ fn callers_of_version_1_get_only_what_they_read() {
     // The first history has every event of the first release, the others have those that came later.
     let histories = Vec::from_iter(golden().into_iter().filter_map(events));
     assert!(histories.len() > 1);
-    assert_eq!(told(histories.concat()).in_version(2), told(histories.concat()));
+    assert_eq!(told(histories.concat()).in_version(5), told(histories.concat()));
+    // The first three are those of the released versions.
+    for version in 2..=4 {
+        assert_eq!(told(histories.concat()).in_version(version), told(histories[..3].concat()));
+    }
     assert_eq!(told(histories.concat()).in_version(1), told(histories[0].clone()));
 
     for (stop, since) in golden::<LogEntry>().iter().filter_map(|it| Some((it.command.as_stop()?, it.version))) {

@@ -49,6 +49,7 @@ impl Invariant for Promise {
                     self.stopped.retain(|(stopped, stop), _| *stopped != object || !self.logged.contains_key(stop));
                 }
             }
+            Fact::ShareGiven(given) if given.is_csr_while_suspended() => {}
             Fact::ShareGiven(given) if ground.suspects.len() <= usize::from(ground.liars) => {
                 return self.look(given, ground);
             }

@@ -44,6 +44,7 @@ impl Invariant for Promise {
             Fact::ReceiptGiven { site, stop, object, .. } if !ground.suspects.contains(site) => {
                 self.given.insert((*site, *object, *stop));
             }
+            Fact::ShareGiven(given) if given.is_csr_while_suspended() => {}
             Fact::ShareGiven(given) if !ground.suspects.contains(&given.site) => {
                 let site = given.site;
                 for object in ground.stop_objects(&given.item.work) {
