@@ -424,6 +424,11 @@ mod tests {
                 state: CredentialState::Active,
                 suite: Some(Suite::RSA[0]),
                 has_card: true,
+                origin: None,
+                next_key: NextKeyStage::Absent,
+                has_former_key: false,
+                unrevoked_until: None,
+                is_past_2030: false,
             });
         }
         for word in ["dr-000007", "dr-001000", "dr-012345", "100007"] {

@@ -21,8 +21,8 @@ pub(crate) fn open(world: &mut World, site: u8) -> u64 {
     latest(world)
 }
 
-/// Has all sites store the open point.
-pub(crate) fn store_everywhere(world: &mut World) {
+/// Has all sites pass their checks and store the open point.
+pub(crate) fn complete_open_point(world: &mut World) {
     let point = backups(&world.store).unwrap().open.unwrap().index;
     for site in 1..=5 {
         world.apply(checked(world, site, APART));

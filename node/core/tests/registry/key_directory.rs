@@ -12,7 +12,7 @@ use warifu_protocol::wire::{OrderReply, View};
 use warifu_protocol::{Command, CredentialId, OrderCommand, Origin, SubjectFields};
 use warifu_testkit::{World, name};
 
-use crate::backups::{open, store_everywhere};
+use crate::backups::{complete_open_point, open};
 use crate::directory::index_of;
 use crate::recovery_orders::with_rsa_key;
 
@@ -130,7 +130,7 @@ fn the_fact_says_whether_a_complete_point_has_the_next_key() {
     assert_eq!(row(&world, NEXT), None);
     for expected in [None, Some(false), Some(true)] {
         assert_eq!(row(&world, credential).unwrap().is_next_backed_up, expected);
-        store_everywhere(&mut world);
+        complete_open_point(&mut world);
         open(&mut world, 1);
     }
 }

@@ -7,7 +7,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Command, CredentialId, Order, OrderCommand, SubjectFields};
 use warifu_testkit::{DAY, World, node};
 
-use crate::backups::{open, store_everywhere};
+use crate::backups::{complete_open_point, open};
 use crate::recovery::Disaster;
 use crate::recovery_orders::{derive, fact, second_plan, state_of, text, with_rsa_key};
 
@@ -64,7 +64,7 @@ fn a_switch_holds_though_its_former_key_was_destroyed_and_the_crls_of_the_point_
 fn a_point_after_the_switch_keeps_the_new_key_even_if_the_order_is_added_again() {
     let (mut world, credential) = with_next_key();
     open(&mut world, 1);
-    store_everywhere(&mut world);
+    complete_open_point(&mut world);
     let command = world.switch_command(credential);
     let orders = [world.order(command.clone()), world.order(command)];
     world.must(Command::Order(orders[0].clone()));
@@ -200,7 +200,7 @@ fn one_site_cannot_pass_an_earlier_switch_off_as_a_later_one() {
             earlier.journal.clear();
             earlier.world.now = order.body.not_after.plus(DAY);
         }
-        store_everywhere(&mut earlier.world);
+        complete_open_point(&mut earlier.world);
         let disaster = Disaster { journal: earlier.journal, ..Disaster::after(earlier.world) };
         for index in [None, Some(1_000)] {
             let lie = Restriction { order: order.clone(), index, summary: String::new() };
