@@ -324,7 +324,7 @@ async fn only_the_next_keys_certificate_switches() {
     office.generate(1, 3);
     office.order(OrderCommand::CancelNextKey { credential: id(1), key: handle(3) });
     office.generate(1, 4);
-    for (number, key, text) in [(1, 3, "was cancelled"), (1, 0, "no credential has"), (2, 4, "its key belongs to")] {
+    for (number, key, text) in [(1, 3, "was cancelled"), (1, 5, "no credential has"), (2, 4, "its key belongs to")] {
         assert_lines(&office.run(install(&office.certificate(number, key))).await, &[(Invalid, text)]);
     }
     assert_eq!(office.coordinator.calls(paths::ORDERS), 0);
@@ -406,7 +406,7 @@ async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
     office.switch(1, 3);
     office.switch(2, 4);
     office.order(OrderCommand::Suspend { credential: id(2) });
-    office.switch(2, 0);
+    office.switch(2, 5);
     let owed = office.owed().await;
     let causes =
         Vec::from_iter(owed.iter().map(|one| format!("{} {}", one.serial.trim_start_matches('0'), one.cause().en)));
