@@ -1,7 +1,6 @@
 //! An auditor's commands after a switch from an imported key to a generated one.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
@@ -58,10 +57,6 @@ fn verify(name: &str) -> String {
 fn report(desk: &Desk<'_>, file: &str) -> anyhow::Result<String> {
     desk.by("security-1", 0, &format!("audit report --from yesterday --to now --out {file} --officer"))?;
     desk.ends(3, &["audit", "verify", file])?.out_has("the page shows exactly")?;
-    // `.ci/trials/report-pdf` prints the pages in this directory.
-    if let Some(directory) = std::env::var_os("KEEP_REPORTS") {
-        fs::copy(desk.path(file), Path::new(&directory).join(file))?;
-    }
     Ok(fs::read_to_string(desk.path(file))?)
 }
 
