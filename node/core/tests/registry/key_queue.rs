@@ -260,9 +260,15 @@ fn a_recovery_keeps_queued_and_waiting_keys_with_their_later_stops() {
     for was_waiting in [false, true] {
         let mut world = with_both_kinds();
         if was_waiting {
-            revise(&mut world, replacement(5, 1));
+            let removal = without(&world, 5);
+            revise(&mut world, removal);
+            let addition = roster(&world, |nodes| nodes.push(node_entry(6)));
+            revise(&mut world, addition);
         }
         let mut disaster = Disaster::after(world);
+        for change in disaster.point.roster_orders(0, 9).unwrap() {
+            disaster.note(&change, None);
+        }
         assert!(PointSummary::of(&disaster.point).unwrap().unfinished.is_empty());
         disaster.order(OrderCommand::Revoke { credential: id(71) });
         let suspension = disaster.world.order(OrderCommand::Suspend { credential: id(72) });
