@@ -94,6 +94,7 @@ async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_appr
     let machine = hospital.start_machine()?;
     let address = machine.http()?.trim_start_matches("http://").parse()?;
     let pin = hospital.insert(&renewed)?;
+    fs::copy(office.path("dr-1/card.signature.json"), hospital.directory.join("reader.signature.json"))?;
     let mistyped = send_form(address, &pin, &code[1..])?;
     ensure_contains!(mistyped, "入力し直してください");
     ensure_lacks!(mistyped, &code[1..]);
