@@ -121,7 +121,7 @@ async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_appr
 
     office.all_are_done().await?;
     office.tells("handover-used", "holder").await?;
-    ensure_contains!(office.printed("credential history dentist-1")?, "handover");
+    ensure_contains!(office.printed("credential show dentist-1")?, "handover used");
     office.card("thief", NAME, 1)?;
     files::write_new(&office.path("code"), code.as_bytes(), MODE_SECRET)?;
     office.refused(&apply("thief", 1, "--handover-file code"), &["handover-used", "使用済み"])
