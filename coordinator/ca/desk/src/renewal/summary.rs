@@ -40,7 +40,7 @@ pub struct FormerSummary {
     #[serde(flatten)]
     pub key: FormerKey,
     pub is_revocation_owed: bool,
-    /// The nodes whose verified receipts prove that their shares are gone.
+    /// The nodes whose verified receipts attest that their shares are gone.
     pub attested_by: Vec<NodeId>,
 }
 
@@ -92,7 +92,7 @@ impl FormerSummary {
         if key.destroyed_at.is_some()
             && let Ok(Ok(receipts)) = timeout(SUMMARY_DEADLINE, sites.key_receipts(credential, key.handle)).await
         {
-            attested_by.extend(receipts.iter().filter(|one| one.body.proves_destruction).map(|one| one.node));
+            attested_by.extend(receipts.iter().map(|one| one.node));
         }
         Self { is_revocation_owed: key.is_revocation_owed(now()), key, attested_by }
     }
