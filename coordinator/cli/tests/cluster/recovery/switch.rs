@@ -99,7 +99,7 @@ async fn a_released_desk_reads_and_stops_a_switched_credential() -> anyhow::Resu
     let credential = run.certified("doctor", DOCTOR).await?;
     run.cluster.next_key(credential, KeySize::Rsa2048).await?;
     run.cluster.switch_key(credential, &[DOCTOR]).await?;
-    run.desk().posts("security-1", "credential next-key doctor --suite rsa-3072")?;
+    run.desk().by("security-1", 0, "credential next-key doctor --suite rsa-3072 --inbox --yes --approve-with")?;
     let unpacked = tempfile::tempdir()?;
     let program = crate::released::unpack("51cd4c6", &unpacked);
     let current = run.desk().command(&[]);
