@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
 
 use warifu_client::clock::now;
@@ -24,8 +24,10 @@ use crate::cluster::commands::{Desk, until_all_applied};
 
 /// The search for a key takes a random time, and a busy machine stretches it.
 const STEP_LIMIT: Duration = Duration::from_secs(30 * 60);
-/// The pause between two documents, whoever signs them. It leaves a small machine the time to generate keys.
-const PAUSE: Duration = Duration::from_millis(500);
+/// The pause between two documents, whoever signs them.
+const PAUSE: Duration = Duration::from_millis(200);
+/// The pause while the sites search for keys. Each document takes their time, and is proved afterwards.
+const SEARCH_PAUSE: Duration = Duration::from_secs(3);
 const USUAL: (KeyAlgorithm, KeySize) = (KeyAlgorithm::Rsa, KeySize::Rsa2048);
 
 struct Scenario {
@@ -115,10 +117,13 @@ impl Scenario {
         // The sites are generating now.
         let lost = self.lose_the_leader(run).await?;
         bring_back(run, lost, clinic).await?;
+        clinic.is_slow.store(true, Ordering::Relaxed);
         for order in &orders {
             tokio::time::timeout(STEP_LIMIT, run.cluster.await_next_key(order)).await??;
             clinic.check()?;
         }
+        clinic.is_slow.store(false, Ordering::Relaxed);
+        clinic.until_all_have_signed().await?;
 
         let lost = self.lose_the_leader(run).await?;
         let mut certificates = Vec::new();
@@ -223,6 +228,7 @@ struct Clinic {
     holders: usize,
     /// The number of signed documents. The thread ends when it is the last owner.
     count: Arc<AtomicUsize>,
+    is_slow: Arc<AtomicBool>,
     thread: Option<JoinHandle<anyhow::Result<Vec<Vec<u8>>>>>,
 }
 
@@ -238,20 +244,22 @@ impl Clinic {
         let holders = holders.len();
         let count = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&count);
+        let is_slow = Arc::new(AtomicBool::new(false));
+        let slowed = Arc::clone(&is_slow);
         let thread = thread::spawn(move || {
             let mut documents = Vec::new();
             while Arc::strong_count(&counted) > 1 {
                 let number = documents.len();
                 documents.push(signed(&agent.sign(&name(number % holders), &format!("visit-{number}"))?)?);
                 counted.fetch_add(1, Ordering::Relaxed);
-                thread::sleep(PAUSE);
+                thread::sleep(if slowed.load(Ordering::Relaxed) { SEARCH_PAUSE } else { PAUSE });
             }
             let used =
                 (0..holders).map(|place| Ok(agent.next_number(&name(place))? - 1)).sum::<anyhow::Result<u64>>()?;
             ensure_eq!(used, documents.len() as u64, "each document counts once");
             Ok(documents)
         });
-        Ok(Self { holders, count, thread: Some(thread) })
+        Ok(Self { holders, count, is_slow, thread: Some(thread) })
     }
 
     /// Fails if a document has.
