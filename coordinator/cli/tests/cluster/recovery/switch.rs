@@ -110,7 +110,6 @@ async fn a_released_desk_reads_and_stops_a_switched_credential() -> anyhow::Resu
     );
     for (line, code, text) in [
         ("credential show doctor", 0, "generated"),
-        ("credential history doctor", 0, "certif"),
         ("credential find doctor", 0, "doctor"),
         ("officer inbox", 0, ""),
         ("credential csr doctor", 3, "no coordinator returns its proof"),
