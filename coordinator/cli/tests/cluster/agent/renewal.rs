@@ -202,7 +202,14 @@ async fn all_are_proved(run: &Running, documents: &[Vec<u8>]) -> anyhow::Result<
     for (number, document) in documents.iter().enumerate() {
         fs::write(desk.path(&format!("signed/{number}.xml")), document)?;
     }
-    let counts = desk.by("security-1", 0, "audit reconcile signed --officer")?.json()?["counts"].take();
+    // The sites testify to their newest entries some seconds later. Until then a signature is unknown, but never absent.
+    let reconciled = until_some("the sites testify to every signature", async || {
+        match desk.by("security-1", 0, "audit reconcile signed --officer") {
+            Err(error) if error.to_string().contains("ends with Some(3)") => Ok(None),
+            ended => ended.map(Some),
+        }
+    });
+    let counts = reconciled.await?.json()?["counts"].take();
     ensure_eq!(counts, json!({ "logged": documents.len() }));
     let trust = Trust::founded(run.cluster.genesis().clone());
     // A new grant for each few documents never runs out.
