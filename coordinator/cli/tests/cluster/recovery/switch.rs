@@ -103,17 +103,16 @@ async fn a_released_desk_reads_and_stops_a_switched_credential() -> anyhow::Resu
     let unpacked = tempfile::tempdir()?;
     let program = crate::released::unpack("51cd4c6", &unpacked);
     let current = run.desk().command(&[]);
-    let passphrase = run.cluster.officers.passphrase_file.display();
-    let suspend = format!(
-        "credential suspend doctor --yes --approve-with {} --passphrase-file {passphrase}",
-        run.desk().key_of("operator-1")
-    );
+    // A released program cannot read the trial officers' keys.
+    run.desk().json(&words("credential suspend doctor --order-out stop.json"))?;
+    run.desk().approve("stop.json", &[0])?;
     for (line, code, text) in [
         ("credential show doctor", 0, "generated"),
         ("credential find doctor", 0, "doctor"),
         ("officer inbox", 0, ""),
         ("credential csr doctor", 3, "no coordinator returns its proof"),
-        (&suspend, 0, "doctor"),
+        ("officer submit --order stop.json", 0, ""),
+        ("credential show doctor", 0, "suspended"),
     ] {
         let settings = current.get_envs().filter_map(|(name, value)| Some((name, value?)));
         let ended =
