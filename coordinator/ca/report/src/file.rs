@@ -4,7 +4,7 @@ use serde_json::Value;
 use warifu_protocol::text;
 
 use crate::page::{v1, v2, v3};
-use crate::report::{SignedReport};
+use crate::report::SignedReport;
 
 /// The largest file that is read. It has room for a year with 1,600,000 bindings and 160,000 revoked and destroyed keys.
 pub const REPORT_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
@@ -65,7 +65,11 @@ impl SignedReport {
     /// Renders one self-contained page, in both languages.
     #[must_use]
     pub fn to_html(&self) -> String {
-        self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more, &v3::renewals(&self.report.facts)))
+        self.report
+            .facts
+            .supplement
+            .as_ref()
+            .map_or_else(|| v1::render(self), |more| v2::render(self, more, &v3::renewals(&self.report.facts)))
     }
 
     /// Returns the JSON form.

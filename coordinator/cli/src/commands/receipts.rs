@@ -55,10 +55,12 @@ pub(crate) enum ReceiptsCommand {
         connection: ConnectionArgs,
     },
     /// Fetch the receipts for the destruction of a former or cancelled key
-    #[command(after_help = "These receipts are for one key, and do not show that its credential has ended. The file is \
+    #[command(
+        after_help = "These receipts are for one key, and do not show that its credential has ended. The file is \
         written once every node has given one; until then the command exits with code 1.\n\n\
         Example:\n  \
-        warifu receipts fetch dr-1 --out former-key.json")]
+        warifu receipts fetch dr-1 --out former-key.json"
+    )]
     Fetch {
         /// Credential ID or holder ID
         credential: CredentialRef,
@@ -153,8 +155,11 @@ async fn fetch(
         return Err(CommandError::Usage(reason.to_owned()));
     };
     let Some(mut file) = KeyReceiptsFile::of(credential, &row.keys, handle) else {
-        let wanted = handle.map_or_else(|| "former key".to_owned(), |handle| format!("former or cancelled key {handle}"));
-        return Err(CommandError::Usage(format!("credential {credential} has no {wanted}; see `warifu credential show`")));
+        let wanted =
+            handle.map_or_else(|| "former key".to_owned(), |handle| format!("former or cancelled key {handle}"));
+        return Err(CommandError::Usage(format!(
+            "credential {credential} has no {wanted}; see `warifu credential show`"
+        )));
     };
     file.key_receipts = sites.key_receipts(credential, file.handle).await?;
     let proof = file.prove(trust.roster.cluster())?;

@@ -178,8 +178,9 @@ fn a_released_report_is_refused_once_it_would_miss_a_key_or_a_handover() {
         },
     ];
     let words = |world: &World| {
-        [AuditCall::State(Read::Credentials { after: None, limit: 100 }), AuditCall::Keys { after: None }]
-            .map(|call| word(guard().admit(&world.store, world.now, &signed(&security_officer(world), world.now, call))))
+        [AuditCall::State(Read::Credentials { after: None, limit: 100 }), AuditCall::Keys { after: None }].map(|call| {
+            word(guard().admit(&world.store, world.now, &signed(&security_officer(world), world.now, call)))
+        })
     };
     for renew in renewals {
         let (mut world, [holder, _]) = World::ready();

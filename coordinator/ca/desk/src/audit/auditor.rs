@@ -337,10 +337,7 @@ impl Auditor {
 
     /// Returns the valid proofs of origin for at most 100 keys. A proof needs
     /// nobody's word, so the first node that has it is enough.
-    pub(super) async fn origin_proofs(
-        &self,
-        mut keys: BTreeMap<KeyHandle, OwnedKey<'_>>,
-    ) -> Vec<OriginProof> {
+    pub(super) async fn origin_proofs(&self, mut keys: BTreeMap<KeyHandle, OwnedKey<'_>>) -> Vec<OriginProof> {
         let (mut valid, nodes) = (Vec::new(), self.cluster.node_ids());
         // Usually the first node has them all.
         for asked in [&nodes[..1], &nodes[1..]] {

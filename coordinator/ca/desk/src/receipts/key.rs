@@ -78,7 +78,14 @@ impl KeyReceiptsFile {
         } else {
             KeyProofLevel::OneKeyDestroyed
         };
-        Ok(KeyProof { credential, handle, key_id, revision: cluster.revision(), level, missing: Vec::from_iter(missing) })
+        Ok(KeyProof {
+            credential,
+            handle,
+            key_id,
+            revision: cluster.revision(),
+            level,
+            missing: Vec::from_iter(missing),
+        })
     }
 }
 
@@ -93,11 +100,14 @@ impl KeyProof {
                 let missing = Vec::from_iter(missing.iter().map(ToString::to_string)).join(", ");
                 format!("NOT PROVED: nodes {missing} have not attested that no share of this key is left")
             }
-            KeyProofLevel::OneKeyDestroyed => "ONE KEY DESTROYED, as all nodes attest: no readable share of it is left, \
+            KeyProofLevel::OneKeyDestroyed => {
+                "ONE KEY DESTROYED, as all nodes attest: no readable share of it is left, \
                 but the KEK of at least one node cannot prove it"
-                .to_owned(),
+                    .to_owned()
+            }
             KeyProofLevel::OneKeyDestroyedProvably => {
-                "ONE KEY DESTROYED: all nodes destroyed the keys that sealed its shares, and their KEKs keep no copy".to_owned()
+                "ONE KEY DESTROYED: all nodes destroyed the keys that sealed its shares, and their KEKs keep no copy"
+                    .to_owned()
             }
         };
         format!(

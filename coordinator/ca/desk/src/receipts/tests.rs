@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 
 use warifu_api::{StopReport, StopReportState};
 use warifu_protocol::{
-    BootId, ClusterId, ClusterRecord, CredentialId, DestructionReceipt, Genesis, KeyDestructionReceipt, NodeEntry, NodeId, NodeSigned,
-    ObjectVersion, Order, OrderBody, OrderCommand, Receipt, ReceiptError, StopCommand, StoreId, UnixMillis,
-    verify_roster_chain,
+    BootId, ClusterId, ClusterRecord, CredentialId, DestructionReceipt, Genesis, KeyDestructionReceipt, NodeEntry,
+    NodeId, NodeSigned, ObjectVersion, Order, OrderBody, OrderCommand, Receipt, ReceiptError, StopCommand, StoreId,
+    UnixMillis, verify_roster_chain,
 };
 use warifu_testkit::{Officers, identity, node, node_entry, order_body};
 
@@ -279,7 +279,10 @@ fn the_receipts_for_one_key_never_pass_for_those_of_the_credential() {
     let words = file.prove(&cluster).expect("valid receipts").words();
     assert!(!words.contains("GONE") && !words.contains("CANNOT SIGN"), "{words}");
     let case = Case::new(&cluster, OrderCommand::Destroy { credential: CREDENTIAL });
-    let gone = file.key_receipts.iter().map(|one| NodeSigned { signature: one.signature.clone(), ..case.gone(one.node.get(), true) });
+    let gone = file
+        .key_receipts
+        .iter()
+        .map(|one| NodeSigned { signature: one.signature.clone(), ..case.gone(one.node.get(), true) });
     let relabelled = ReceiptsFile { gone: gone.collect(), stop: case.stop.clone(), receipts: Vec::new() };
     assert!(matches!(prove(&cluster, &relabelled), Err(ReceiptError::Signature { .. })));
 }

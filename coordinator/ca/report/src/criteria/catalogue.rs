@@ -121,7 +121,10 @@ const CUSTODY: [Entry; 9] = [
         requirement: ["使用を終えた鍵はバックアップも含めて廃棄する", "Ended keys are destroyed, with their backups"],
         modelled_on: "ETSI TS 119 431-1 DEL-6.3.2-01",
         judge: custody::destruction,
-        check_with: &["warifu audit search --kind destruction-receipt,key-destruction-receipt", "warifu receipts verify"],
+        check_with: &[
+            "warifu audit search --kind destruction-receipt,key-destruction-receipt",
+            "warifu receipts verify",
+        ],
     },
 ];
 
@@ -131,7 +134,10 @@ const REMOTE_SIGNING: [Entry; 5] = [
         requirement: ["登録されたカードは本人のものである", "The card is the holder's"],
         modelled_on: "ETSI TS 119 431-1 LNK-6.2.2-03A",
         judge: signing::cards,
-        check_with: &["warifu audit search --kind authenticator-bound,authenticator-handed-over", "warifu credential show"],
+        check_with: &[
+            "warifu audit search --kind authenticator-bound,authenticator-handed-over",
+            "warifu credential show",
+        ],
     },
     Entry {
         id: "R2",

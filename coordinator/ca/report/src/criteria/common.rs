@@ -207,7 +207,10 @@ pub(super) fn algorithms(facts: &Facts, found: &mut Findings) {
         }
         if !suites.is_empty() {
             let names = listed(suites.iter().map(|(suite, count)| format!("{suite} ({})", Number(*count))));
-            found.note(text!("使用中の署名方式と鍵の数: {names}。", "Signature suites in use, with their numbers of keys: {names}."));
+            found.note(text!(
+                "使用中の署名方式と鍵の数: {names}。",
+                "Signature suites in use, with their numbers of keys: {names}."
+            ));
         }
         if suites.contains_key("rsa-2048") {
             found.add(

@@ -17,8 +17,8 @@ fn of_origin(facts: &Facts, keys: &Keys, origin: KeyOrigin) -> u64 {
 
 pub(super) fn origin(facts: &Facts, found: &mut Findings) {
     let Some(keys) = found.keys(facts) else { return };
-    let [generated, dealt, imported] =
-        [KeyOrigin::Generated, KeyOrigin::Dealt, KeyOrigin::Imported].map(|origin| Number(of_origin(facts, keys, origin)));
+    let [generated, dealt, imported] = [KeyOrigin::Generated, KeyOrigin::Dealt, KeyOrigin::Imported]
+        .map(|origin| Number(of_origin(facts, keys, origin)));
     found.add(Outcome::Passed, text!(
         "登録簿に記録された鍵の由来: 拠点による分散生成 {generated} 件、認証局のツールで生成して分割 {dealt} 件、既存の鍵のインポート {imported} 件。",
         "The registry records the origin of each key: {generated} generated jointly by the sites, {dealt} generated and dealt by the CA's tool, {imported} imported."

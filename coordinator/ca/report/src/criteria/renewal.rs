@@ -64,7 +64,8 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
         return;
     }
     let open = || switches.iter().filter(|one| !one.is_attested());
-    let is_overdue = |one: &&Switch| facts.prepared_at >= one.destroyed_at.unwrap_or(one.at).plus(ATTESTATION_MILLIS_MAX);
+    let is_overdue =
+        |one: &&Switch| facts.prepared_at >= one.destroyed_at.unwrap_or(one.at).plus(ATTESTATION_MILLIS_MAX);
     let all = Number::of(switches);
     let unattested = Number::of(open());
     let overdue = Number::of(open().filter(is_overdue));

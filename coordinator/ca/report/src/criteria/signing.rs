@@ -3,8 +3,8 @@
 use warifu_pages::{Text, text};
 use warifu_protocol::AnchorKind;
 
-use super::{custody, renewal};
 use super::finding::{Findings, Number, Outcome};
+use super::{custody, renewal};
 use crate::facts::{DefectKind, Facts};
 use crate::plot::total;
 use crate::time::duration;

@@ -94,12 +94,7 @@ impl HandoverStep {
 impl Renewals {
     /// Adds one credential, without receipts. The registry does not note the CRLs that come after a credential's end,
     /// so the caller must take their certificates out of the owed revocations.
-    pub fn add(
-        &mut self,
-        view: &CredentialView, keys: &CredentialKeys,
-        period: Period,
-        now: UnixMillis,
-    ) {
+    pub fn add(&mut self, view: &CredentialView, keys: &CredentialKeys, period: Period, now: UnixMillis) {
         let name = Some(view.subject.common_name().to_owned());
         let holder = Holder { credential: Some(view.credential), id: Some(view.holder.clone()), name };
         let parsed = |der: &Blob| Certificate::parse(der.as_slice()).ok();

@@ -67,13 +67,17 @@ fn switches(all: &[Switch]) -> Markup {
 }
 
 fn revocations(all: &[OwedRevocation]) -> Markup {
-    excerpt(&[HOLDER, ["発行者とシリアル番号", "Issuer and serial number"], ["有効期限", "Valid until"]], all, |one| {
-        html! {
-            td { (holder(&one.holder)) }
-            td { (plain(&one.issuer)) code.id { (plain(&one.serial)) } }
-            td { (time(one.not_after)) }
-        }
-    })
+    excerpt(
+        &[HOLDER, ["発行者とシリアル番号", "Issuer and serial number"], ["有効期限", "Valid until"]],
+        all,
+        |one| {
+            html! {
+                td { (holder(&one.holder)) }
+                td { (plain(&one.issuer)) code.id { (plain(&one.serial)) } }
+                td { (time(one.not_after)) }
+            }
+        },
+    )
 }
 
 fn handovers(all: &[HandoverEvent]) -> Markup {

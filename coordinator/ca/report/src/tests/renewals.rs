@@ -94,7 +94,8 @@ fn a_former_key_needs_every_sites_receipt_within_three_days() {
         let switch = &mut renewals.switches[0];
         switch.destroyed_at = age.map(|age| prepared_at.minus(age));
         switch.erasures_owed = (1..=5).map(node).collect();
-        switch.erasures = (1..=receipts).map(|number| Erasure { node: node(number), at: NOW, position: 1, proved: true }).collect();
+        switch.erasures =
+            (1..=receipts).map(|number| Erasure { node: node(number), at: NOW, position: 1, proved: true }).collect();
         assert_eq!(outcome(&renewals, "K9", "Former keys"), Some(expected), "{receipts}, {age:?}");
     }
 }

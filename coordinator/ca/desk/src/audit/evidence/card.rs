@@ -14,7 +14,8 @@ use super::flaw::{Finding, Flaw, in_japanese, list, refuted, require, short, tim
 use super::logs::{Chain, name_of};
 
 /// The kinds of the orders that bind a card.
-pub(in crate::audit) const BINDINGS: [&str; 3] = ["authenticator-bound", "authenticator-pending", "authenticator-handed-over"];
+pub(in crate::audit) const BINDINGS: [&str; 3] =
+    ["authenticator-bound", "authenticator-pending", "authenticator-handed-over"];
 
 /// An order that binds a card.
 pub(super) struct BindingOrder<'a> {

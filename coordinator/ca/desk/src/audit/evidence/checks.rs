@@ -101,7 +101,9 @@ impl<'a> Case<'a> {
         let (issuer, credential) = (name_of(chain.issuer()), short(self.credential));
         let officers_ja = in_japanese(&officers);
         let Text { ja, en } = match order.body.command {
-            OrderCommand::SwitchKey { .. } => text!("この登録で、次の鍵に切り替わりました。", ", which switched it to this key"),
+            OrderCommand::SwitchKey { .. } => {
+                text!("この登録で、次の鍵に切り替わりました。", ", which switched it to this key")
+            }
             _ => Text::default(),
         };
         Ok(text!(
@@ -228,7 +230,9 @@ pub(in crate::audit) const INSTALLATIONS: [&str; 3] = ["certificate-installed", 
 pub(in crate::audit) fn installed_by(command: &OrderCommand, wanted: CredentialId) -> Option<(&Blob, &[Blob])> {
     match command {
         OrderCommand::InstallCertificate { credential, certificate, intermediates }
- | OrderCommand::SwitchKey { credential, certificate, intermediates, .. } if *credential == wanted => {
+        | OrderCommand::SwitchKey { credential, certificate, intermediates, .. }
+            if *credential == wanted =>
+        {
             Some((certificate, intermediates))
         }
         OrderCommand::DealKeys { keys } => {

@@ -29,7 +29,8 @@ impl BindingOrder<'_> {
         let statement = &signed.statement;
         let HandoverAction::Make { key, not_after } = statement.action else { return None };
         let is_of_card = sha256(signed.card_certificate.as_slice()) == *old_card.as_bytes();
-        let is_of_credential = (statement.cluster, statement.credential) == (self.binding.cluster, self.binding.credential);
+        let is_of_credential =
+            (statement.cluster, statement.credential) == (self.binding.cluster, self.binding.credential);
         (key == approval.key && is_of_card && is_of_credential).then_some((signed, not_after))
     }
 }
@@ -43,7 +44,8 @@ impl<'a> Case<'a> {
             let Warrant::Handover { old_card, .. } = renewed.bound.warrant else { break };
             let Some(handover) = self.handover_for(&renewed) else {
                 let reason = "it was not kept, was erased, or could not be read";
-                findings.push(Err(Flaw::Missing(format!("the handover of card {} is missing: {reason}", short(old_card)))));
+                findings
+                    .push(Err(Flaw::Missing(format!("the handover of card {} is missing: {reason}", short(old_card)))));
                 break;
             };
             next = self.binding_of(old_card, handover.index);
@@ -69,7 +71,8 @@ impl<'a> Case<'a> {
     ) -> Finding {
         let certificate = Certificate::parse(signed.card_certificate.as_slice())
             .map_err(refuted("the old card's certificate is malformed"))?;
-        let signature = verify_card_signature(certificate.key(), &signed.statement.message(), signed.card_signature.as_slice());
+        let signature =
+            verify_card_signature(certificate.key(), &signed.statement.message(), signed.card_signature.as_slice());
         require(signature.is_ok(), "the old card did not sign the handover")?;
         self.revisions.chain(&certificate, &signed.intermediates, AnchorKind::JpkiUserAuthentication, at)?;
         require(used_at <= not_after, "the handover had expired when it was used")?;

@@ -11,12 +11,12 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::json_bytes;
 use warifu_pages::text;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Gap, KIND_SIGNATURE, Record, Records};
-use warifu_protocol::printable::error_chain;
 use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{CredentialChange, Sha256,
-    AuditEvent, Blob, CertificateHash, Command, CredentialId, DocumentKind, LogEntry, LogId, Login, OrderCommand,
-    SessionId, TerminalId,
+use warifu_protocol::{
+    AuditEvent, Blob, CertificateHash, Command, CredentialChange, CredentialId, DocumentKind, LogEntry, LogId, Login,
+    OrderCommand, SessionId, Sha256, TerminalId,
 };
 
 use super::absence::Absence;
@@ -267,7 +267,9 @@ impl Collector<'_> {
     async fn bindings(&self, credential: CredentialId, session: &Session) -> Result<Vec<Copies>, AuditError> {
         let mut records = vec![self.binding(credential, session.card, session.index).await?];
         for _ in 0..HANDOVERS_MAX {
-            let Some((bound_at, Command::Order(order))) = records.last().and_then(|copies| accepted(copies)) else { break };
+            let Some((bound_at, Command::Order(order))) = records.last().and_then(|copies| accepted(copies)) else {
+                break;
+            };
             let Some(bound) = BindingOrder::of(&order) else { break };
             let Warrant::Handover { old_card, .. } = bound.warrant else { break };
             let filter = Filter { credential: Some(credential), ..of_kinds(&["handover-made"]) };
@@ -280,7 +282,12 @@ impl Collector<'_> {
         Ok(records)
     }
 
-    async fn binding(&self, credential: CredentialId, card: CertificateHash, before: u64) -> Result<Copies, AuditError> {
+    async fn binding(
+        &self,
+        credential: CredentialId,
+        card: CertificateHash,
+        before: u64,
+    ) -> Result<Copies, AuditError> {
         let filter = Filter { credential: Some(credential), ..of_kinds(&BINDINGS) };
         self.record("the binding of the card", filter, |index, command| {
             let Command::Order(order) = command else { return false };

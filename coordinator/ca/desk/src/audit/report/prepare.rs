@@ -8,7 +8,8 @@ use warifu_protocol::description::legacy_notice;
 use warifu_protocol::renewal::CredentialKeys;
 use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_report::facts::{
-    Anchor, Crls, Facts, Keys, LogGap, Renewals, Retained, RosterFacts, Source, StrictRoster, Supplement, cluster_changes,
+    Anchor, Crls, Facts, Keys, LogGap, Renewals, Retained, RosterFacts, Source, StrictRoster, Supplement,
+    cluster_changes,
 };
 use warifu_report::{Period, SignedReport};
 
@@ -130,7 +131,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
             retained,
             sites_max,
             strict: StrictRoster::of(chain),
- renewals: Some(renewals),
+            renewals: Some(renewals),
         }),
     };
     Ok(SignedReport::new(facts, chain.orders().to_vec()))

@@ -38,7 +38,11 @@ pub(super) async fn attest(
     Ok(())
 }
 
-fn add_erasures<'c>(switches: &mut [Switch], found: &[FoundEntry], cluster_at: impl Fn(UnixMillis) -> &'c ClusterRecord) {
+fn add_erasures<'c>(
+    switches: &mut [Switch],
+    found: &[FoundEntry],
+    cluster_at: impl Fn(UnixMillis) -> &'c ClusterRecord,
+) {
     let mut by_credential = BTreeMap::<_, Vec<_>>::new();
     for FoundEntry { log, position, entry, .. } in found {
         // The receipt for a credential covers all its keys.
@@ -92,7 +96,15 @@ mod tests {
         });
         let store = StoreId::new([1; 16]);
         let whole = DestructionReceipt { credential, store, destroyed: vec![1], proves_destruction: true, at: NOW };
-        let first = KeyDestructionReceipt { credential, key: credential, key_id: None, store, destroyed: vec![1], proves_destruction: true, at: NOW };
+        let first = KeyDestructionReceipt {
+            credential,
+            key: credential,
+            key_id: None,
+            store,
+            destroyed: vec![1],
+            proves_destruction: true,
+            at: NOW,
+        };
         let logged = |number, event| FoundEntry {
             log: LogId { node: node(number), store: 0 },
             position: 0,
@@ -101,7 +113,8 @@ mod tests {
             labels: Labels::default(),
             record: Record::NotAsked,
         };
-        let mut found = Vec::from([1, 2, 3, 4, 4].map(|number| logged(number, AuditEvent::KeyGoneGiven { gone: first.clone() })));
+        let mut found =
+            Vec::from([1, 2, 3, 4, 4].map(|number| logged(number, AuditEvent::KeyGoneGiven { gone: first.clone() })));
         found.push(logged(5, AuditEvent::GoneGiven { gone: whole }));
         add_erasures(&mut switches, &found, |_| &cluster);
         assert_eq!(switches.map(|switch| (switch.erasures.len(), switch.is_attested())), [(5, true), (1, false)]);
