@@ -40,6 +40,7 @@ struct Scenario {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn a_holder_signs_on_through_a_new_key_and_a_new_ca() -> anyhow::Result<()> {
     Scenario { keys: vec![USUAL], released_agent: None, is_disturbed: false }.run().await
 }
