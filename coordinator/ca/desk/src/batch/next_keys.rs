@@ -94,6 +94,11 @@ fn late_switch(row: &KeysRow) -> Option<UnixMillis> {
     row.keys.former.last().map(|former| former.switched_at).filter(|at| now() < at.plus(SWITCHED_LATELY_MILLIS))
 }
 
+/// Returns the time of a late switch, unless a further next key was ordered after it.
+fn switch_to_last_next_key(row: &KeysRow) -> Option<UnixMillis> {
+    late_switch(row).filter(|at| row.keys.cancelled.iter().all(|cancelled| cancelled.since < *at))
+}
+
 /// A search is the coordinator's word, and must not choose whose key is changed.
 fn is_as_searched(holders: &Holders, row: &KeysRow) -> bool {
     let Holders::WithKeys(search, filter) = holders else { return true };
@@ -136,7 +141,10 @@ pub(super) async fn plan_cancellation(
                 draft.add(line, Ok(Changes { order, ..Changes::default() }));
                 continue;
             }
-            Some((_, None)) => line.skip(&Reason::NoNextKey),
+            Some((_, None)) => match row.as_deref().and_then(switch_to_last_next_key) {
+                Some(at) => line.refuse(&Reason::NextKeyInUse { at: japan_time(at) }),
+                None => line.skip(&Reason::NoNextKey),
+            },
             None => {}
         }
         draft.add_settled(line);

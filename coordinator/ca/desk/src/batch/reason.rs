@@ -157,6 +157,9 @@ messages! {
         NoNextKey =>
             "この加入者に次の鍵はありません。",
             "the holder has no next key";
+        NextKeyInUse { at: String } =>
+            "次の鍵は {at} から使われているため、取り消せません。止めるには、利用を一時停止してください。",
+            "her next key has been in use since {at}, and cannot be cancelled; to stop it, suspend her";
         OtherNextKey { bits: usize } =>
             "この加入者には、すでに次の鍵（rsa-{bits}）があります。その証明書を登録するか、先に取り消してください。",
             "the holder already has a next key (rsa-{bits}): install its certificate, or cancel it first";

@@ -468,3 +468,10 @@ async fn an_import_knows_a_former_key() {
         office.back_up();
     }
 }
+
+#[tokio::test]
+async fn a_cancellation_that_comes_after_the_switch_is_not_done() {
+    let mut office = Office::open();
+    office.switch(1, 3);
+    assert_lines(&office.run(BatchRequest::CancelNextKeys(holders(&[1]))).await, &[(Invalid, "in use since")]);
+}
