@@ -103,7 +103,7 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     let refused = terminal.log_in(&doctor, &["--api", &url]).err().map(|error| error.to_string()).unwrap_or_default();
     ensure!(refused.contains("signatures"), "as many as the genesis allows: {refused}");
     terminal.log_in(&doctor, &["--api", &url, "--max", "5"])?;
-    let unknown = Ended::of(&mut terminal.command(&sign_to("signed.xml")))?;
+    let unknown = Ended::of(&mut terminal.command(&[sign_to("signed.xml").as_slice(), &["--api", &url]].concat()))?;
     ensure!(
         unknown.code == Some(1) && unknown.err.contains("--roster"),
         "the CA is not known: {}{}",
