@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use warifu_api::{PacketsBody, SignBody, SignDocument};
 use warifu_client::terminal::Prepared;
 use warifu_core::audit::checkpoint_note;
-use warifu_core::registry::{CredentialRecord, Registry as _};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _};
 use warifu_core::signer::ShareRecord;
 use warifu_desk::receipts::ReceiptsFile;
 use warifu_document::{canonical_digest, embed, sample};
@@ -130,13 +130,22 @@ fn sign_calls(ground: &Ground, document: &Prepared) -> Vec<Vec<u8>> {
         (SignWork::Document { request: document.request.clone(), certificate }, record.epoch),
         (SignWork::Csr { credential: imported }, Epoch(1)),
         (SignWork::CsrAt { credential: ground.life.doctor, version: record.version }, record.epoch),
-        (SignWork::NextCsr { credential: ground.life.doctor, key: imported, version: record.version }, Epoch(1)),
+        next_csr(ground),
         (SignWork::KeyTest { credential: being_dealt }, epoch),
         (SignWork::Proof(Box::new(SignWork::KeyTest { credential: being_dealt })), epoch),
     ];
     let items = work.map(|(work, epoch)| SignItem { work, epoch, signers: signers.clone() }).to_vec();
     let calls = [SignCall::Commitments { count: 4 }, SignCall::SignBatch { items, refill: 2 }];
     calls.iter().map(postcard).collect()
+}
+
+fn next_csr(ground: &Ground) -> (SignWork, Epoch) {
+    let (_, state) = ground.before("key-switched");
+    let credential = ground.life.doctor;
+    let version = state.credential(credential).expect("a store").expect("the doctor").version;
+    let key = state.credential_keys(credential).expect("a store").next.expect("a next key").handle;
+    let epoch = state.key_record(key).expect("a store").expect("its record").epoch;
+    (SignWork::NextCsr { credential, key, version }, epoch)
 }
 
 pub(crate) fn seeds() -> Seeds {

@@ -161,7 +161,13 @@ pub(crate) fn sign_call(bytes: &[u8]) -> bool {
     let SignCall::SignBatch { items, .. } = &call else { return true };
     let Trial { sites, state, now, .. } = &Ground::get().trial;
     let context = CheckContext::read(state, sites[0].node(), *now).expect("the cluster is founded");
-    items.iter().filter(|item| check(state, &context, item).is_err()).count() == 0
+    // Only this state has a next key.
+    let (_, renewing) = Ground::get().before("key-switched");
+    items
+        .iter()
+        .filter(|item| check(state, &context, item).is_err() && check(renewing, &context, item).is_err())
+        .count()
+        == 0
 }
 
 pub(crate) fn stop_command(bytes: &[u8]) -> bool {
