@@ -133,7 +133,7 @@ impl HandoverVoid {
             Self::Ended => text!("本人が取り消しました", "the holder ended it"),
             Self::CardBound => text!("別のカードがひも付けられました", "another card was bound"),
             Self::CardStopped => text!("元のカードが一時停止または解除されました", "its card was suspended or unbound"),
-            Self::CredentialStopped => text!("利用が一時停止または失効になりました", "the credential was stopped"),
+            Self::CredentialStopped => text!("利用が一時停止または永久停止になりました", "the credential was stopped"),
             Self::CardListed => {
                 text!("元のカードが更新以外の理由で失効しました", "its card was revoked, and not for a renewal")
             }

@@ -96,7 +96,7 @@ impl ShownOrder {
 
 fn suspension_notice(page: &Page) -> Markup {
     let text = page.t(
-        "あなたの承認だけでは失効できない場合は、一時停止にも署名して、すぐに署名を止めます。",
+        "あなたの承認だけでは永久停止できない場合は、一時停止にも署名して、すぐに署名を止めます。",
         "If your approval does not complete a revocation, your key also signs a suspension, which stops signing at once.",
     );
     banner(Tone::Info, &html! { (text) })
@@ -104,7 +104,7 @@ fn suspension_notice(page: &Page) -> Markup {
 
 pub(crate) fn suspended_text() -> Text {
     text!(
-        "一時停止しましたが、まだ失効していません。別の担当者が承認箱で承認すると、失効します。",
+        "一時停止しましたが、まだ永久停止していません。別の担当者が承認箱で承認すると、永久停止します。",
         "Suspended, not revoked. The revocation waits in the inbox for another officer's approval.",
     )
 }

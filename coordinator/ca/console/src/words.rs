@@ -27,7 +27,7 @@ pub(crate) fn licence(language: Language, role: &str) -> &str {
 pub(crate) fn shortage(shortage: Shortage) -> Text {
     let (Shortage { present, needed, .. }, role) = (shortage, role(Language::Japanese, shortage.role));
     let consequence = if shortage.is_final {
-        "名簿とポリシーを二度と変更できません"
+        "構成情報とポリシーを二度と変更できません"
     } else {
         "交代まで指示が止まります"
     };

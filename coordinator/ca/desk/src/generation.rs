@@ -43,13 +43,13 @@ messages! {
             "ノードが変わったため、{count} 本の鍵が再承認を待っています。承認箱で {reference} を承認してください。",
             "{count} ordered key(s) wait for a new approval, because the nodes changed: approve {reference} in the inbox";
         Stranded { count: usize } =>
-            "{count} 本の鍵が、鍵を生成できる名簿への変更を待っています。変更のあと、承認箱で再承認してください。",
+            "{count} 本の鍵が、鍵を生成できる構成情報への変更を待っています。変更のあと、承認箱で再承認してください。",
             "{count} ordered key(s) wait for a roster that can generate them, and then for a new approval in the inbox";
         TooFewSites { needed: usize } =>
-            "現在の名簿では、拠点で RSA 鍵を生成できません。{needed} 拠点になるまで拠点を追加してください。",
+            "現在の構成情報では、拠点で RSA 鍵を生成できません。{needed} 拠点になるまで拠点を追加してください。",
             "this roster cannot generate RSA keys: add sites until there are {needed}";
         TooLarge =>
-            "現在の名簿では、拠点で RSA 鍵を生成できません。上限は、しきい値 3 で 11 拠点、しきい値 4 で 8 拠点です。",
+            "現在の構成情報では、拠点で RSA 鍵を生成できません。上限は、しきい値 3 で 11 拠点、しきい値 4 で 8 拠点です。",
             "this roster cannot generate RSA keys: the largest that can are 3 of 11 and 4 of 8";
         Full { room: usize } =>
             "待機できる鍵は、あと {room} 本です。",

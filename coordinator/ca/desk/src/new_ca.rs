@@ -42,12 +42,12 @@ pub fn before_pinning(roster: &RosterChain) -> Vec<Text> {
 fn of_released_agents(roster: &RosterChain) -> Text {
     if roster.cluster().is_strict() {
         text!(
-            "新しい認証局です。0.4.0 までのエージェントとゲートウェイは、このクラスターの名簿ファイルを読めません。残っていれば、先に更新してください。",
+            "新しい認証局です。0.4.0 までのエージェントとゲートウェイは、このクラスターの構成情報ファイルを読めません。残っていれば、先に更新してください。",
             "the CA is new: agents and gateways up to 0.4.0 cannot read a strict cluster's roster file, so upgrade any that are left"
         )
     } else {
         text!(
-            "新しい認証局です。0.4.0 までのエージェントとゲートウェイには、この認証局を含む名簿ファイルが必要です。",
+            "新しい認証局です。0.4.0 までのエージェントとゲートウェイには、この認証局を含む構成情報ファイルが必要です。",
             "the CA is new: agents and gateways up to 0.4.0 need a roster file that has it"
         )
     }
@@ -58,7 +58,7 @@ fn of_all_agents(roster: &RosterChain) -> Option<Text> {
     let node = replacement.node;
     let revision = replacement.revision;
     Some(text!(
-        "ノード {node} のストアは拠点の同意なしに交換されています。すべてのエージェントとゲートウェイに、第 {revision} 版以降の名簿ファイルが必要です。",
+        "ノード {node} のストアは拠点の同意なしに交換されています。すべてのエージェントとゲートウェイに、第 {revision} 版以降の構成情報ファイルが必要です。",
         "the store of node {node} was replaced without the sites' consents, so ALL agents and gateways need a roster file of \
          revision {revision} or later; a gateway without one is not ready once the CA is pinned"
     ))

@@ -119,7 +119,7 @@ impl Explain for FactsError {
                 format!("指示 {order} は、クラスターの復旧で失われました。新しい指示を作成してください。")
             }
             Self::NoGenesis | Self::Memory(_) => "ジェネシスを読めません。指定して起動し直してください。".to_owned(),
-            Self::Remembered(_) => "このマシンが記憶している名簿が、壊れているか、名簿ファイルと矛盾します。\
+            Self::Remembered(_) => "このマシンが記憶している構成情報が、壊れているか、構成情報ファイルと矛盾します。\
                  セキュリティ責任者に連絡してください。"
                 .to_owned(),
             Self::Connection(error) => error.japanese(),

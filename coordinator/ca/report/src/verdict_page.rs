@@ -93,7 +93,7 @@ impl Check {
             "erasure" => "記録の消去",
             "absence" => "結論の前提",
             "consent" => "拠点の同意",
-            "roster" | "pin" => "名簿",
+            "roster" | "pin" => "構成情報",
             other => other,
         };
         language.pick(japanese, &self.name)

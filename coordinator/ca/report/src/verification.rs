@@ -49,7 +49,7 @@ impl Check {
             reason: "the cluster became strict after its genesis, so only a roster pin rules out a forged roster"
                 .to_owned(),
             japanese: Some(
-                "このクラスターは設立後に厳格クラスターになりました。偽の名簿を見分けるには、名簿のピンが必要です。"
+                "このクラスターは設立後に厳格クラスターになりました。偽の構成情報を見分けるには、構成情報のピンが必要です。"
                     .to_owned(),
             ),
         });
@@ -61,7 +61,7 @@ impl Check {
                  without a roster pin, this result also trusts the security officers who approved it"
             ),
             japanese: Some(format!(
-                "ノード {node} のストアの交換（指示 {order}）について、{threshold} 拠点の同意を確認できません。名簿のピンで確かめない限り、この結果は、交換を承認したセキュリティ責任者も信頼しています。"
+                "ノード {node} のストアの交換（指示 {order}）について、{threshold} 拠点の同意を確認できません。構成情報のピンで確かめない限り、この結果は、交換を承認したセキュリティ責任者も信頼しています。"
             )),
         });
         replacements.chain(unpinned)

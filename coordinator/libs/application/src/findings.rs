@@ -125,7 +125,7 @@ messages! {
     #[serde(rename_all = "kebab-case")]
     pub enum Hindrance {
         CredentialSuspended => "署名できません（鍵が一時停止中です）", "cannot sign: the credential is suspended";
-        CredentialEnded => "署名できません（鍵が失効または廃棄されています）", "cannot sign: the credential is revoked or destroyed";
+        CredentialEnded => "署名できません（鍵が永久停止または廃棄されています）", "cannot sign: the credential is revoked or destroyed";
         CertificateEnded => "署名できません（証明書の期限が切れています）", "cannot sign: the certificate has expired";
         CardStopped => "このカードでは署名できません（一時停止中か、ひも付けが解除されたか、クラスターの復旧で失われました）", "cannot sign with this card: it is suspended or unbound, or its binding was lost in a recovery";
         CardEnded => "このカードでは署名できません（失効しているか、期限切れです）", "cannot sign with this card: it is revoked or has expired";

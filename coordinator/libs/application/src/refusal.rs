@@ -157,7 +157,7 @@ reasons! {
         "既に鍵をお持ちです。その鍵の識別子を指定して申請し直してください。",
         "The holder has a credential already. Apply again with its identifier.";
     CredentialRevoked = "credential-revoked",
-        "お持ちの鍵は失効しています。認証局が鍵を廃棄した後に申請してください。",
+        "お持ちの鍵は永久停止されています。認証局が鍵を廃棄した後に申請してください。",
         "The holder's credential is revoked. Apply again after the CA has destroyed its key.";
     ApplicationOpen = "application-open",
         "この方の別の申請を処理中です。その結果をお待ちください。",

@@ -19,7 +19,7 @@ pub const TERMS: &[(&str, &str, &[&str])] = &[
     ("consent", "同意", &[]),
     ("inbox", "承認箱", &["受信箱"]),
     ("site", "拠点", &["サイト"]),
-    ("roster", "名簿", &["ロスター"]),
+    ("roster", "構成情報", &["ロスター"]),
     ("licence register", "資格名簿", &["資格の名簿"]),
     ("registrar", "登録局", &["申請受付サービス"]),
     ("operations staff", "運用担当者", &["運用者"]),
@@ -27,7 +27,8 @@ pub const TERMS: &[(&str, &str, &[&str])] = &[
     ("share", "シェア", &["鍵片"]),
     ("binding", "ひも付け", &["紐付", "紐づ"]),
     ("suspension", "一時停止", &[]),
-    ("revocation", "失効", &[]),
+    ("revocation of a key", "永久停止", &[]),
+    ("revocation of a certificate", "失効", &[]),
     ("destruction", "廃棄", &["破棄"]),
     ("receipt", "受領証", &["レシート"]),
 ];
@@ -46,7 +47,7 @@ pub fn state(language: Language, state: CredentialState) -> &'static str {
         CredentialState::Certified => language.pick("カード待ち", "No card"),
         CredentialState::Active => language.pick("有効", "Active"),
         CredentialState::Suspended => language.pick("一時停止", "Suspended"),
-        CredentialState::Revoked => language.pick("失効", "Revoked"),
+        CredentialState::Revoked => language.pick("永久停止", "Revoked"),
         CredentialState::Destroyed => language.pick("鍵廃棄済み", "Destroyed"),
     }
 }

@@ -31,7 +31,7 @@ fn japanese(note: &str) -> Option<String> {
 
 fn stop(note: &str) -> Option<String> {
     match note.split_once(" ordered: ")? {
-        ("revocation", reason) => Some(format!("失効の理由：{reason}")),
+        ("revocation", reason) => Some(format!("永久停止の理由：{reason}")),
         ("suspension", reason) => Some(format!("一時停止の理由：{reason}")),
         _ => None,
     }

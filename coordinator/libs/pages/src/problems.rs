@@ -74,14 +74,14 @@ fn known(code: &str) -> Option<&'static str> {
         "next-key-not-generated" => "次の鍵はまだ生成されていません。生成をお待ちください。",
         "next-key-unknown" => "この鍵は加入者の次の鍵ではありません。加入者の鍵を確認し直してください。",
         "key-rule-forbids" => "鍵の規則により禁止されています。全拠点が共同で生成する RSA 鍵を選んでください。",
-        "revocation-incomplete" => "失効の承認が足りず、署名は止まっていません。すぐに一時停止してください。",
+        "revocation-incomplete" => "永久停止の承認が足りず、署名は止まっていません。すぐに一時停止してください。",
         "approvals-missing" => "承認が足りません。ほかの担当者に承認を依頼してください。",
         "approval-duplicate" => "同じ担当者が 2 回承認しています。指示を作り直してください。",
         "consents-missing" => "拠点の同意が足りません。各拠点の管理者に同意を依頼してください。",
         "consent-unneeded" | "consent-duplicate" | "consent-foreign" => {
             "拠点の同意が、この指示と合いません。指示を作り直してください。"
         }
-        "officer-unknown" => "承認した担当者が名簿にありません。現在の担当者で指示を作り直してください。",
+        "officer-unknown" => "承認した担当者が構成情報にありません。現在の担当者で指示を作り直してください。",
         "officer-role" | "decision-unauthorized" => "この役割では承認できません。権限のある担当者に依頼してください。",
         "order-expired" => "指示の有効期限が過ぎています。作り直してください。",
         "order-life-too-long" => "指示の有効期間が長すぎます。パソコンの時計を確認して、作り直してください。",
@@ -135,7 +135,7 @@ fn known(code: &str) -> Option<&'static str> {
             "変更後の構成が条件を満たしません。担当者の変更なら、鍵の重複がないか確認し、\
              後任を先に追加してください。それ以外は、詳細を運用担当者に伝えてください。"
         }
-        "node-unknown" => "このノードは名簿にありません。番号を確認してください。",
+        "node-unknown" => "このノードは構成情報にありません。番号を確認してください。",
         "quorum-lost" | "membership-pending" | "refresh-pending" => {
             "前回のノードの変更が終わっていません。完了してから、もう一度操作してください。"
         }

@@ -116,7 +116,7 @@ pub(super) fn policy_change(old: &Policy, new: &Policy, sources: &dyn Sources) -
     let delay = new.destroy_after_revocation_millis;
     // The English says this in the setting's own line.
     if delay.is_some() && delay != old.destroy_after_revocation_millis {
-        change.consequence = Some(Fact::japanese_only("失効させられる人は誰でも、鍵を永久に廃棄できます。"));
+        change.consequence = Some(Fact::japanese_only("永久停止できる人は誰でも、鍵を永久に廃棄できます。"));
     }
     change
 }

@@ -8,7 +8,7 @@ use crate::language::{Text, text};
 pub fn legacy_notice(consent_rule_holds: bool) -> Text {
     let Text { ja, en } = if consent_rule_holds {
         text!(
-            "名簿のピンがないマシンは、セキュリティ責任者 2 名が偽造した名簿を信じます",
+            "構成情報のピンがないマシンは、セキュリティ責任者 2 名が偽造した構成情報を信じます",
             "a machine without a roster pin believes a roster that two security officers have forged",
         )
     } else {

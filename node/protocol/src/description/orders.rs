@@ -38,7 +38,7 @@ static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("authenticator-resumed", text!("カードの再開", "Resume card")),
         ("credential-suspended", text!("一時停止", "Suspend")),
         ("credential-resumed", text!("再開", "Resume")),
-        ("credential-revoked", text!("失効", "Revoke")),
+        ("credential-revoked", text!("永久停止", "Revoke")),
         ("credential-destroyed", text!("鍵の廃棄", "Destroy key")),
         ("credential-renamed", text!("氏名の変更", "Rename")),
         ("credential-annotated", text!("メモの追加", "Add note")),
@@ -52,7 +52,7 @@ static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("crl-set-announced", text!("複数の CRL の更新", "Update CRLs")),
         ("refresh-ordered", text!("シェアの更新", "Refresh shares")),
         ("refresh-of-all-ordered", text!("全シェアの更新", "Refresh all shares")),
-        ("roster-updated", text!("名簿の変更", "Change roster")),
+        ("roster-updated", text!("構成情報の変更", "Change roster")),
         ("policy-updated", text!("ポリシーの変更", "Change policy")),
         ("anchors-updated", text!("信頼する認証局の変更", "Change pinned CAs")),
         ("minority-threshold-set", text!("しきい値の条件の変更", "Change threshold rule")),
@@ -198,7 +198,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             "この加入者の署名を永久に止め、セッションを終了します。",
             "REVOKE credential {credential} permanently; its sessions end",
         ))
-        .caution(text!("失効は取り消せません。", "A revocation cannot be undone.")),
+        .caution(text!("永久停止は取り消せません。", "A revocation cannot be undone.")),
         OrderCommand::Destroy { credential } => Description::new(text!(
             "この加入者の鍵を全ノードで廃棄し、セッションとカードのひも付けを終了します。",
             "DESTROY THE KEY of credential {credential} on every node",
@@ -328,7 +328,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
                 format!("{} nodes, {} coordinators and {} officers", nodes.len(), coordinators.len(), officers.len());
             let new = cluster::members(nodes, coordinators, officers);
             Description::new(text!(
-                "名簿を置き換えます。",
+                "構成情報を置き換えます。",
                 "UPDATE THE ROSTER; these {counts} replace the current roster:"
             ))
             .fact(cluster::english_listing(&new))

@@ -18,7 +18,7 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
         "厳格クラスターへ移行します。元には戻せません。",
         "MAKE THE CLUSTER STRICT: this cannot be undone",
     ))
-    .fact(text!("現在までの名簿（ハッシュ {chain}）を正しいものと認めます。", "it accepts the roster chain with hash {chain}"))
+    .fact(text!("現在までの構成情報（ハッシュ {chain}）を正しいものと認めます。", "it accepts the roster chain with hash {chain}"))
     .facts(unconsented.iter().map(|one| Fact { is_warning: true, ..one.describe().into() }))
     .facts(unconsented.is_empty().then(|| {
         text!("拠点の同意なしに交換されたストアはありません。", "that chain replaces no store without the sites' consent")
@@ -28,7 +28,7 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
         "from now on, replacing a store always needs the consent of t sites",
     ))
     .fact(text!(
-        "失効には 2 名以上の承認が必要になります。一時停止は変わりません。",
+        "永久停止には 2 名以上の承認が必要になります。一時停止は変わりません。",
         "a revocation needs at least two officers; a suspension stays as it is",
     ))
     .facts(rule_facts(KeyRules::default()))
@@ -49,7 +49,7 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
         )
     }))
     .fact(text!(
-        "バージョン 0.5.0 より前のプログラムは、以後の名簿を読めません。古いエージェントは今の認証局のまま署名を続けますが、認証局の変更には追随できません。",
+        "バージョン 0.5.0 より前のプログラムは、以後の構成情報を読めません。古いエージェントは今の認証局のまま署名を続けますが、認証局の変更には追随できません。",
         "programs before version 0.5.0 cannot read the roster from now on: upgrade every coordinator and desk first; an \
          older agent goes on signing, but cannot follow a change of the CAs",
     ))

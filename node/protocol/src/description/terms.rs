@@ -39,7 +39,7 @@ pub(super) const fn japanese_class(class: CommandClass) -> &'static str {
         CommandClass::Enrol => "加入者の登録（Ed25519）",
         CommandClass::InstallCertificate => "証明書の登録",
         CommandClass::Suspend => "一時停止",
-        CommandClass::Revoke => "失効",
+        CommandClass::Revoke => "永久停止",
         CommandClass::CloseSession => "セッションの終了",
         CommandClass::UpdateCrl => "CRL の更新",
         CommandClass::Facility => "施設と端末の変更",
@@ -52,7 +52,7 @@ pub(super) const fn japanese_class(class: CommandClass) -> &'static str {
         CommandClass::Import => "RSA 鍵の生成と鍵のインポート",
         CommandClass::Refresh => "シェアの更新",
         CommandClass::Repair => "ストアの交換",
-        CommandClass::Roster => "名簿の変更",
+        CommandClass::Roster => "構成情報の変更",
         CommandClass::Policy => "ポリシーの変更",
         #[cfg(feature = "version-5")]
         CommandClass::NextKey => "次の鍵の生成",

@@ -148,7 +148,7 @@ const fn status(status: Status) -> (Tone, &'static str, &'static str) {
         Status::Done => (Tone::Good, "完了", "Done"),
         Status::AwaitsBackup => (Tone::Info, "バックアップ待ち", "Waiting for a backup"),
         Status::InInbox => (Tone::Info, "承認待ち", "In the inbox"),
-        Status::Suspended => (Tone::Warning, "一時停止中・未失効", "Suspended, not revoked"),
+        Status::Suspended => (Tone::Warning, "一時停止中・永久停止は未完了", "Suspended, not revoked"),
         Status::Failed => (Tone::Bad, "失敗", "Failed"),
         Status::Unknown => (Tone::Warning, "結果不明", "Unknown"),
         Status::NotSent => (Tone::Warning, "未送信", "Not sent"),

@@ -115,7 +115,7 @@ pub(super) const KINDS: [Kind; 12] = [
     },
     Kind {
         key: "revoke",
-        title: ["一括で失効", "Revoke holders"],
+        title: ["一括で永久停止", "Revoke holders"],
         help: ["CSV の全員の署名を、永久に止めます。", "Stop everybody on a list from signing, permanently."],
         columns: Some("holder, (reason)"),
     },

@@ -39,7 +39,7 @@ async fn ask_for_document(State(app): State<Arc<App>>, page: Page) -> Reply {
             }
             form.card method="post" action="/audit/verify" enctype="multipart/form-data" {
                 h2 { (page.t("証拠や報告書を検証する", "Verify evidence or a report")) }
-                p { (page.t("クラスターには問い合わせず、ジェネシスと、このコンソールが最後に取得した名簿で検証します。", "The check uses the genesis and the roster that this console last fetched, and does not ask the cluster.")) }
+                p { (page.t("クラスターには問い合わせず、ジェネシスと、このコンソールが最後に取得した構成情報で検証します。", "The check uses the genesis and the roster that this console last fetched, and does not ask the cluster.")) }
                 (page.token())
                 label.field { (page.t("証拠または報告書のファイル", "Evidence or report file")) input type="file" name="file" required; }
                 label.field { (document) (page.t("（証拠の場合）", ", for evidence")) input type="file" name="document"; }

@@ -161,7 +161,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             }
         }
         @if is_alive || row.state == CredentialState::Generating {
-            details { summary { (page.t("失効させる", "Revoke")) } (with_text("revoke", "reason", reason, false)) }
+            details { summary { (page.t("永久停止する", "Revoke")) } (with_text("revoke", "reason", reason, false)) }
         }
         details { summary { (page.t("メモを追加する", "Add a note")) } (with_text("note", "note", page.t("メモ", "Note"), true)) }
     }

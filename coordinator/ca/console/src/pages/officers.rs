@@ -90,7 +90,7 @@ pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
     let reserve = Vec::from_iter(reserve.into_iter().map(|one| words::shortage(one).localize(page.language)));
     html! {
         @if !cluster.officers.contains(&page.officer) {
-            (banner(Tone::Bad, &html! { (page.t("あなたの鍵は現在の名簿にないため、承認できません。", "The current roster does not list your key, so you cannot approve anything.")) }))
+            (banner(Tone::Bad, &html! { (page.t("あなたの鍵は現在の構成情報にないため、承認できません。", "The current roster does not list your key, so you cannot approve anything.")) }))
         }
         (table(&page.t(["ID", "役割", "公開鍵", "操作"], ["Identifier", "Role", "Public key", "Action"]), rows))
         @if !reserve.is_empty() { (banner(Tone::Info, &html! { (lines(&reserve)) (runbooks::link(page, "officer-key")) })) }

@@ -75,7 +75,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
 /// Shows the kind of cluster, and what is wrong with its roster.
 pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&ConsentRule>) -> Markup {
     let refused = text!(
-        "コーディネーターが示す名簿を信頼できません。セキュリティ責任者に報告してください。",
+        "コーディネーターが示す構成情報を信頼できません。セキュリティ責任者に報告してください。",
         "The coordinator's roster is refused. Report that to the security officers.",
     );
     let line = roster.line(rule);

@@ -239,7 +239,7 @@ fn line(number: usize) -> Line {
     let status = if [2, 900].contains(&number) { Status::Invalid } else { Status::Planned };
     let detail =
         if status == Status::Invalid { format!("no holder is called {}", label(number)) } else { String::new() };
-    let (id, action) = (format!("dr-{number}"), text!("失効", "revoke"));
+    let (id, action) = (format!("dr-{number}"), text!("永久停止", "revoke"));
     Line {
         source: String::new(),
         line: Some(number + 2),
@@ -452,7 +452,7 @@ fn overview_names_a_legacy_cluster_and_a_refused_roster() {
         (of_kind(Some(true)), "厳格クラスター<"),
         (of_kind(Some(false)), "従来型クラスター"),
         (of_kind(None), "検証できていません"),
-        (Assessment { refusal: Some("forged".to_owned()), ..of_kind(None) }, "名簿を信頼できません"),
+        (Assessment { refusal: Some("forged".to_owned()), ..of_kind(None) }, "構成情報を信頼できません"),
     ] {
         let shown = overview::roster_view(&page(Language::Japanese, ""), &roster, None).into_string();
         assert!(shown.contains(words), "{shown}");
@@ -507,7 +507,7 @@ fn recorded_notes_are_translated_and_an_officers_words_are_kept() {
         assert!(japanese_text(&notes::shown(Language::Japanese, note.as_str())).contains("申請"), "{note}");
         assert_eq!(notes::shown(Language::English, note.as_str()), note.as_str());
     }
-    assert_eq!(notes::shown(Language::Japanese, "revocation ordered: 退職"), "失効の理由：退職");
+    assert_eq!(notes::shown(Language::Japanese, "revocation ordered: 退職"), "永久停止の理由：退職");
     let forged = "an application was refused, and its binding 0123456789ab by mistake is void";
     assert_eq!(notes::shown(Language::Japanese, forged), forged);
 }

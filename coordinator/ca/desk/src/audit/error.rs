@@ -70,7 +70,7 @@ impl warifu_pages::Explain for AuditError {
                 "コーディネーターが古いため、照会できません。運用担当者に更新を依頼してください。".to_owned()
             }
             Self::Roster(_) | Self::ArchivedRoster(_) => {
-                "名簿がジェネシスと合いません。セキュリティ責任者に報告してください。".to_owned()
+                "構成情報がジェネシスと合いません。セキュリティ責任者に報告してください。".to_owned()
             }
             Self::NeedsCluster => "この操作には、稼働中のクラスターが必要です。".to_owned(),
             Self::Archive { .. } | Self::Index(_) => {

@@ -33,14 +33,14 @@ pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust
         Ok(_) => (
             Verdict::Proved,
             text!(
-                "ファイルの名簿は、名簿のピン {pin} と一致します。",
+                "ファイルの構成情報は、構成情報のピン {pin} と一致します。",
                 "the file's roster agrees with the roster pin {pin}"
             ),
         ),
         Err(RosterError::Pin(error)) => (
             Verdict::Incomplete,
             text!(
-                "名簿のピンを確認できません。現在の名簿と拠点の同意を指定して、検証し直してください。",
+                "構成情報のピンを確認できません。現在の構成情報と拠点の同意を指定して、検証し直してください。",
                 "{error}; verify again with the current roster and its consents"
             ),
         ),
@@ -49,7 +49,7 @@ pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust
             (
                 Verdict::Refuted,
                 text!(
-                    "ファイルの名簿は、ジェネシスまたは手元の名簿と矛盾します。",
+                    "ファイルの構成情報は、ジェネシスまたは手元の構成情報と矛盾します。",
                     "the file's roster is refused: {reason}"
                 ),
             )

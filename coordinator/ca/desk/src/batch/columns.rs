@@ -14,7 +14,7 @@ pub(super) const HOLDER: Column = HOLDER_COLUMN;
 /// The column of a list that names credentials and no holders.
 pub(super) const CREDENTIAL: Column = identifier(&["credential", "credential_id"], &[]);
 pub(super) const REASON: Column =
-    optional(&["reason", "理由", "事由", "失効理由", "失効事由", "停止理由", "停止事由"], &[]);
+    optional(&["reason", "理由", "事由", "失効理由", "失効事由", "停止理由", "永久停止理由", "停止事由"], &[]);
 pub(super) const KANJI: Column = optional(
     &["kanji", "name (kanji)", "kanji name", "japanese name", "漢字", "漢字氏名", "氏名(漢字)", "名前(漢字)"],
     &["氏名", "名前", "お名前"],

@@ -94,7 +94,7 @@ messages! {
             "証明書の名義は {named} ですが、その鍵は {owner} のものです。",
             "the certificate is for {named}, but its key belongs to {owner}";
         IssuerUnknown { issuer: String } =>
-            "発行者「{issuer}」は、信頼する認証局にありません。中間認証局の証明書を追加するか、最新の名簿を使ってください。",
+            "発行者「{issuer}」は、信頼する認証局にありません。中間認証局の証明書を追加するか、最新の構成情報を使ってください。",
             "its issuer `{issuer}` is not pinned: add the intermediate CA's certificate, or use the current roster";
         NoCertificate { reason: Detail } =>
             "証明書として読めません{reason}。認証局が発行した PEM、DER、PKCS#7 のファイルを選んでください。",

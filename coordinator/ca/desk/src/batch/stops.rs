@@ -38,7 +38,7 @@ pub(super) async fn plan(
             continue;
         };
         let reason = if reason.is_empty() { default_reason.map(Note::to_string).unwrap_or_default() } else { reason };
-        let (ja, en) = if stop == Stop::Revoke { ("失効", "REVOKE") } else { ("一時停止", "suspend") };
+        let (ja, en) = if stop == Stop::Revoke { ("永久停止", "REVOKE") } else { ("一時停止", "suspend") };
         line.action = if reason.is_empty() { Text::new(ja, en) } else { text!("{ja}：{reason}", "{en}: {reason}") };
         let mut changes = changes(draft, stop, &row, is_by_holder, &reason);
         match signed.get(&row.credential) {

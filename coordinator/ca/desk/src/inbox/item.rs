@@ -111,7 +111,7 @@ impl Item {
                 item.block(OrderError::KeyRuleForbids { rule }.text());
             }
             if item.posted_by.is_none() && order.approvals.is_empty() && !is_redraft {
-                item.block(text!("名簿の担当者の署名がありません。", "no officer of the roster has signed it"));
+                item.block(text!("構成情報の担当者の署名がありません。", "no officer of the roster has signed it"));
             }
         }
         item.approved_by = order.approvals.iter().map(|approval| approval.officer.clone()).collect();

@@ -37,11 +37,13 @@ impl Caveat {
 impl Explain for Caveat {
     fn japanese(&self) -> String {
         match self {
-            Self::Suspended => "一時停止しましたが、まだ失効していません。".to_owned(),
+            Self::Suspended => "一時停止しましたが、まだ永久停止していません。".to_owned(),
             Self::NotSuspended { reason, kind: ErrorKind::Refused } => {
-                format!("一時停止も失効も、できていません。{}", reason.ja)
+                format!("一時停止も永久停止も、できていません。{}", reason.ja)
             }
-            Self::NotSuspended { reason, .. } => format!("失効しておらず、一時停止も確認できていません。{}", reason.ja),
+            Self::NotSuspended { reason, .. } => {
+                format!("永久停止しておらず、一時停止も確認できていません。{}", reason.ja)
+            }
             Self::ConversionUnfinished => ConversionFault::Unfinished.japanese(),
         }
     }

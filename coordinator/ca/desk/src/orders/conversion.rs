@@ -23,7 +23,7 @@ messages! {
             "the sites do not sign how far the conversion is, which needs version 0.5.0 at nodes and coordinators: {reason}";
         StrictAlready => "すでに厳格クラスターです。", "the cluster is strict already";
         OtherChain =>
-            "この指示は、手元と異なる名簿に基づいています。承認せず、最新の名簿で起案し直してください。",
+            "この指示は、手元と異なる構成情報に基づいています。承認せず、最新の構成情報で起案し直してください。",
             "the conversion names another roster chain than this machine's: if this machine's is current, have the order written again";
         Misstated =>
             "この指示は、同意なしに交換されたストアを正しく示していません。承認せず、セキュリティ責任者に報告してください。",
@@ -78,7 +78,7 @@ pub(crate) async fn compare(desk: &Desk, conversion: &Conversion, progress: &dyn
         Err(error) if !error.is_offline() => return Err(error.into()),
         Err(_) if local.orders().is_empty() && local.hash() != conversion.chain => {
             progress.warn(&text!(
-                "未確認：この端末には名簿がないため、指示の内容と照合していません。",
+                "未確認：この端末には構成情報がないため、指示の内容と照合していません。",
                 "NOT CHECKED: this machine has no roster to compare the conversion with; each node compares its own",
             ));
             return Ok(());

@@ -90,7 +90,7 @@ fn check_roster(order: &OrderFile, cluster: &ClusterRecord, progress: &dyn Progr
         Some(written) if written > known => return Err(OrderError::RosterUnknown { written, known }),
         Some(_) => {}
         None => progress.warn(&text!(
-            "旧バージョンの指示のため、拠点は名簿が最新かどうかを確認しません。",
+            "旧バージョンの指示のため、拠点は構成情報が最新かどうかを確認しません。",
             "an earlier release wrote this order, so the nodes do not check that roster version {known} is current"
         )),
     }

@@ -52,7 +52,7 @@ fn japanese(warning: &DepartureWarning) -> String {
             format!("生成待ちの RSA 鍵 {queued} 本は、変更のあと、承認箱でもう一度承認する必要があります。")
         }
         DepartureWarning::CannotGenerate { threshold, nodes } => format!(
-            "{nodes} 拠点・しきい値 {threshold} の名簿では、拠点で RSA 鍵を生成できません。ディスクを失った拠点は、削除せずにストアを交換してください。"
+            "{nodes} 拠点・しきい値 {threshold} の構成情報では、拠点で RSA 鍵を生成できません。ディスクを失った拠点は、削除せずにストアを交換してください。"
         ),
         DepartureWarning::AbandonsQueue(queued) => format!(
             "生成待ちの RSA 鍵 {queued} 本の登録が取り消されます。生成を待つか、「鍵生成中」の一覧を保存してください。"

@@ -319,7 +319,7 @@ impl Desk {
         match (signed, self.cluster.version_for(command)) {
             (Err(error), Some(known)) if self.plans_offline && error.is_offline() => {
                 progress.warn(&Text::new(
-                    "コーディネーターが応答しないため、この端末の名簿に基づいて指示を作成します。拠点が `warifu-node admin submit` で提出できます",
+                    "コーディネーターが応答しないため、この端末の構成情報に基づいて指示を作成します。拠点が `warifu-node admin submit` で提出できます",
                     "no coordinator responds, so the order follows this machine's roster; a site can submit it with \
                      `warifu-node admin submit`",
                 ));

@@ -20,14 +20,14 @@ impl Explain for OrderError {
                  セキュリティ責任者に規則の変更を依頼してください。"
             ),
             Self::RevocationNotPosted { caveat, source } => format!(
-                "{}承認箱に届いていないおそれがあるため、失効をもう一度起案してください。{}", caveat.japanese(), source.japanese()
+                "{}承認箱に届いていないおそれがあるため、永久停止をもう一度起案してください。{}", caveat.japanese(), source.japanese()
             ),
             Self::WrongCluster { .. } => {
                 "別のクラスター向けの指示です。ファイルとジェネシスを確認してください。".to_owned()
             }
             Self::ApprovedAlready { officer } => format!("{officer} は承認済みです。別の担当者の承認が必要です。"),
             Self::OfficerUnknown { officer } | Self::NotAnOfficer { officer } => {
-                format!("{officer} は、この鍵と役割では名簿にありません。")
+                format!("{officer} は、この鍵と役割では構成情報にありません。")
             }
             Self::OfficerRole { officer, needed, .. } => {
                 format!("{officer} は承認できません。{}の承認が必要です。", glossary::role(Language::Japanese, *needed))
@@ -42,10 +42,10 @@ impl Explain for OrderError {
                 "承認箱の変更を拠点で確認できません。承認箱を開き、足りない操作をやり直してください。".to_owned()
             }
             Self::RosterOutdated { .. } => {
-                "名簿が変わったため、鍵を配布していません。指示を作り直してください。".to_owned()
+                "構成情報が変わったため、鍵を配布していません。指示を作り直してください。".to_owned()
             }
             Self::RosterUnknown { .. } => {
-                "この端末の名簿が古くなっています。最新の名簿でやり直してください。".to_owned()
+                "この端末の構成情報が古くなっています。最新の構成情報でやり直してください。".to_owned()
             }
             Self::OneTimeKeysRefused { .. } => {
                 "配布先を確認できないため、鍵を配布していません。セキュリティ責任者に報告し、\
@@ -110,23 +110,25 @@ impl Explain for RequestFault {
         match self {
             Self::Refused(refusal) => refusal.japanese(),
             Self::Application(refusal) => refusal.japanese(),
-            Self::NodeExists { node } => format!("ノード {node} は、すでに名簿にあります。"),
-            Self::OfficerExists { officer } => format!("{officer} は、すでに名簿にあります。別の ID にしてください。"),
+            Self::NodeExists { node } => format!("ノード {node} は、すでに構成情報にあります。"),
+            Self::OfficerExists { officer } => {
+                format!("{officer} は、すでに構成情報にあります。別の ID にしてください。")
+            }
             Self::OnlyCoordinator { coordinator } => {
                 format!("{coordinator} は唯一のコーディネーターです。先に、別の ID で新しいものを追加してください。")
             }
-            Self::NoEntry(_) => "指定した対象は、現在の名簿にありません。ページを開き直してください。".to_owned(),
+            Self::NoEntry(_) => "指定した対象は、現在の構成情報にありません。ページを開き直してください。".to_owned(),
             Self::Auditor { officer } => format!("{officer} は監査者のため、閲覧しかできません。"),
             Self::Administrator { officer } => format!("{officer} は管理者のため、CRL の更新しかできません。"),
             Self::NoDealer { dealer } => format!("{dealer} は鍵を配布できません。監査者以外の担当者を選んでください。"),
             Self::ApprovalsOutdated { reference } => format!(
-                "指示 {reference} の承認は、現在の名簿とポリシーでは足りません。却下して、起案し直してください。"
+                "指示 {reference} の承認は、現在の構成情報とポリシーでは足りません。却下して、起案し直してください。"
             ),
             Self::DealingUnfinished => {
                 "前回の配布が途中で止まっています。数分後に取り消されてから、やり直してください。".to_owned()
             }
             Self::NotInDealing { .. } | Self::Sites(_) | Self::Members(_) | Self::Packet(_) => {
-                "この名簿のノードには、鍵を配布できません。運用担当者に連絡してください。".to_owned()
+                "この構成情報のノードには、鍵を配布できません。運用担当者に連絡してください。".to_owned()
             }
             Self::NoStop => "停止の指示ではないため、受領証はありません。".to_owned(),
             Self::NoBinding => "カードをひも付ける指示ではありません。".to_owned(),

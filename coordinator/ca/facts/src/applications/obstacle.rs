@@ -17,7 +17,7 @@ messages! {
             "この鍵は別の名義（{holder}、{subject}）で登録されています。申請を却下してください。",
             "its credential was enrolled for another subject ({holder}, {subject}); refuse the application";
         CredentialEnded =>
-            "鍵が失効または廃棄されています。申請を却下してください。",
+            "鍵が永久停止または廃棄されています。申請を却下してください。",
             "its credential has been revoked or destroyed; refuse the application";
         KeyLost =>
             "鍵がクラスターの復旧で失われました。申請を却下して、申請し直してもらってください。",

@@ -111,7 +111,7 @@ const CUSTODY: [Entry; 9] = [
     },
     Entry {
         id: "K8",
-        requirement: ["失効した鍵は使用できない", "Revocation ends the use of a key"],
+        requirement: ["永久停止した鍵は使用できない", "Revocation ends the use of a key"],
         modelled_on: "ETSI TS 119 431-1 SIG-6.3.1-08",
         judge: custody::revocation,
         check_with: &["warifu audit search --kind receipt", "warifu receipts verify", "warifu crl list"],

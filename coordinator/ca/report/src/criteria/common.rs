@@ -39,7 +39,7 @@ pub(super) fn roles(facts: &Facts, found: &mut Findings) {
     let by_auditors =
         Number::of(CommandClass::ALL.iter().filter(|class| policy.approvals_for(**class).role == OfficerRole::Auditor));
     found.check(fewest >= 2 && by_auditors.0 == 0, text!(
-        "カードの登録、鍵のインポートと廃棄、名簿・ポリシー・認証局の変更に必要な承認者: {fewest} 名以上。監査者が承認できる指示: {by_auditors} 種類。",
+        "カードの登録、鍵のインポートと廃棄、構成情報・ポリシー・認証局の変更に必要な承認者: {fewest} 名以上。監査者が承認できる指示: {by_auditors} 種類。",
         "Binding a card, importing or destroying a key, and changing the roster, policy or CAs need at least {fewest} officers. Kinds of order that auditors can approve: {by_auditors}."
     ));
     strictness::rules(facts, found);
@@ -51,7 +51,7 @@ pub(super) fn roles(facts: &Facts, found: &mut Findings) {
         Text::default()
     };
     found.attest(text!(
-        "名簿の担当者はすべて別人であり、各自の鍵を本人だけが管理している。{ja}",
+        "構成情報の担当者はすべて別人であり、各自の鍵を本人だけが管理している。{ja}",
         "The officers in the roster are different persons, and each alone controls their key.{en}"
     ));
 }

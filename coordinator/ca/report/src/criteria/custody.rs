@@ -74,7 +74,7 @@ pub(super) fn transport(facts: &Facts, found: &mut Findings) {
     let sealing = Number::of(nodes.iter().map(|node| node.sealing_key.as_slice()).collect::<BTreeSet<_>>());
     let tls = Number::of(nodes.iter().map(|node| node.tls_spki).collect::<BTreeSet<_>>());
     found.check(sealing.0 == sites.0 && tls.0 == sites.0, text!(
-        "シェアの宛先は、署名付きの名簿にある {sites} 拠点である。互いに異なる暗号化鍵（X25519 と ML-KEM-768）: {sealing} 個、TLS 鍵: {tls} 個。",
+        "シェアの宛先は、署名付きの構成情報にある {sites} 拠点である。互いに異なる暗号化鍵（X25519 と ML-KEM-768）: {sealing} 個、TLS 鍵: {tls} 個。",
         "Shares go to the {sites} sites of the signed roster. Distinct encryption keys (X25519 and ML-KEM-768): {sealing}; distinct TLS keys: {tls}."
     ));
     if found.keys(facts).is_some_and(|keys| of_origin(facts, keys, KeyOrigin::Imported) > 0) {
@@ -202,14 +202,14 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     let (all, open) = (Number::of(&revocations), unfinished(&revocations));
     if all.0 == 0 {
         found.note(text!(
-            "読み取った記録に、担当者の指示による鍵の失効はない。",
+            "読み取った記録に、担当者の指示による鍵の永久停止はない。",
             "The records that were read have no revocation by an officer's order."
         ));
     } else {
         found.add(
             outcome_of(facts, open),
             text!(
-                "担当者の指示による鍵の失効: {all} 件。必要な数の受領証がそろっていないもの: {open} 件。",
+                "担当者の指示による鍵の永久停止: {all} 件。必要な数の受領証がそろっていないもの: {open} 件。",
                 "Revocations by order in the period: {all}. Those without enough receipts: {open}."
             ),
         );
@@ -318,7 +318,7 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
         let [unscheduled, scheduled, expired] =
             [keys.destruction_unscheduled, keys.destruction_scheduled, keys.expired].map(Number);
         found.check(unscheduled.0 == 0, text!(
-            "失効済みで、廃棄の予定がないか予定を過ぎた鍵: {unscheduled} 件。廃棄予定の鍵: {scheduled} 件。",
+            "永久停止済みで、廃棄の予定がないか予定を過ぎた鍵: {unscheduled} 件。廃棄予定の鍵: {scheduled} 件。",
             "Revoked keys whose destruction is unscheduled or overdue: {unscheduled}. Scheduled for destruction: {scheduled}."
         ));
         if expired.0 > 0 {

@@ -18,7 +18,7 @@ pub(super) fn kind_of_cluster(facts: &Facts, found: &mut Findings) {
             "The cluster has been strict since {at} (revision {revision})."
         ),
         (Some(revision), None) => text!(
-            "名簿によると、{revision} 回目の構成の変更から厳格クラスターである。読み取ったログに、その指示の記録はない。",
+            "構成情報によると、{revision} 回目の構成の変更から厳格クラスターである。読み取ったログに、その指示の記録はない。",
             "The roster says that the cluster has been strict since revision {revision}. No log that was read has that order."
         ),
     });
@@ -35,7 +35,7 @@ pub(super) fn replacements(facts: &Facts, found: &mut Findings) {
             Some(pin) => (
                 Outcome::Note,
                 text!(
-                    "{threshold} 拠点に満たないが、作成者が指定した名簿のピン {pin} は、この交換を認めている。",
+                    "{threshold} 拠点に満たないが、作成者が指定した構成情報のピン {pin} は、この交換を認めている。",
                     " These are fewer than {threshold}, but the preparer's roster pin {pin} accepts the replacement."
                 ),
             ),
@@ -49,7 +49,7 @@ pub(super) fn replacements(facts: &Facts, found: &mut Findings) {
             None => (
                 Outcome::Failed,
                 text!(
-                    "{threshold} 拠点に満たないため、セキュリティ責任者がこの拠点のシェアを入手した可能性がある。各拠点に名簿を確認してもらい、拠点が示す名簿のピンを指定して報告書を作成し直すこと。",
+                    "{threshold} 拠点に満たないため、セキュリティ責任者がこの拠点のシェアを入手した可能性がある。各拠点に構成情報を確認してもらい、拠点が示す構成情報のピンを指定して報告書を作成し直すこと。",
                     " These are fewer than {threshold}, so security officers may have taken this site's shares. Have each site confirm its node, and prepare the report again with the sites' roster pin."
                 ),
             ),
@@ -84,7 +84,7 @@ fn weaker_rules(cluster: &ClusterRecord) -> Vec<Text> {
     let allowed = KeyRule::ALL.into_iter().filter(|rule| keys.allows(*rule) && !KeyRules::default().allows(*rule));
     let mut weaker = Vec::from_iter(allowed.map(|rule| keys.describe(rule)));
     if policy.approvals_for(CommandClass::Revoke).count < STRICT_REVOCATION.count {
-        weaker.push(text!("担当者 1 名で鍵を失効できる", "one officer can revoke a key"));
+        weaker.push(text!("担当者 1 名で鍵を永久停止できる", "one officer can revoke a key"));
     }
     if policy.approvals_for(CommandClass::Suspend).count > 1 {
         weaker.push(text!("担当者 1 名では鍵を一時停止できない", "one officer cannot suspend a key"));

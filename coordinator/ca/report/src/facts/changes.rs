@@ -143,7 +143,7 @@ pub fn policy_settings(policy: &Policy) -> Vec<(Text, Text)> {
             text!("シェアの定期更新", "Refresh by age"),
             optional(Some(refresh_after_millis).filter(|millis| *millis > 0)),
         ),
-        (text!("失効後の自動廃棄", "Destruction after revocation"), optional(destroy_after_revocation_millis)),
+        (text!("永久停止後の自動廃棄", "Destruction after revocation"), optional(destroy_after_revocation_millis)),
     ]
 }
 

@@ -135,7 +135,7 @@ impl Trust {
         let mut warnings: Vec<Text> = unvouched.map(UnconsentedReplacement::describe).collect();
         if self.pin.is_none() && chain.cluster().is_converted() {
             warnings.push(text!(
-                "このクラスターは設立後に厳格クラスターになりましたが、このマシンには名簿のピンがありません。偽の名簿を見分けるため、しきい値以上の拠点で一致するピンを設定してください。",
+                "このクラスターは設立後に厳格クラスターになりましたが、このマシンには構成情報のピンがありません。偽の構成情報を見分けるため、しきい値以上の拠点で一致するピンを設定してください。",
                 "this cluster became strict after its genesis, and this machine has no roster pin, so it could be shown a forged roster: set the pin that t sites print alike (runbook legacy-cluster)"
             ));
         }

@@ -75,15 +75,15 @@ impl Absence {
             "roster",
             Ok(match current {
                 Some(_) if retired == 0 => text!(
-                    "証言に使われた鍵は、指定された名簿で無効になっていません。",
+                    "証言に使われた鍵は、指定された構成情報で無効になっていません。",
                     "the given roster has retired no key that testifies"
                 ),
                 Some(_) => text!(
-                    "指定された名簿で鍵がすでに無効な拠点（{retired} か所）の証言は、数えていません。アーカイブを戻して、証明を作り直してください。",
+                    "指定された構成情報で鍵がすでに無効な拠点（{retired} か所）の証言は、数えていません。アーカイブを戻して、証明を作り直してください。",
                     "the given roster has retired the keys of {retired} site(s), which no longer count; restore their archives and prove it again"
                 ),
                 None => text!(
-                    "現在の名簿は指定されていません。証言に使われた鍵が、その後無効になった可能性があります。",
+                    "現在の構成情報は指定されていません。証言に使われた鍵が、その後無効になった可能性があります。",
                     "no current roster was given, so a site's key may have been retired"
                 ),
             }),

@@ -26,8 +26,10 @@ impl warifu_pages::Explain for ReportError {
     fn japanese(&self) -> String {
         match self {
             Self::Future { .. } => "開始日が未来です。今日以前にしてください。".to_owned(),
-            Self::RosterOutdated => "コーディネーターの名簿が古くなっています。もう一度操作してください。".to_owned(),
-            Self::Chain(_) => "報告書の名簿か署名が正しくありません。報告書を作成し直してください。".to_owned(),
+            Self::RosterOutdated => {
+                "コーディネーターの構成情報が古くなっています。もう一度操作してください。".to_owned()
+            }
+            Self::Chain(_) => "報告書の構成情報か署名が正しくありません。報告書を作成し直してください。".to_owned(),
             Self::Audit(error) => error.japanese(),
             Self::Key(error) => error.japanese(),
         }

@@ -76,7 +76,7 @@ impl<'a> Reader<'a> {
             self.note(
                 None,
                 text!(
-                    "コーディネーターが示した名簿は、拠点のものより古い。",
+                    "コーディネーターが示した構成情報は、拠点のものより古い。",
                     "the nodes have a later roster than the coordinator showed"
                 ),
             );
