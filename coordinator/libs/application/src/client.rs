@@ -16,6 +16,7 @@ use crate::messages::{
     CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, ORIGINALS_MAX, Originals, OriginalsQuery,
     SignedDecision, Stage, Standing, Submission, Verdict,
 };
+use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
 
 /// A client of one registrar. It is cheap to clone.
@@ -213,10 +214,11 @@ impl RegistrarClient {
         }
     }
 
-    /// Returns the one application whose identifier begins with these hexadecimal digits.
+    /// Returns the one application whose identifier begins with these hexadecimal digits, or that has this receipt number.
     pub async fn dossier(&self, prefix: &str) -> Result<Dossier, RegistrarError> {
         let digit = |character: char| if character.is_ascii_hexdigit() { character.to_ascii_lowercase() } else { '_' };
-        let prefix: String = prefix.trim().chars().map(digit).collect();
+        let prefix = ReceiptNumber::parse(prefix)
+            .map_or_else(|| prefix.trim().chars().map(digit).collect(), ReceiptNumber::id_prefix);
         let dossier: Dossier = self.0.get(&format!("/v1/dossiers/{prefix}")).await?;
         if !dossier.id().to_string().starts_with(&prefix) {
             return Err(self.false_answer(format!("it returned application {} for {prefix}", dossier.short_id())));

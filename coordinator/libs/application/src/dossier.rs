@@ -11,6 +11,7 @@ use crate::application::Application;
 use crate::doubt::Doubt;
 use crate::findings::{Findings, Hindrance, Hold, Outlook, RenewedKey};
 use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};
+use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
 use crate::signer::{Signer, SignerKind};
 
@@ -374,6 +375,12 @@ impl Dossier {
     #[must_use]
     pub fn short_id(&self) -> String {
         self.id().to_string().chars().take(SHORT_ID_DIGITS).collect()
+    }
+
+    /// Returns the number that the applicant was given.
+    #[must_use]
+    pub fn receipt_number(&self) -> ReceiptNumber {
+        ReceiptNumber::of(self.id())
     }
 
     /// Returns the birth date in the certificate, or else the stated one.

@@ -13,6 +13,7 @@ mod doubt;
 mod findings;
 mod licence;
 mod messages;
+mod receipt;
 mod refusal;
 mod signer;
 
@@ -30,6 +31,7 @@ pub use messages::{
     CHECKS_MAX, Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicenceFinding, LicencePage, LicenceRow,
     ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision, Stage, Standing, Submission, Verdict,
 };
+pub use receipt::ReceiptNumber;
 pub use refusal::{Reason, Refusal};
 pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};
 pub use warifu_client::time::{Date, DateError};

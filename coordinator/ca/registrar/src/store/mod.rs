@@ -6,7 +6,9 @@ mod outbox;
 
 use rusqlite::{Connection, Params, params};
 use warifu_api::ProblemCode;
-use warifu_application::{Dossier, DossierPage, Erasure, ErasurePage, Licence, Reason, Stage, Submission, Verdict};
+use warifu_application::{
+    Dossier, DossierPage, Erasure, ErasurePage, Licence, Reason, ReceiptNumber, Stage, Submission, Verdict,
+};
 use warifu_client::files::FileLock;
 use warifu_core::directory::has_words;
 use warifu_facts::applications::is_cluster_clear;
@@ -205,11 +207,15 @@ impl Store {
     }
 
     /// As [`Self::page`], without the applications that lack a word of `text`. Names are sealed, so only a registration
-    /// number and a credential are found by an index.
+    /// number, a receipt number and a credential are found by an index.
     pub(crate) fn search(&self, stages: &[Stage], text: &str, after: i64) -> Result<DossierPage, Failure> {
         let words: Vec<String> = stages.iter().map(|stage| format!("'{}'", stage.word())).collect();
         let mut filter = if stages.is_empty() { String::new() } else { format!("AND stage IN ({})", words.join(",")) };
-        if let Ok(credential) = text.parse::<CredentialId>() {
+        let receipt = ReceiptNumber::parse(text).map(ReceiptNumber::id_prefix);
+        let text = receipt.as_deref().unwrap_or(text);
+        if let Some(prefix) = &receipt {
+            filter = format!("{filter} AND id >= '{prefix}' AND id < '{prefix}g'");
+        } else if let Ok(credential) = text.parse::<CredentialId>() {
             filter = format!("{filter} AND credential = '{credential}'");
         } else if let Some(number) = text.parse().ok().filter(|_| text.len() < ID_DIGITS_MIN || !text.is_ascii()) {
             let tags =
