@@ -11,6 +11,7 @@ use warifu_node::admin::{AdminReply, AdminRequest};
 use warifu_node::raft::MembershipView;
 use warifu_node::vm_clone::says_new_generation;
 use warifu_pki::{ecdsa_p384_raw_from_der, parse_hc_roles, verify_csr};
+use warifu_protocol::audit_query::CallBody;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignReply};
 use warifu_protocol::{AuditEntry, Threshold};
 
@@ -51,6 +52,7 @@ fuzz![
     frame_head: targets::frame_head,
     uevent: says_new_generation,
     rpc_refusal: targets::rpc_refusal,
+    audit_call: is_message::<CallBody>,
     audit_entry: is_message::<AuditEntry>,
     membership: |bytes| MembershipView::decode(bytes).is_ok(),
     raft_frame: targets::raft_frame,

@@ -16,6 +16,7 @@ use warifu_desk::receipts::ReceiptsFile;
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_pki::{CertificateKey, assemble_csr, encode_hc_roles, render_csr};
 use warifu_prescription::{SignatureFields, render};
+use warifu_protocol::audit_query::CallBody;
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
@@ -253,6 +254,7 @@ pub(crate) fn seeds() -> Seeds {
         ("order_reply", frozen::<OrderReply>()),
         ("ceremony_call", frozen::<CeremonyCall>()),
         ("ceremony_reply", frozen::<CeremonyReply>()),
+        ("audit_call", frozen::<CallBody>()),
         ("audit_entry", frozen::<AuditEntry>()),
     ]);
     for target in KEPT {

@@ -58,15 +58,15 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
     {
         return Err(problem);
     }
-    // No signature covers them, and the nodes verify the path.
-    if opening.intermediates.is_empty() {
-        opening.intermediates = app.views.intermediates(&opening.card_certificate).await?;
-    }
     let session = statement.session();
     let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {
         let detail = "the nodes are busy with other logins, and this login was not made; send the same request again";
         return Err(Problem::of(503, ProblemCode::Busy, Fault::Cluster, detail).retry_after(1));
     };
+    // No signature covers them, and the nodes verify the path.
+    if opening.intermediates.is_empty() {
+        opening.intermediates = app.views.intermediates(&opening.card_certificate).await?;
+    }
     let proposed = app.nodes.log(Command::SessionOpened(opening)).await?;
     drop(turn);
     let index = match proposed.outcome {

@@ -15,13 +15,14 @@ use crate::limits::{ISSUER_CACHE_ENTRIES, ISSUER_CACHE_LIFE};
 
 /// The roster's revision, and the name and key identifier of an issuer.
 type Issuer = (u64, Vec<u8>, Option<Vec<u8>>);
+/// Each entry has the time at which the nodes were last asked.
+type Known = Cache<Issuer, (Instant, Vec<Blob>)>;
 
 /// A cache by issuer, so that a signature costs the nodes no further read.
 #[derive(Clone)]
 pub(crate) struct Intermediates {
     nodes: Arc<Nodes>,
-    /// Each entry has the time at which the nodes were last asked.
-    known: Cache<Issuer, (Instant, Vec<Blob>)>,
+    known: Known,
 }
 
 impl Intermediates {
@@ -35,12 +36,11 @@ impl Intermediates {
         let cluster = self.nodes.cluster();
         let key_id = certificate.authority_key_id().map(<[u8]>::to_vec);
         let issuer = (cluster.revision(), certificate.issuer().der().to_vec(), key_id);
-        if let Some((asked_at, known)) = self.known.get(&issuer) {
-            if asked_at.elapsed() >= ISSUER_CACHE_LIFE && !known.is_empty() {
-                // No signature or login waits for this read, or fails with it.
-                self.known.insert(issuer.clone(), (Instant::now(), known.clone()));
-                tokio::spawn(self.clone().read_again(issuer, der.clone()));
-            }
+        let read_again = || {
+            let (this, der) = (self.clone(), der.clone());
+            async move { this.read(&der).await.unwrap_or_default() }
+        };
+        if let Some(known) = cached(&self.known, &issuer, Instant::now(), read_again) {
             return Ok(known);
         }
         let is_pinned = cluster
@@ -55,12 +55,6 @@ impl Intermediates {
         Ok(found)
     }
 
-    async fn read_again(self, issuer: Issuer, der: Blob) {
-        if let Some(found) = self.read(&der).await.ok().filter(|found| !found.is_empty()) {
-            self.known.insert(issuer, (Instant::now(), found));
-        }
-    }
-
     async fn read(&self, der: &Blob) -> Result<Vec<Blob>, ReadError> {
         let read = Read::Intermediates(der.clone());
         let call = OrderCall::Read(read.clone());
@@ -72,6 +66,44 @@ impl Intermediates {
         match self.nodes.read(&read).await? {
             Some(View::Intermediates(found)) => Ok(found),
             Some(_) | None => Ok(Vec::new()),
+        }
+    }
+}
+
+/// Returns an entry, and has an old one read again. No signature or login waits for that read, or fails with it.
+fn cached<F>(known: &Known, issuer: &Issuer, now: Instant, read_again: impl FnOnce() -> F) -> Option<Vec<Blob>>
+where
+    F: Future<Output = Vec<Blob>> + Send + 'static,
+{
+    let (asked_at, certificates) = known.get(issuer)?;
+    if now >= asked_at + ISSUER_CACHE_LIFE && !certificates.is_empty() {
+        known.insert(issuer.clone(), (now, certificates.clone()));
+        let (known, issuer, reading) = (known.clone(), issuer.clone(), read_again());
+        tokio::spawn(async move {
+            let found = reading.await;
+            if !found.is_empty() {
+                known.insert(issuer, (now, found));
+            }
+        });
+    }
+    Some(certificates)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_old_entry_is_read_again_in_the_background_and_outlasts_a_failed_read() {
+        let (known, issuer, start) = (Known::new(9), Issuer::default(), Instant::now());
+        known.insert(issuer.clone(), (start, vec![Blob(vec![1])]));
+        for (lives, at_nodes, expected) in
+            [(0, Some(2), 1), (1, None, 1), (1, Some(2), 1), (2, Some(2), 1), (2, None, 2)]
+        {
+            let read = || std::future::ready(Vec::from_iter(at_nodes.map(|byte: u8| Blob(vec![byte]))));
+            let found = cached(&known, &issuer, start + ISSUER_CACHE_LIFE * lives, read);
+            assert_eq!(found, Some(vec![Blob(vec![expected])]), "after {lives} lives");
+            tokio::task::yield_now().await;
         }
     }
 }

@@ -18,7 +18,7 @@ use super::views::{SigningView, Views};
 use crate::limits::QUICK_DOCUMENT_BYTES_MAX;
 use crate::nodes::Nodes;
 use warifu_document::Embedding;
-use warifu_document::signature::check_prescription_inside;
+use warifu_document::signature::{check_doctor_issuer, check_prescription_inside};
 
 /// A credential may change once while one of its documents is signed. More changes mean that the nodes disagree.
 const VIEWS_MAX: u32 = 2;
@@ -46,7 +46,10 @@ pub(crate) async fn sign_document(
         let is_doctor_checked = request.request.kind == DocumentKind::Dispensing && !accept_unverified_prescription;
         let cluster = is_doctor_checked.then(|| nodes.cluster());
         // From here on nothing can keep the signature out of the document.
-        let embedding = inspect(xml, request.request.clone(), cluster).await?;
+        let (embedding, doctor) = inspect(xml, request.request.clone(), cluster).await?;
+        if let Some(doctor) = doctor {
+            check_below_roots(views, &doctor).await?;
+        }
         let ((rendered, algorithm, certificate), signed) =
             gather_with_view(nodes, views, statement.credential, |view| {
                 let Some(certificate) = &view.certificate else {
@@ -169,8 +172,12 @@ fn blame_clocks(nodes: &Nodes, failure: &SignFailure, algorithm: KeyAlgorithm) -
 /// this is for the caller's sake, who would otherwise get one whose signatures do not verify, or none.
 ///
 /// The request's document id is the caller's own reference. The document may have another, or none yet: no signature
-/// covers it.
-async fn inspect(xml: String, request: Request, cluster: Option<Arc<ClusterRecord>>) -> Result<Embedding, Problem> {
+/// covers it. The certificate is that of the doctor who was checked.
+async fn inspect(
+    xml: String,
+    request: Request,
+    cluster: Option<Arc<ClusterRecord>>,
+) -> Result<(Embedding, Option<Certificate>), Problem> {
     let is_quick = cluster.is_none() && xml.len() <= QUICK_DOCUMENT_BYTES_MAX;
     let inspect = move || {
         let embedding = Embedding::new(xml, request.kind).map_err(|error| document_problem(&error))?;
@@ -184,16 +191,22 @@ async fn inspect(xml: String, request: Request, cluster: Option<Arc<ClusterRecor
             return Err(Problem::of(400, ProblemCode::DigestMismatch, Fault::Request, detail));
         }
         embedding.check(request.hash()).map_err(|error| document_problem(&error))?;
-        if let Some(cluster) = cluster {
-            let signing = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
-            let authorities: Vec<_> =
-                signing.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()).collect();
-            check_prescription_inside(embedding.xml().as_bytes(), &authorities)
-                .map_err(|error| prescription_problem(&error))?;
-        }
-        Ok(embedding)
+        let Some(cluster) = cluster else { return Ok((embedding, None)) };
+        let signing = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
+        let authorities: Vec<_> =
+            signing.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()).collect();
+        let doctor = check_prescription_inside(embedding.xml().as_bytes(), &authorities)
+            .map_err(|error| prescription_problem(&error))?;
+        Ok((embedding, doctor))
     };
     if is_quick { inspect() } else { tokio::task::spawn_blocking(inspect).await.map_err(|_| panicked())? }
+}
+
+/// Checks a doctor's certificate that names a CA below a pinned root, which only the nodes know.
+async fn check_below_roots(views: &Views, doctor: &Certificate) -> Result<(), Problem> {
+    let issuers = views.intermediates(&Blob::from(doctor.der())).await?;
+    let issuers = Vec::from_iter(issuers.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()));
+    check_doctor_issuer(doctor, &issuers).map_err(|error| prescription_problem(&error))
 }
 
 fn panicked() -> Problem {

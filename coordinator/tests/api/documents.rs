@@ -1,9 +1,13 @@
 //! Documents: what is signed, and what is refused before or by the nodes.
 
+use ed25519_dalek::{Signer as _, SigningKey};
 use warifu_api::{DocumentToSign, DocumentsToSign, SignDocument, SignResult};
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_prescription::{SignatureFields, render};
-use warifu_protocol::{CredentialId, DocumentKind, OrderCommand, Request, SessionId, UnixMillis};
+use warifu_protocol::{
+    AnchorKind, CredentialId, DocumentKind, OrderCommand, Request, SessionId, SubjectFields, UnixMillis,
+};
+use warifu_testkit::{Ca, NOW};
 
 use super::support::{code, failed, give_order, must_be_signed, must_fixture_with_session, must_sign, sign, sign_one};
 
@@ -138,4 +142,29 @@ async fn what_the_nodes_refuse_is_the_answer() {
     assert_eq!(failed(&sign_one(&fixture, fixture.document(1)).await), ("role-missing", 403));
     let stranger = OrderCommand::Suspend { credential: CredentialId::new([0; 16]) };
     assert_eq!(code(&give_order(&fixture, 9, stranger).await.unwrap_err()), ("credential-unknown", 404));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it() {
+    let fixture = must_fixture_with_session().await;
+    let ca = Ca::new(AnchorKind::HpkiSigning, "Root").under(2, "Signing CA", |_| {});
+    fixture.sites.intermediates.lock().push(ca.der.clone());
+    let key = SigningKey::from_bytes(&[7; 32]);
+    let subject = SubjectFields::new("JP", None, "Hanako Ishi", "0001").unwrap();
+    let mut certificate = ca.certify(3, key.verifying_key().as_bytes(), &subject, "Medical Doctor", |_| {}).0;
+    let dispensing = |seq, certificate: &[u8]| {
+        let (unsigned, kind) = (sample::new_prescription(), DocumentKind::Prescription);
+        let request = fixture.document(seq).request.request;
+        let document = canonical_digest(unsigned.as_bytes(), kind).unwrap();
+        let fields = SignatureFields { kind, request: request.hash(), document, signing_time: NOW, certificate };
+        let rendered = render(&fields).unwrap();
+        let element = rendered.signature_element(&key.sign(&rendered.signed_info).to_bytes());
+        let xml = sample::new_dispensing(&embed(unsigned.as_bytes(), kind, &element).unwrap()).unwrap();
+        let kind = DocumentKind::Dispensing;
+        let digest = canonical_digest(xml.as_bytes(), kind).unwrap();
+        SignDocument { xml, request: fixture.sign(Request { kind, digest, ..request }) }
+    };
+    must_sign(&fixture, &dispensing(1, &certificate)).await;
+    *certificate.last_mut().unwrap() ^= 1;
+    assert_eq!(failed(&sign_one(&fixture, dispensing(2, &certificate)).await), ("prescription-unverified", 400));
 }

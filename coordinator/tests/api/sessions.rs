@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use warifu_api::SignBody;
 use warifu_coordinator::limits::{LOGINS_MAX, READ_GRACE};
-use warifu_protocol::{CardClosing, CredentialId, SessionEnquiry, SignedEnquiry, Statement, UnixMillis};
+use warifu_protocol::handover::SignedHandover;
+use warifu_protocol::{AnchorKind, CardClosing, CredentialId, SessionEnquiry, SignedEnquiry, Statement, UnixMillis};
 
 use super::support::{
-    CREDENTIAL, Fault, code, failed, must_fixture_with_liars, must_fixture_with_session, must_signing_fixture, sign_one,
+    CREDENTIAL, Fault, code, example, failed, must_fixture_with_liars, must_fixture_with_session, must_signing_fixture,
+    sign_one,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -119,11 +121,15 @@ async fn in_a_rush_logins_wait_their_turn_and_one_that_gets_none_is_not_made() {
     let fixture = must_signing_fixture("").await;
     let client = fixture.client("clinic");
     fixture.sites.faults(1..=5, Some(Fault::SwallowsVerdicts));
+    let unknown_ca = warifu_testkit::Ca::new(AnchorKind::JpkiUserAuthentication, "Other cards");
     // Those that have the first turns keep them to their deadline, and so would the next.
     let logins = (0..=2 * LOGINS_MAX as u64).map(async |number| {
         let statement = Statement { not_after: UnixMillis(9_000_000_000_000 + number), ..fixture.statement.clone() };
-        let error = client.open_session(&fixture.opening(&statement)).await.err()?;
+        let mut opening = fixture.opening(&statement);
+        opening.card_certificate = unknown_ca.issue_card(number + 1, &unknown_ca.key, |_| {});
+        let error = client.open_session(&opening).await.err()?;
         (code(&error) == ("busy", 503)).then(|| {
+            assert!(!fixture.sites.looked_up.lock().contains(&opening.card_certificate), "it has cost a read");
             fixture.sites.faults(1..=5, None);
             statement
         })
@@ -151,4 +157,12 @@ async fn a_new_session_is_not_called_unknown_while_most_nodes_lag() {
     assert!(begun.elapsed() >= warifu_coordinator::limits::NEW_SESSION_SETTLE, "it waits for them first");
     fixture.sites.fault(2, None);
     assert!(!client.session(session).await.unwrap().closed);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handover_at_a_foreign_facility_reaches_no_node() {
+    let fixture = must_signing_fixture("").await;
+    let mut signed: SignedHandover = example();
+    signed.statement.facility = warifu_testkit::name("elsewhere");
+    assert_eq!(code(&fixture.client("clinic").send_handover(&signed).await.unwrap_err()), ("facility-not-yours", 403));
 }

@@ -11,7 +11,7 @@ use warifu_archive::query::{self, Examination, IndexedLog, LogView};
 use warifu_core::audit::open_cosigned;
 use warifu_core::directory::{key_histories, keys_of_credentials, known_key};
 use warifu_core::registry::{self, Registry as _};
-use warifu_core::site::QueryGuard;
+use warifu_core::site::{EarlierReportCall, QueryGuard};
 use warifu_protocol::audit_query::{
     AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, ExaminedLog, LogId, SignedCall, SiteFacts, Sought,
     Testimony,
@@ -69,7 +69,7 @@ impl AuditService {
     pub async fn answer(self: &Arc<Self>, coordinator: Name, signed: SignedCall) -> NodeSigned<AuditAnswer> {
         let digest = signed.digest();
         let result = match self.admit(coordinator, signed).await {
-            Ok(call) => self.carry_out(call).await,
+            Ok(call) => self.reply(call).await,
             Err(refusal) => Err(refusal),
         };
         self.context.identity.sign(AuditAnswer::new(digest, self.context.current.cluster().roster_version, &result))
@@ -107,6 +107,14 @@ impl AuditService {
                 Err(refusal)
             }
         }
+    }
+
+    async fn reply(self: &Arc<Self>, call: AuditCall) -> Result<AuditReply, AuditRefusal> {
+        let earlier = EarlierReportCall::of(&call);
+        let reply = self.carry_out(call).await?;
+        let Some(earlier) = earlier else { return Ok(reply) };
+        self.work(move |service| earlier.qualify(&service.context.state.view().map_err(failed)?, reply).map_err(failed))
+            .await
     }
 
     async fn carry_out(self: &Arc<Self>, call: AuditCall) -> Result<AuditReply, AuditRefusal> {

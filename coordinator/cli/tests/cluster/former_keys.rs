@@ -129,12 +129,16 @@ async fn the_released_auditor_is_right_about_a_switch_or_says_why_it_cannot_tell
         (format!("audit reconcile signed {officer}"), 4, "2 logged"),
         (format!("audit search --holder dr-1 --kind signature {officer}"), 0, "prescription"),
         (format!("audit search --holder dr-1 {officer}"), 3, "of a later version"),
-        (prepare("after.html"), 1, "Warifu 0.5.0 or later"),
+        (prepare("after.html"), 3, "Warifu 0.5.0 or later"),
         ("audit verify plain.html".to_owned(), 3, "the page shows exactly"),
         ("audit verify legacy.html".to_owned(), 1, "upgrade"),
         ("receipts verify former.json".to_owned(), 1, "key_receipts"),
     ] {
         released(&line, code, expected)?;
     }
+    let page = std::fs::read_to_string(run.directory.path().join("after.html"))?;
+    ensure_contains!(page, "The registry of keys could not be read.");
+    ensure_contains!(page, "Sites whose audit log was not read in full");
+    ensure_lacks!(page, "No key was imported.");
     Ok(())
 }

@@ -137,6 +137,10 @@ pub struct Sites {
     pub roster: Mutex<RosterFile>,
     /// Reads of the consents that any site has answered.
     pub consent_reads: AtomicUsize,
+    /// The CAs below a pinned root.
+    pub intermediates: Mutex<Vec<Blob>>,
+    /// The certificates whose intermediates any site was asked for.
+    pub looked_up: Mutex<Vec<Blob>>,
     /// Items that any site was asked for, answered or not.
     pub items: AtomicUsize,
 }
@@ -179,6 +183,8 @@ impl Sites {
             delay: Mutex::default(),
             roster: Mutex::new(RosterFile { orders: Vec::new(), consents: Vec::new() }),
             consent_reads: AtomicUsize::new(0),
+            intermediates: Mutex::default(),
+            looked_up: Mutex::default(),
             items: AtomicUsize::new(0),
         })
     }
@@ -524,8 +530,11 @@ impl Sites {
                 let roster = self.roster.lock();
                 Some(View::RosterConsents(vec![(roster.orders.len() as u64, roster.consents.clone())]))
             }
+            Read::Intermediates(certificate) => {
+                self.looked_up.lock().push(certificate.clone());
+                Some(View::Intermediates(self.intermediates.lock().clone()))
+            }
             Read::Backups
-            | Read::Intermediates(_)
             | Read::NextKey(_)
             | Read::KeyReceipt(_)
             | Read::RecoveryLight

@@ -29,7 +29,11 @@ pub struct ReadyKey {
 /// The reason why a switch only suspends its credential.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SwitchFault {
-    #[error("the point does not have the new key, so she has LOST it: she needs another next key")]
+    /// The offers do not tell whether the point has its order.
+    #[error(
+        "the point does not have the new key, so she has LOST it: if its order is still queued after the recovery, the \
+         sites generate it anew; only otherwise order another"
+    )]
     KeyMissing,
     #[error("another order cancels the new key: she needs another next key")]
     Cancelled,

@@ -10,7 +10,7 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{Blob, CredentialChange, CredentialId, Order, OrderCommand, Origin, Refusal, Sha256, UnixMillis};
 use warifu_threshold::Suite;
 
-use super::backups::{backups, is_backed_up, makes_points};
+use super::backups::{is_backed_up, makes_points, recoverable_point};
 use super::context::{ApplyAbort, Context};
 use super::credentials::Crls;
 use super::crl::holds;
@@ -130,7 +130,7 @@ fn as_former<S: StateStore>(
     Ok((former, serial))
 }
 
-/// Destroys the former keys that no recovery needs: a complete point has their switch, or the cluster makes no points.
+/// Destroys the former keys that no recovery needs: a recoverable point has their switch, or the cluster makes none.
 pub(super) fn retire_former_keys<S: StateStore>(
     state: &mut Overlay<'_, S>,
     index: u64,
@@ -140,7 +140,8 @@ pub(super) fn retire_former_keys<S: StateStore>(
     if state.scan(&[table::KEY_RETIRING], &all, 1)?.is_empty() {
         return Ok(());
     }
-    let point = backups(state)?.complete.map_or(0, |point| point.index);
+    let cluster = state.cluster()?;
+    let point = recoverable_point(state, &cluster, cluster.is_strict())?.unwrap_or(0);
     let end = if makes_points(state)? { key(table::KEY_RETIRING, &[&point.to_be_bytes()]) } else { all };
     for (place, _) in state.scan(&[table::KEY_RETIRING], &end, RETIRED_AT_ONCE)? {
         other_keys::destroy(state, index, now, indexed_handle(&place)?.1)?;

@@ -6,11 +6,9 @@ use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, CALL_AGE_MILLIS_MAX, CALL_BYTES_MAX, CARD_GRANT_MILLIS_MAX, CallBody,
     FILTER_KINDS_MAX, OFFICER_GRANT_MILLIS_MAX, Records, SignedCall, SignedGrant,
 };
-use warifu_protocol::handover::HandoverNews;
-use warifu_protocol::wire::Read;
 use warifu_protocol::{Challenge, ClusterRecord, Name, NodeId, OfficerRole, Refusal, Sha256, UnixMillis};
 
-use crate::registry::{KeyReads as _, Registry as _, StateStore, StateStoreError, check_holder_card, handover_news};
+use crate::registry::{Registry as _, StateStore, StateStoreError, check_holder_card};
 
 /// Recent calls of one officer. Each is remembered for about two minutes and takes an audit entry; further ones are
 /// refused as busy. A search takes one call for a thousand rows.
@@ -69,12 +67,6 @@ impl QueryGuard {
             reason: "this version cannot decode it".to_owned(),
         })?;
         let call = restrict(body.call, access)?;
-        // Only the report of releases before 0.5.0 asks this, and it would miss former keys and handovers.
-        if matches!(call, AuditCall::State(Read::Credentials { .. })) && has_renewals(state).map_err(failed)? {
-            let reason = "this cluster has next keys or handovers of cards, which the report of this program would \
-                misjudge; prepare it with Warifu 0.5.0 or later";
-            return Err(AuditRefusal::Forbidden { reason: reason.to_owned() });
-        }
         let window = CALL_AGE_MILLIS_MAX.saturating_add(cluster.policy.clock_skew_millis_max);
         if body.at.distance(now) > window {
             return Err(AuditRefusal::Expired { what: "call".to_owned(), now });
@@ -176,11 +168,6 @@ fn restrict(mut call: AuditCall, access: Access) -> Result<AuditCall, AuditRefus
         }
     }
     Ok(call)
-}
-
-fn has_renewals(state: &impl StateStore) -> Result<bool, StateStoreError> {
-    let start = HandoverNews { at: UnixMillis(0), credential: [0; 16].into() };
-    Ok(!state.renewed_credentials(None, 1)?.is_empty() || !handover_news(state, start)?.is_empty())
 }
 
 fn too_large(what: &str, limit: usize) -> AuditRefusal {

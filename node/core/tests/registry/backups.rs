@@ -1,7 +1,7 @@
 //! The record of backup points.
 
 use warifu_core::directory::{HolderIndex, answer_all};
-use warifu_core::registry::{Registry as _, backups, daily_points, recovery_light, site_checks};
+use warifu_core::registry::{KeyReads as _, Registry as _, backups, daily_points, recovery_light, site_checks};
 use warifu_protocol::backup::{BackupFault, BackupStep, POINT_PATIENCE_MILLIS, Placement, SiteCheck};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
@@ -205,4 +205,20 @@ fn a_log_of_version_4_marks_no_daily_point() {
     world.put(warifu_core::registry::table::LOG_VERSION, &[], warifu_core::registry::encode(&4_u16));
     complete_one(&mut world);
     assert!(marked(&world).is_empty());
+}
+
+#[test]
+fn a_former_key_outlasts_a_complete_point_that_no_recovery_could_use() {
+    let (mut world, credential) = crate::recovery_orders::with_rsa_key();
+    world.next_key_as_if(credential, crate::next_keys::NEXT, 1);
+    open(&mut world, 1);
+    complete_open_point(&mut world);
+    crate::next_keys::switch(&mut world, credential);
+    world.must(checked(&world, 1, on_data_disk(Some(false))));
+    crate::next_keys::back_up(&mut world);
+    let is_kept = |world: &World| world.store.key_record(credential).unwrap().unwrap().needs_shares();
+    assert!(recoverable(&world).is_none() && is_kept(&world));
+    world.must(checked(&world, 1, APART));
+    open(&mut world, 1);
+    assert!(!is_kept(&world));
 }

@@ -210,3 +210,15 @@ fn one_site_cannot_pass_an_earlier_switch_off_as_a_later_one() {
         }
     }
 }
+
+#[test]
+fn a_lost_key_that_the_point_has_queued_needs_no_second_order() {
+    let (mut world, credential) = with_rsa_key();
+    crate::next_keys::order_next(&mut world, credential, NEXT);
+    let mut disaster = Disaster::after(world);
+    disaster.world.generate_queued(1);
+    switch(&mut disaster, credential);
+    assert!(text(&disaster).contains("if its order is still queued"));
+    let next = disaster.recover().store.credential_keys(credential).unwrap().next.unwrap();
+    assert_eq!((next.handle, next.generated), (NEXT, None));
+}

@@ -79,11 +79,17 @@ fn approving_card(der: &Blob, sources: &dyn Sources) -> Option<Fact> {
 
 fn issuers(intermediates: &[Blob], sources: &dyn Sources) -> Vec<Fact> {
     let certificates = intermediates.iter().take(INTERMEDIATES_MAX).filter_map(|der| sources.certificate(der));
-    let lines = certificates.map(|certificate| match certificate {
-        Ok(ca) => format!("with the CA certificate of {}, issued by {}", name(&ca.subject), name(&ca.issuer)),
-        Err(error) => unreadable("a CA certificate", &error),
+    let facts = certificates.map(|certificate| match certificate {
+        Ok(ca) => Fact::new(
+            vec![format!("中間認証局：{}（発行者：{}）", ca.subject, ca.issuer)],
+            vec![format!("with the CA certificate of {}, issued by {}", name(&ca.subject), name(&ca.issuer))],
+        ),
+        Err(error) => {
+            let english = unreadable("a CA certificate", &error);
+            text!("中間認証局の証明書を読めません。拠点はこの指示を拒否します。", "{english}").into()
+        }
     });
-    lines.map(Fact::english_only).collect()
+    facts.collect()
 }
 
 fn issued(what: &str, CertificateFacts { issuer, not_before, not_after, .. }: &CertificateFacts) -> String {

@@ -11,13 +11,13 @@ use crate::{Blob, Command, LogEntry, Policy};
 /// The released kinds whose golden sample has facts in one language only, with their number. It may only shrink.
 const IN_ONE_LANGUAGE: &[(&str, usize)] = &[
     ("anchors-updated", 2),
-    ("authenticator-bound", 4),
-    ("authenticator-pending", 4),
+    ("authenticator-bound", 3),
+    ("authenticator-pending", 3),
     ("authenticator-resumed", 2),
     ("authenticator-suspended", 1),
     ("authenticator-unbound", 1),
     ("cards-erased", 1),
-    ("certificate-installed", 2),
+    ("certificate-installed", 1),
     ("credential-annotated", 2),
     ("credential-destroyed", 1),
     ("credential-renamed", 3),
@@ -79,10 +79,6 @@ fn every_new_fact_is_in_both_languages() {
         facts.extend(certificates);
         if let Some(Change { before, after, consequence }) = change {
             facts.extend(before.into_iter().chain(after).chain(consequence));
-        }
-        // These share the released kinds' fact on an intermediate CA, which has no Japanese.
-        if matches!(command, OrderCommand::SwitchKey { .. } | OrderCommand::BindByHandover { .. }) {
-            facts.retain(|fact| !fact.english.concat().to_lowercase().contains("a ca certificate"));
         }
         let count = facts.iter().filter(|fact| fact.japanese.is_empty() || fact.english.is_empty()).count();
         if count > 0 {

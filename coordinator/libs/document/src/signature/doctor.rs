@@ -28,7 +28,8 @@ pub enum PrescriptionProblem {
     },
 }
 
-/// Checks the doctor's signature in a dispensing as `warifu verify` does, at the time that it claims.
+/// Checks the doctor's signature in a dispensing as `warifu verify` does, at the time that it claims, and returns her
+/// certificate.
 ///
 /// A certificate that names one of `authorities` as its issuer must have been issued by it. Doctors have certificates
 /// of other CAs as well, of which nothing is known here.
@@ -36,17 +37,26 @@ pub enum PrescriptionProblem {
 /// # Errors
 ///
 /// Fails if the prescription cannot be found or is unsigned, or if its signature is invalid or cannot be checked.
-pub fn check_prescription_inside(xml: &[u8], authorities: &[Certificate]) -> Result<(), PrescriptionProblem> {
+pub fn check_prescription_inside(
+    xml: &[u8],
+    authorities: &[Certificate],
+) -> Result<Option<Certificate>, PrescriptionProblem> {
     let document = XmlDocument::parse(xml)?;
     let place = SignaturePlace::ReferencedPrescription;
     let signature = document.signature_at(place)?.ok_or(PrescriptionProblem::NotSigned)?;
     let mut findings = Findings::default();
     let wrong = |source| PrescriptionProblem::Signature { source };
     check_signature(&document, place, signature, None, &mut findings).map_err(wrong)?;
-    findings.certificate.as_ref().map_or(Ok(()), |certificate| check_issuer(certificate, authorities)).map_err(wrong)
+    findings.certificate.as_ref().map_or(Ok(()), |certificate| check_doctor_issuer(certificate, authorities))?;
+    Ok(findings.certificate)
 }
 
-fn check_issuer(certificate: &Certificate, authorities: &[Certificate]) -> Result<(), SignatureProblem> {
+/// Checks the doctor's certificate against those of `authorities` that it names as its issuer.
+///
+/// # Errors
+///
+/// Fails if there are such CAs, and none of them has issued it.
+pub fn check_doctor_issuer(certificate: &Certificate, authorities: &[Certificate]) -> Result<(), PrescriptionProblem> {
     // Generations of a CA share one name.
     let is_named = |authority: &&Certificate| {
         let ids = (certificate.authority_key_id(), authority.subject_key_id());
@@ -59,5 +69,5 @@ fn check_issuer(certificate: &Certificate, authorities: &[Certificate]) -> Resul
             Err(source) => outcome = Err(SignatureProblem::Issuer { source }),
         }
     }
-    outcome
+    outcome.map_err(|source| PrescriptionProblem::Signature { source })
 }

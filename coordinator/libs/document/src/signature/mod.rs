@@ -16,7 +16,7 @@ mod structure;
 mod unsigned;
 
 pub use check::{Findings, check_signature};
-pub use doctor::{PrescriptionProblem, check_prescription_inside};
+pub use doctor::{PrescriptionProblem, check_doctor_issuer, check_prescription_inside};
 pub use problem::SignatureProblem;
 pub use references::Covered;
 pub use signer::{SigningTime, instant};

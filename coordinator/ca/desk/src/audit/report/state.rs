@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
 use warifu_pages::text;
-use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, KeyHistory, SiteFacts};
+use warifu_protocol::audit_query::{AuditCall, AuditReply, KeyHistory, SiteFacts};
 use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
@@ -161,8 +161,8 @@ pub(super) async fn keys(
     }
 }
 
-/// Returns a page of credentials. Sites of an earlier release know only first keys; later ones refuse that release's
-/// question once it would hide anything.
+/// Returns a page of credentials. Sites of an earlier release know only first keys; later ones leave that release's
+/// question unanswered once it would hide anything.
 async fn credentials(
     auditor: &Auditor,
     after: Option<CredentialId>,
@@ -173,14 +173,13 @@ async fn credentials(
         return Ok(Some(page));
     }
     *knows_renewals = false;
-    let page = match agreed(auditor, Read::Credentials { after, limit: CREDENTIALS_PAGE }, progress).await {
-        Ok(Some(View::Credentials(page))) => page,
-        Ok(_) => return Ok(None),
-        Err(AuditError::Refused(AuditRefusal::Forbidden { .. })) => {
-            warn_of_disagreement(auditor, progress);
-            return Ok(None);
-        }
-        Err(error) => return Err(error),
+    if !auditor.is_live() {
+        return Ok(None);
+    }
+    let read = Read::Credentials { after, limit: CREDENTIALS_PAGE };
+    let Some(View::Credentials(page)) = agreed(auditor, read, &crate::Silent).await? else {
+        warn_of_disagreement(auditor, progress);
+        return Ok(None);
     };
     let with_keys = |view: CredentialView| {
         let keys = CredentialKeys::first(view.credential);
