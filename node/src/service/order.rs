@@ -171,6 +171,10 @@ impl OrderService {
                 let reply = said(&peer, &done);
                 if let OrderReply::Verdict(Verdict { index: 0, outcome: Err(vetoed) }) = &reply {
                     self.record_refusal(peer, &command, vetoed).await;
+                } else if let OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) = &reply
+                    && matches!(command, Command::SessionOpened(_))
+                {
+                    self.refusals.logged_login(peer, &command, refusal).await;
                 }
                 reply
             }

@@ -51,6 +51,19 @@ impl Refusals {
         .await;
     }
 
+    /// Records whose login the log has refused, because the log's own entry names nobody. That entry counts as the
+    /// refusal, so this one has only its code.
+    pub(super) async fn logged_login(&self, peer: PeerId, login: &Command, refusal: &Refusal) {
+        self.record(|| AuditEvent::CallRefused {
+            peer,
+            call: login.kind().to_owned(),
+            subject: login.subject(),
+            request: Some(login.digest()),
+            refusal: CallRefusal::Denied { detail: refusal.code() },
+        })
+        .await;
+    }
+
     /// Records that something else of this peer was looked at and refused; `request` is what came.
     pub(super) async fn call(&self, peer: PeerId, call: &Call, request: &[u8], refusal: Refusal) {
         self.record(|| AuditEvent::CallRefused {

@@ -65,6 +65,7 @@ fn digest(sent: &Sent) -> Option<Sha256> {
 async fn refusals(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<AuditEvent>> {
     let is_refusal = |event: &AuditEvent| match event {
         AuditEvent::ShareRefused { .. } | AuditEvent::ShareNotYet { .. } => true,
+        AuditEvent::CallRefused { call, .. } if call == "session-opened" => false,
         AuditEvent::CommandRefused { peer, .. } | AuditEvent::CallRefused { peer, .. } => *peer == coordinator(),
         _ => false,
     };
@@ -128,6 +129,21 @@ async fn must_be_recorded(
     Ok(())
 }
 
+/// Two copies of a login usually both pass the node's own trial, so that the log refuses the second.
+async fn a_refused_login_names_its_holder(clinic: &Clinic, node: NodeId) -> anyhow::Result<()> {
+    let login = Command::SessionOpened(clinic.opening(&clinic.physician, &clinic.session(&clinic.physician, 4)));
+    let send = || clinic.cluster.until_proposed(node, login.clone());
+    tokio::try_join!(send(), send())?;
+    let names_her = |event: &AuditEvent| match event {
+        AuditEvent::CommandRefused { subject, .. } | AuditEvent::CallRefused { subject, .. } => {
+            *subject == login.subject()
+        }
+        _ => false,
+    };
+    ensure!(clinic.cluster.events(node).await?.iter().any(names_her), "the refused login names nobody");
+    Ok(())
+}
+
 fn about_order(id: u8) -> AuditSubject {
     AuditSubject { order: Some(OrderId::new([id; 16])), ..AuditSubject::default() }
 }
@@ -138,6 +154,7 @@ async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who
     let (cluster, physician) = (&clinic.cluster, &clinic.physician);
     let nodes = [1, 2].map(node_id);
     let node = nodes[0];
+    a_refused_login_names_its_holder(&clinic, node).await?;
     let session = clinic.log_in(physician, 1).await?;
     let ended = clinic.log_in(physician, 2).await?;
     clinic.must_apply(Command::SessionClosed(ended.closing())).await?;

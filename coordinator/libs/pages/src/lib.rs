@@ -22,3 +22,4 @@ mod problems;
 pub use explain::{Explain, chain};
 pub use language::{Language, Text, grouped, negotiate_language, text};
 pub use messages::{Detail, Localize};
+pub use problems::explain as explain_code;

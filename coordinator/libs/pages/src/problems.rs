@@ -36,7 +36,9 @@ impl Explain for Refusal {
     }
 }
 
-fn explain(code: &str) -> String {
+/// Explains the code of a problem or refusal in Japanese.
+#[must_use]
+pub fn explain(code: &str) -> String {
     format!("{}（{code}）", known(code).unwrap_or("不明なエラーです。運用担当者に連絡してください。"))
 }
 

@@ -8,7 +8,7 @@ use warifu_core::registry::StateStoreError;
 use crate::ArchiveError;
 
 /// The version of the tables and terms. An index of another version is rebuilt.
-const VERSION: i64 = 2;
+const VERSION: i64 = 3;
 
 /// Terms are sorted by hour first. New entries then touch only the last pages of the file, and a search for a day costs
 /// the same however long the log is.
@@ -25,8 +25,10 @@ const SCHEMA: &str = "
     CREATE TABLE names (name TEXT PRIMARY KEY) WITHOUT ROWID;
     CREATE TABLE sessions (session BLOB PRIMARY KEY, credential BLOB NOT NULL, facility TEXT NOT NULL,
         terminal BLOB NOT NULL, hour INTEGER NOT NULL) WITHOUT ROWID;
-    CREATE TABLE credentials (credential BLOB PRIMARY KEY, holder TEXT, name TEXT, last_position INTEGER,
+    CREATE TABLE credentials (credential BLOB PRIMARY KEY, holder TEXT, last_position INTEGER,
         last_signature INTEGER) WITHOUT ROWID;
+    CREATE TABLE holder_names (credential BLOB, certificate BLOB, since INTEGER, name TEXT NOT NULL,
+        PRIMARY KEY (credential, certificate, since)) WITHOUT ROWID;
     CREATE TABLE spans (block INTEGER PRIMARY KEY, earliest INTEGER, latest INTEGER, checksum BLOB);
     CREATE INDEX credentials_by_holder ON credentials (holder);
     CREATE TABLE crl_pieces (upload BLOB, piece INTEGER, position INTEGER NOT NULL, missing INTEGER NOT NULL,

@@ -3,6 +3,7 @@
 
 mod crls;
 mod database;
+mod names;
 mod reading;
 mod spans;
 mod subjects;

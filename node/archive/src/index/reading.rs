@@ -183,7 +183,7 @@ impl Index {
     }
 
     /// Resolves an entry's subjects. Of an order for several credentials, only the one that the filter names is shown.
-    pub(crate) fn labels(&self, mut subjects: Subjects, filter: &Filter) -> Result<Labels, IndexError> {
+    pub(crate) fn labels(&self, mut subjects: Subjects, at: UnixMillis, filter: &Filter) -> Result<Labels, IndexError> {
         if let Some(opened) = subjects.session.map(|session| self.session(session)).transpose()?.flatten() {
             subjects.facility.get_or_insert(opened.facility);
             subjects.terminal.get_or_insert(opened.terminal);
@@ -196,11 +196,11 @@ impl Index {
             (all, Some(holder)) => self.credentials_of(holder)?.into_iter().find(|own| all.contains(own)),
             (all, None) => filter.credential.filter(|asked| all.contains(asked)),
         };
-        let sql = "SELECT holder, name FROM credentials WHERE credential = ? AND holder IS NOT NULL";
-        let named = self.first(sql, [credential.as_ref().map(CredentialId::as_bytes)], |row| {
-            Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))
-        })?;
-        let (holder, name) = named.unzip();
+        let sql = "SELECT holder FROM credentials WHERE credential = ? AND holder IS NOT NULL";
+        let holder =
+            self.first(sql, [credential.as_ref().map(CredentialId::as_bytes)], |row| row.get::<_, String>(0))?;
+        let at = subjects.recorded_at.unwrap_or(at);
+        let name = credential.map(|id| self.name_at(id, subjects.certificate, at)).transpose()?.flatten();
         let officers = match subjects.command {
             Some(Command::Order(order)) => order.approvals.into_iter().map(|approval| approval.officer).collect(),
             Some(_) | None => Vec::new(),

@@ -1,8 +1,9 @@
 //! The subjects of an audit entry, from the entry and its kept record.
 
+use warifu_protocol::directory::Naming;
 use warifu_protocol::{
-    AuditEvent, AuditSubject, Command, CredentialId, Enrolment, LogEntry, Name, OrderCommand, OrderId, SessionId,
-    SignedRequest, StopObject, TerminalId, UnixMillis,
+    AuditEvent, AuditSubject, CertificateHash, Command, CredentialId, Enrolment, LogEntry, Name, OrderCommand, OrderId,
+    SessionId, SignedRequest, StopObject, TerminalId, UnixMillis,
 };
 
 use crate::{AuditLog, Kept};
@@ -15,6 +16,8 @@ pub(crate) struct Subjects {
     pub(super) facility: Option<Name>,
     pub(super) terminal: Option<TerminalId>,
     pub(super) request: Option<SignedRequest>,
+    /// The certificate that a signature carries.
+    pub(super) certificate: Option<CertificateHash>,
     pub(super) order: Option<OrderId>,
     /// The applied command, if its record is available.
     pub(super) command: Option<Command>,
@@ -62,7 +65,8 @@ impl Subjects {
     fn of_event(event: &AuditEvent) -> Self {
         let mut subjects = Self::default();
         match event {
-            AuditEvent::DocumentShare { request, credential, .. } => {
+            AuditEvent::DocumentShare { request, credential, certificate, .. } => {
+                subjects.certificate = Some(*certificate);
                 subjects.request = Some(request.clone());
                 subjects.credentials.push(*credential);
             }
@@ -111,6 +115,12 @@ impl Subjects {
             match &order.body.command {
                 OrderCommand::Refresh { credentials } => self.credentials.clone_from(credentials),
                 OrderCommand::AnnotateAll { notes } => self.credentials.extend(notes.iter().map(|one| one.credential)),
+                OrderCommand::RecordNames { names, .. } => {
+                    self.credentials.extend(names.iter().filter_map(|one| match one {
+                        Naming::Holder { credential, .. } => Some(*credential),
+                        _ => None,
+                    }))
+                }
                 OrderCommand::EnrolFacility { facility } | OrderCommand::EndFacility { facility } => {
                     self.facility = Some(facility.clone());
                 }

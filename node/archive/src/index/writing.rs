@@ -8,8 +8,7 @@ use warifu_core::registry::{KeyReads as _, Registry as _, StateStore};
 use warifu_protocol::audit_query::{BUCKET_MILLIS_MIN, Cursor, kind_of, refusal_of};
 use warifu_protocol::limits::SESSION_MILLIS_MAX;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Command, CredentialId, Name, OrderCommand, Refusal, SessionId, Statement, TerminalId,
-    UnixMillis,
+    AuditEntry, AuditEvent, Command, CredentialId, Name, Refusal, SessionId, Statement, TerminalId, UnixMillis,
 };
 
 use super::database::{Index, IndexError};
@@ -207,11 +206,10 @@ impl Writer<'_> {
     /// Notes the sessions, holders and CRLs that an entry introduces.
     fn learn(&self, place: Cursor, event: &AuditEvent, subjects: &Subjects) -> Result<(), IndexError> {
         for enrolment in subjects.enrolments() {
-            self.add_holder(enrolment.credential, &enrolment.holder, enrolment.subject.common_name())?;
+            self.add_holder(enrolment.credential, &enrolment.holder)?;
         }
-        if let Some(OrderCommand::Rename { credential, subject }) = subjects.order_command() {
-            let row = params![subject.common_name(), credential.as_bytes()];
-            self.index.execute("UPDATE credentials SET name = ? WHERE credential = ?", row)?;
+        if let Some(command) = subjects.order_command() {
+            self.index.add_names_of_order(command, subjects.recorded_at.unwrap_or(place.at))?;
         }
         match (event, &subjects.command) {
             (AuditEvent::Login(login), _) => {
@@ -270,7 +268,10 @@ impl Writer<'_> {
             return Ok(());
         }
         match self.state.credential(credential)? {
-            Some(record) => self.add_holder(credential, &record.holder, record.subject.common_name()),
+            Some(record) => {
+                self.index.add_names_of_registry(self.state, credential, &record)?;
+                self.add_holder(credential, &record.holder)
+            }
             None if has_signed => {
                 self.index.execute("INSERT OR IGNORE INTO credentials (credential) VALUES (?)", id).map(drop)
             }
@@ -278,10 +279,10 @@ impl Writer<'_> {
         }
     }
 
-    fn add_holder(&self, credential: CredentialId, holder: &Name, name: &str) -> Result<(), IndexError> {
-        let sql = "INSERT INTO credentials (credential, holder, name) VALUES (?1, ?2, ?3)
-            ON CONFLICT DO UPDATE SET holder = ?2, name = ?3 WHERE holder IS NULL";
-        self.index.execute(sql, params![credential.as_bytes(), holder.as_str(), name]).map(drop)
+    fn add_holder(&self, credential: CredentialId, holder: &Name) -> Result<(), IndexError> {
+        let sql = "INSERT INTO credentials (credential, holder) VALUES (?1, ?2)
+            ON CONFLICT DO UPDATE SET holder = ?2 WHERE holder IS NULL";
+        self.index.execute(sql, params![credential.as_bytes(), holder.as_str()]).map(drop)
     }
 
     fn remove_before(&self, first: u64) -> Result<(), IndexError> {
@@ -290,6 +291,8 @@ impl Writer<'_> {
         let first = signed(first);
         self.index.execute("DELETE FROM terms WHERE position < ?", [first])?;
         self.index.execute("DELETE FROM credentials WHERE last_position < ?", [first])?;
+        self.index
+            .execute("DELETE FROM holder_names WHERE credential NOT IN (SELECT credential FROM credentials)", [])?;
         self.index.execute("DELETE FROM unattributed WHERE position < ?", [first])?;
         self.index.execute("DELETE FROM crl_pieces WHERE position < ?", [first])?;
         self.index.execute("DELETE FROM holes WHERE next <= ?", [first])?;

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use warifu_core::registry::StateStore;
 use warifu_protocol::audit_query::{Cursor, Filter, Gap, LogCounts, LogId, LogState, Page, Record, Records, Row};
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{AuditEvent, Blob, Checkpoint, Sha256, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, Blob, Checkpoint, Sha256, UnixMillis};
 
 use super::hash_cache::HashCache;
 use crate::index::{Index, IndexError, Subjects};
@@ -211,12 +211,12 @@ impl IndexedLog {
         proof: Vec<Sha256>,
     ) -> Result<Row, IndexError> {
         let logged = self.log.entry(position)?;
-        let event = logged.decode()?.event;
+        let AuditEntry { at, event, .. } = logged.decode()?;
         let is_wanted = records == Records::Include && event.record().is_some();
         Ok(Row {
             position,
             proof,
-            labels: index.labels(Subjects::of(self.log(), position, &event), filter)?,
+            labels: index.labels(Subjects::of(self.log(), position, &event), at, filter)?,
             record: if is_wanted { self.record(position) } else { Record::NotAsked },
             entry: Blob(logged.bytes),
         })

@@ -208,14 +208,35 @@ fn entries_are_found_by_every_subject_with_names() {
         assert_eq!(site.found(&filter), (expected, Vec::new()), "{filter}");
     }
 
-    let subject = SubjectFields::new("JP", None, "Dr Tanaka", "1").unwrap();
-    site.order(OrderCommand::Rename { credential: credential(2), subject });
-    for Row { labels, .. } in site.all(&of_holder("suzuki")).rows {
-        assert_eq!((labels.holder, labels.name.as_deref()), (Some(name("suzuki")), Some("Dr Tanaka")));
-    }
     let mistyped =
         Filter { facility: Some(name("clinik")), kinds: vec!["sign".into(), "enrol".into()], ..of_holder("x") };
     assert_eq!(site.all(&mistyped).unknown, ["holder x", "facility clinik", "kind sign"]);
+}
+
+#[test]
+fn an_entry_has_the_name_of_its_time_and_a_signature_that_of_its_certificate() {
+    let (mut world, [holder, _]) = World::ready();
+    let (credential, record) = (holder.credential, world.credential(holder.credential));
+    let subject = SubjectFields::new("JP", None, "Dr Tanaka", record.subject.serial_number()).unwrap();
+    world.upgrade();
+    world.must_order(OrderCommand::Rename { credential, subject });
+    let from_log = Site::new();
+    for entry in &world.entries {
+        from_log.log.0.lock().log.apply(1, entry);
+    }
+    for site in [from_log, Site { state: world.store.clone(), ..Site::new() }] {
+        let mut signature = share(request(session(1), 1), credential);
+        if let AuditEvent::DocumentShare { certificate, .. } = &mut signature {
+            *certificate = record.certificate.as_ref().unwrap().hash;
+        }
+        site.add(world.now.minus(HOUR), AuditEvent::SharesDeleted { credential });
+        site.add(world.now.plus(HOUR), signature);
+        site.add(world.now.plus(HOUR), AuditEvent::SharesDeleted { credential });
+        let kinds = vec!["signature".into(), "shares-deleted".into()];
+        let rows = site.all(&Filter { kinds, ..of_holder(record.holder.as_str()) }).rows;
+        let former = record.subject.common_name();
+        assert_eq!(Vec::from_iter(rows.into_iter().filter_map(|row| row.labels.name)), [former, former, "Dr Tanaka"]);
+    }
 }
 
 #[test]

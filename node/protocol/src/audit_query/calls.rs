@@ -205,7 +205,7 @@ pub struct Labels {
     /// The credential; of an order for several, the one that the filter names.
     pub credential: Option<CredentialId>,
     pub holder: Option<Name>,
-    /// The holder's latest common name.
+    /// The common name in a signature's certificate, or else the holder's at the time. Before version 5, her latest.
     pub name: Option<String>,
     pub facility: Option<Name>,
     pub terminal: Option<TerminalId>,
