@@ -110,7 +110,7 @@ class Week:
 
     def certify(self, csr: Path) -> Path:
         """Does the CA's own work."""
-        issuing = ["--dir", self.cluster / "trial-hpki", "--role", "Medical Doctor"]
+        issuing = ["--dir", self.cluster / "trial-hpki", "--role", "Medical Doctor", "--chain"]
         self.run("trial-ca", "certify", *issuing, "--csr", csr, "--out", csr.with_suffix(".pem"))
         return csr.with_suffix(".pem")
 

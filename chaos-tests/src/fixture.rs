@@ -46,7 +46,8 @@ impl Fixture {
         Self::open(Self::found(directory, program, 1).await?).await
     }
 
-    /// Founds the cluster. Its configurations may be changed before [`Self::open`].
+    /// Founds a cluster that pins the signing CA, so that its figures compare with earlier releases. Its configurations
+    /// may be changed before [`Self::open`].
     pub(crate) async fn found(directory: &Path, program: &Path, coordinators: u8) -> anyhow::Result<LocalCluster> {
         Self::found_of(directory, program, coordinators, NODES, THRESHOLD).await
     }
@@ -59,14 +60,30 @@ impl Fixture {
         nodes: u8,
         threshold: u8,
     ) -> anyhow::Result<LocalCluster> {
-        let options = LocalClusterOptions {
+        let options = Self::options(directory, program, nodes, threshold).await?;
+        Self::found_with(LocalClusterOptions { pins_root: false, ..options }, coordinators).await
+    }
+
+    /// Returns the options for a strict cluster under HPKI's root, unless the program is too old for that.
+    pub(crate) async fn options(
+        directory: &Path,
+        program: &Path,
+        nodes: u8,
+        threshold: u8,
+    ) -> anyhow::Result<LocalClusterOptions> {
+        let is_current = knows_strict_clusters(program).await?;
+        Ok(LocalClusterOptions {
             directory: directory.to_owned(),
             nodes,
             threshold,
             policy: Policy { session_signatures_max: SESSION_SIGNATURES_MAX, ..Policy::default() },
-            key_rules: knows_strict_clusters(program).await?.then_some(KeyRules::ALLOW_ALL),
+            key_rules: is_current.then_some(KeyRules::ALLOW_ALL),
+            pins_root: is_current,
             program: program.to_owned(),
-        };
+        })
+    }
+
+    pub(crate) async fn found_with(options: LocalClusterOptions, coordinators: u8) -> anyhow::Result<LocalCluster> {
         let cluster = tokio::task::spawn_blocking(move || {
             anyhow::Ok(LocalCluster::found_with_coordinators(&options, coordinators)?)
         })

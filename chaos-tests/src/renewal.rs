@@ -35,7 +35,7 @@ pub(crate) async fn prepare_switch(cluster: &LocalCluster, next: &NextKeyOrder) 
         credential: next.credential,
         key: next.key,
         certificate: Blob(issued),
-        intermediates: Vec::new(),
+        intermediates: Vec::from_iter(cluster.intermediate()),
     })
 }
 

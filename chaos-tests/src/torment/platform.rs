@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use warifu_api::{ApiClient, ApiError, SignBody, SignDocument, SignResult};
+use warifu_api::{ApiClient, ApiError, SignAnswerBody, SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{Prepared, TerminalError, check_answer};
 use warifu_document::sample;
-use warifu_pki::TrustAnchor;
+use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::DocumentKind;
 use warifu_trial::cluster::{LocalCluster, OpenSession};
 
@@ -47,8 +47,10 @@ impl Platform {
         anchors: &[TrustAnchor],
     ) -> Result<Vec<String>, ApiError> {
         let document = |one: &Prepared| SignDocument { xml: one.xml.clone(), request: one.request.clone() };
-        let results =
-            self.client(place).sign(&SignBody { documents: batch.iter().map(document).collect() }).await?.results;
+        let SignAnswerBody { results, intermediates } =
+            self.client(place).sign(&SignBody { documents: batch.iter().map(document).collect() }).await?;
+        let above =
+            Vec::from_iter(intermediates.iter().flatten().filter_map(|der| Certificate::parse(der.as_slice()).ok()));
         if results.len() != batch.len() {
             self.oracle.broken(format!("{} results for {} documents", results.len(), batch.len()));
         }
@@ -59,7 +61,7 @@ impl Platform {
             let signed = match result {
                 SignResult::Failed { problem, .. } => Err(problem.detail),
                 SignResult::Signed { xml: signed, signature, .. } => {
-                    let checked = check_answer(xml, request, &signed, signature.as_slice(), anchors, &[]);
+                    let checked = check_answer(xml, request, &signed, signature.as_slice(), anchors, &above);
                     checked.map(|_| signed).map_err(|error| chain(&error)).inspect_err(|reason| {
                         self.oracle
                             .broken(format!("document {} of session {}: {reason}", request.seq, request.session));

@@ -148,6 +148,7 @@ fn found(directory: &Path, program: &Path) -> anyhow::Result<LocalCluster> {
         threshold: 2,
         policy: Policy::default(),
         key_rules: Some(KeyRules::ALLOW_ALL),
+        pins_root: false,
         program: starter.clone(),
     };
     let cluster = LocalCluster::found(&options)?;

@@ -18,8 +18,10 @@ pub fn before_installing(
     };
     let founding = &genesis.body().anchors;
     let current = &roster.cluster().anchors;
+    // No agent up to 0.4.0 reads a strict genesis, and all later ones get intermediates from the coordinators.
+    let known_to_all = if genesis.body().is_strict() { intermediates } else { &[] };
     // The nodes refuse a certificate without a path, and say why.
-    if chains(founding, &[]) || !chains(current, intermediates) {
+    if chains(founding, known_to_all) || !chains(current, intermediates) {
         return Vec::new();
     }
     let released = if chains(current, &[]) {
@@ -66,7 +68,7 @@ fn of_all_agents(roster: &RosterChain) -> Option<Text> {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{OrderCommand, StoreId, SubjectFields};
+    use warifu_protocol::{KeyRules, OrderCommand, StoreId, SubjectFields};
     use warifu_testkit::{Ca, NOW, Officers, node, node_entry_of, order_body};
 
     use super::*;
@@ -99,5 +101,14 @@ mod tests {
         warns(&pinned, &new, &["0.4.0 need a roster file"]);
         warns(&replaced, &new, &["0.4.0 need a roster file", "ALL agents"]);
         warns(&replaced, &old.under(2, "Below", |_| {}), &["intermediate"]);
+
+        let strict = Officers::default().found(|body| {
+            body.anchors[0] = old.anchor();
+            body.make_strict(KeyRules::ALLOW_ALL);
+        });
+        let below = old.under(2, "Below", |_| {});
+        let [own, above] = [below.certify(3, &[9; 32], &subject, "Dentist", |_| {}), below.der.clone()]
+            .map(|der| Certificate::parse(der.as_slice()).expect("a certificate"));
+        assert!(before_installing(&strict, &RosterChain::founded(&strict), &own, &[above], NOW).is_empty());
     }
 }

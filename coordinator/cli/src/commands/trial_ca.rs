@@ -50,6 +50,9 @@ pub(crate) enum TrialCaCommand {
         /// Issue under HPKI's production policy, 1.2.392.100495.1.5.1.1.3.1, instead of its test policy
         #[arg(long)]
         production: bool,
+        /// Append the CA's own certificate, which a cluster needs if it pins the root
+        #[arg(long)]
+        chain: bool,
         /// Write the certificate to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -194,13 +197,15 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             };
             Created { written: dir.join("ca.crt"), policy: policies.into_iter().next() }
         }
-        TrialCaCommand::Certify { dir, csr, roles, production, out } => {
+        TrialCaCommand::Certify { dir, csr, roles, production, chain, out } => {
             let csr = files::read_der(&csr, "certificate request", "CERTIFICATE REQUEST", CSR_BYTES_MAX)?;
             let roles: Vec<&str> = roles.iter().map(String::as_str).collect();
             let issue =
                 if production { TrialHpki::issue_production_certificate } else { TrialHpki::issue_signing_certificate };
-            let certificate = issue(&TrialHpki::load(&dir)?, &csr, &roles, signing_validity(now()))?;
-            write_pem(&out, "CERTIFICATE", certificate)?;
+            let ca = TrialHpki::load(&dir)?;
+            let mut certificates = vec![issue(&ca, &csr, &roles, signing_validity(now()))?];
+            certificates.extend(chain.then(|| ca.certificate_der().to_vec()));
+            write_pem(&out, "CERTIFICATE", certificates)?;
             Created { written: out, policy: None }
         }
         TrialCaCommand::Https { names, dir } => {
@@ -231,7 +236,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                 TrialKind::Jpki => issue(TrialJpki::load(&dir)?.authority())?,
                 TrialKind::Timestamp => issue(TimestampAuthority::load(&dir)?.authority())?,
             };
-            write_pem(&out, "X509 CRL", list)?;
+            write_pem(&out, "X509 CRL", vec![list])?;
             Created { written: out, policy: None }
         }
     };
@@ -247,8 +252,9 @@ fn serial(text: &str) -> Result<CertificateSerial, Box<dyn std::error::Error + S
     Ok(CertificateSerial::new(&hex::decode("0".repeat(digits.len() % 2) + &digits)?)?)
 }
 
-fn write_pem(path: &std::path::Path, label: &str, der: Vec<u8>) -> Result<(), FileError> {
-    files::write_new(path, pem::encode(&pem::Pem::new(label, der)).as_bytes(), MODE_PUBLIC)
+fn write_pem(path: &std::path::Path, label: &str, items: Vec<Vec<u8>>) -> Result<(), FileError> {
+    let blocks = Vec::from_iter(items.into_iter().map(|der| pem::Pem::new(label, der)));
+    files::write_new(path, pem::encode_many(&blocks).as_bytes(), MODE_PUBLIC)
 }
 
 /// Largest request file; a request has under 1 KiB.

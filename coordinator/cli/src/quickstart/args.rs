@@ -87,6 +87,7 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
         threshold,
         policy: Policy::default(),
         key_rules: args.strict.then(|| key_rules(args.nodes, threshold)),
+        pins_root: args.strict,
         program: program.clone(),
     };
     match options.key_rules {

@@ -34,6 +34,7 @@ pub(super) async fn create(
         threshold: 2,
         policy: Policy::default(),
         key_rules: Some(KeyRules::default()),
+        pins_root: false,
         program: program.to_owned(),
     };
     let mut cluster = block_in_place(|| LocalCluster::found(&options).map_err(SandboxError::from))?;

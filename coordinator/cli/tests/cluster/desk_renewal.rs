@@ -9,7 +9,7 @@ use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, until};
 
 use super::commands::{Desk, words};
 use super::generation::by_both;
-use super::{READY, Running, running};
+use super::{READY, Running, running_under_the_root};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -85,7 +85,7 @@ impl Browser {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
-    let run = running().await?;
+    let run = running_under_the_root().await?;
     let page = format!("/holders/{}", run.certified("doctor", "Dentist").await?);
     run.certified("other", "Dentist").await?;
     let desk = Desk { run: &run };
@@ -110,7 +110,7 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
         desk.ends(
             0,
             &words(&format!(
-                "trial-ca certify --dir cluster/trial-hpki --csr {name}.csr --role Dentist --out {name}.pem"
+                "trial-ca certify --dir cluster/trial-hpki --csr {name}.csr --role Dentist --chain --out {name}.pem"
             )),
         )?;
     }

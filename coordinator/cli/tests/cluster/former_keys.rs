@@ -16,7 +16,7 @@ use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, trial
 use warifu_threshold::rsa::KeySize;
 
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
-use crate::cluster::{Running, running, running_with};
+use crate::cluster::{Running, running_under_the_root, running_with};
 
 const DOCTOR: &str = "Medical Doctor";
 
@@ -63,7 +63,7 @@ fn report(desk: &Desk<'_>, file: &str) -> anyhow::Result<String> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn evidence_absence_receipts_and_the_report_know_both_keys() -> anyhow::Result<()> {
-    let run = running().await?;
+    let run = running_under_the_root().await?;
     let desk = Desk { run: &run };
     let old = Box::pin(switch(&run)).await?;
     desk.ends(0, &words(&verify("old")))?.out_has("counts as dealt or imported")?;

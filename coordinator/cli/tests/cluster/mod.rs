@@ -83,6 +83,12 @@ async fn running_with(key_rules: Option<KeyRules>) -> anyhow::Result<Running> {
     Running::start(LocalCluster::found(&LocalClusterOptions { key_rules, ..options })?, directory).await
 }
 
+/// As [`running`], with HPKI's root pinned instead of the signing CA.
+async fn running_under_the_root() -> anyhow::Result<Running> {
+    let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
+    Running::start(LocalCluster::found(&LocalClusterOptions { pins_root: true, ..options })?, directory).await
+}
+
 /// A policy under which a request may be sent again for a long time.
 fn patient() -> Policy {
     Policy { clock_skew_millis_max: PATIENT_SKEW_MILLIS, ..Policy::default() }
@@ -103,6 +109,7 @@ impl Running {
             threshold,
             policy: Policy::default(),
             key_rules: Some(KeyRules::ALLOW_ALL),
+            pins_root: false,
             program: PathBuf::from(env!("CARGO_BIN_EXE_warifu")),
         };
         Ok((directory, options))

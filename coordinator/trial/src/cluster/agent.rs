@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use warifu_agent::{AgentConfig, CoordinatorsConfig, HolderConfig};
+use warifu_agent::{AgentConfig, CoordinatorsConfig, HolderConfig, TrustConfig};
 
 use super::holder::Holder;
 use super::local::LocalCluster;
+use super::setup::HPKI_DIRECTORY;
 
 impl LocalCluster {
     /// Returns the configuration of an agent with its state in `directory` and this terminal's key. It listens on any
@@ -41,7 +42,11 @@ impl LocalCluster {
             gateways: Vec::new(),
             reader: None,
             refuse_mismatch: false,
-            trust: None,
+            // A prescription does not carry the CA between its signer and a pinned root.
+            trust: self.intermediate().map(|_| TrustConfig {
+                anchors: vec![self.directory().join(HPKI_DIRECTORY).join("ca.crt")],
+                ..TrustConfig::default()
+            }),
             folders: Vec::new(),
         }
     }

@@ -132,7 +132,15 @@ impl LocalCluster {
         Ok(credential)
     }
 
-    /// Submits empty CRLs of both trial CAs. `number` must increase from call to call.
+    /// Returns the signing CA's certificate if the genesis pins its root. Its certificates and CRLs must then bring it.
+    #[must_use]
+    pub fn intermediate(&self) -> Option<Blob> {
+        let root = self.hpki.root_der()?;
+        let is_pinned = self.genesis().body().anchors.iter().any(|anchor| anchor.certificate.as_slice() == root);
+        is_pinned.then(|| self.hpki.certificate_der().into())
+    }
+
+    /// Submits empty CRLs of the trial CAs. `number` must increase from call to call.
     pub async fn publish_crls(&self, number: u64) -> Result<(), LocalClusterError> {
         self.publish_revocations(number, &[]).await.map(drop)
     }
@@ -146,8 +154,13 @@ impl LocalCluster {
         let (from, until) = list_times(now());
         let from = revoked.iter().fold(from, |from, (_, since)| from.max(*since));
         let hpki = self.hpki.dated_crl(number, revoked, from, until)?;
-        for list in [&hpki, &self.jpki.crl(number, &[], from, until)?] {
-            self.order(crl_command(list, None)?, Some(list)).await?;
+        let mut lists = vec![(hpki.clone(), self.intermediate()), (self.jpki.crl(number, &[], from, until)?, None)];
+        if self.intermediate().is_some() {
+            // The nodes take a CA's CRL only while they have a fresh one of its root.
+            lists.insert(0, (self.hpki.authority().root()?.dated_crl(None, number, &[], from, until)?, None));
+        }
+        for (list, issuer) in lists {
+            self.order(crl_command(&list, issuer)?, Some(&list)).await?;
         }
         Ok(hpki)
     }
@@ -227,8 +240,8 @@ impl LocalCluster {
         let csr = async { desk.sites()?.csr_of(credential).await }.await.map_err(OrderError::from)?.der;
         let certificate =
             Blob(self.hpki.issue_named_certificate(csr.as_slice(), roles, name, signing_validity(now()))?);
-        self.order(OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() }, None)
-            .await?;
+        let intermediates = Vec::from_iter(self.intermediate());
+        self.order(OrderCommand::InstallCertificate { credential, certificate, intermediates }, None).await?;
         Ok(())
     }
 

@@ -44,7 +44,7 @@ impl TrialGateway {
             agent_port: 18750,
             https: HttpsConfig { listen, mutual_listen: None, certificate, key },
             coordinators: agent.coordinators,
-            trust: None,
+            trust: agent.trust,
             facilities: vec![FacilityConfig {
                 id: agent.facility.clone(),
                 terminal_key,

@@ -38,6 +38,8 @@ pub struct LocalClusterOptions {
     pub policy: Policy,
     /// The rules on keys of a strict cluster, or `None` for a legacy cluster.
     pub key_rules: Option<KeyRules>,
+    /// Whether the genesis pins HPKI's root instead of the signing CA below it. Agents up to 0.4.0 cannot sign then.
+    pub pins_root: bool,
     /// The `warifu` binary, built with the feature `embedded`.
     pub program: PathBuf,
 }

@@ -77,6 +77,6 @@ impl LocalCluster {
     pub async fn switch_key(&self, credential: CredentialId, roles: &[&str]) -> Result<(), LocalClusterError> {
         let csr = self.next_csr(credential).await?;
         let certificate = self.hpki.issue_named_certificate(csr.as_slice(), roles, None, signing_validity(now()))?;
-        self.install(credential, Blob(certificate), Vec::new()).await
+        self.install(credential, Blob(certificate), Vec::from_iter(self.intermediate())).await
     }
 }

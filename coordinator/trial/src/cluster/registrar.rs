@@ -79,6 +79,7 @@ impl TrialRegistrar {
             policy = JPKI_SIGNATURE_POLICY,
             keys = keys,
             program = quoted(program),
+            chain = if cluster.intermediate().is_some() { r#""--chain", "# } else { "" },
         );
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;
         let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY, keys = keys);

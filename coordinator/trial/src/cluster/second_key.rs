@@ -30,6 +30,8 @@ impl LocalCluster {
         let info = render_csr(&subject, &CertificateKey::parse_spki(&key.subject_public_key_info())?).info;
         let csr = assemble_csr(&info, &key.sign(&info)?)?;
         let certificate = self.hpki.issue_signing_certificate(&csr, &["Medical Doctor"], signing_validity(now()))?;
-        Ok((key.serialize_pem(), certificate))
+        let Some(ca) = self.intermediate() else { return Ok((key.serialize_pem(), certificate)) };
+        let chain = [certificate, ca.0].map(|der| pem::Pem::new("CERTIFICATE", der));
+        Ok((key.serialize_pem(), pem::encode_many(&chain).into_bytes()))
     }
 }

@@ -34,7 +34,7 @@ const PEM_BYTES_MAX: usize = 256 * 1024;
 /// # Errors
 /// [`LocalClusterError::Setup`] before anything is written, or an error in creating a key.
 pub fn set_up(file: Option<&Path>, directory: &Path, strict: bool) -> Result<Report, LocalClusterError> {
-    Ok(set_up_with_keys(file, directory, strict)?.0)
+    Ok(set_up_with_keys(file, directory, strict, false)?.0)
 }
 
 /// As [`set_up`]. It also returns the officers' keys that it has generated, because opening their files is slow by design.
@@ -42,6 +42,7 @@ pub(super) fn set_up_with_keys(
     file: Option<&Path>,
     directory: &Path,
     strict: bool,
+    pins_root: bool,
 ) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
     let hpki = if hpki_directory.exists() { TrialHpki::load(&hpki_directory) } else { TrialHpki::new(now()) }?;
@@ -52,7 +53,8 @@ pub(super) fn set_up_with_keys(
     } else {
         TrialJpkiSignature::new(now())
     }?;
-    let mode = Mode::Trial(vec![hpki.anchor(), jpki.anchor(), applicants.anchor()]);
+    let signing = if pins_root { hpki.root_anchor()? } else { hpki.anchor() };
+    let mode = Mode::Trial(vec![signing, jpki.anchor(), applicants.anchor()]);
     let earlier = directory.join(SETUP_FILE);
     let setup = match file.or_else(|| earlier.exists().then_some(earlier.as_path())) {
         Some(file) if strict => Setup::read_as_strict(file, mode),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use warifu_pki::{CertificateSerial, verify_csr};
-use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
+use warifu_protocol::{AnchorEntry, AnchorKind, SubjectFields, UnixMillis};
 
 use super::authority::{Authority, Revoked, SubjectKey, authority_methods, random_serial};
 use super::error::TrialPkiError;
@@ -22,6 +22,11 @@ authority_methods!(TrialHpki, AnchorKind::HpkiSigning);
 authority_methods!(TrialHpkiAuthentication, AnchorKind::HpkiAuthentication);
 
 impl TrialHpki {
+    /// As [`Self::anchor`], for the root above this CA.
+    pub fn root_anchor(&self) -> Result<AnchorEntry, TrialPkiError> {
+        Ok(self.0.root()?.anchor(Self::KIND))
+    }
+
     /// Verifies a request and issues the signing certificate for its key and subject, with these hcRoles (1 to 16).
     ///
     /// # Errors

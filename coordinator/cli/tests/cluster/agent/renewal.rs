@@ -1,9 +1,11 @@
 //! Holders who sign all the time go from imported keys to generated ones, and notice nothing.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
+use std::time::Instant;
 
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -22,12 +24,12 @@ use super::*;
 use crate::cluster::ALONE;
 use crate::cluster::commands::{Desk, until_all_applied};
 
-/// The search for a key takes a random time, and a busy machine stretches it.
-const STEP_LIMIT: Duration = Duration::from_secs(30 * 60);
+/// The time for which the queue may show no change. A key has no deadline, because its search takes a random time.
+const STANDSTILL_MAX: Duration = Duration::from_secs(7 * 60);
 /// The pause between two documents, whoever signs them.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The pause while the sites search for keys. Each document takes their time, and is proved afterwards.
-const SEARCH_PAUSE: Duration = Duration::from_secs(3);
+const SEARCH_PAUSE: Duration = Duration::from_secs(5);
 const USUAL: (KeyAlgorithm, KeySize) = (KeyAlgorithm::Rsa, KeySize::Rsa2048);
 
 struct Scenario {
@@ -71,6 +73,7 @@ impl Scenario {
         let (directory, mut options) = Running::options(3, 2)?;
         options.policy = Policy { session_signatures_max: 10_000, ceremony_millis_max: 60_000, ..Policy::default() };
         options.key_rules = self.released_agent.is_none().then_some(KeyRules::ALLOW_ALL);
+        options.pins_root = self.released_agent.is_none();
         let cluster = LocalCluster::found(&options)?;
         cluster.share_the_machine()?;
         let mut run = Running::start(cluster, directory).await?;
@@ -119,9 +122,9 @@ impl Scenario {
         let lost = self.lose_the_leader(run).await?;
         bring_back(run, lost, clinic).await?;
         clinic.is_slow.store(true, Ordering::Relaxed);
+        until_the_queue_is_empty(&run.cluster, clinic).await?;
         for order in &orders {
-            tokio::time::timeout(STEP_LIMIT, run.cluster.await_next_key(order)).await??;
-            clinic.check()?;
+            run.cluster.await_next_key(order).await?;
         }
         clinic.is_slow.store(false, Ordering::Relaxed);
         clinic.until_all_have_signed().await?;
@@ -172,6 +175,32 @@ impl Scenario {
         run.cluster.kill_node(lost);
         leader(&run.cluster).await?;
         Ok(Some(lost))
+    }
+}
+
+async fn until_the_queue_is_empty(cluster: &LocalCluster, clinic: &mut Clinic) -> anyhow::Result<()> {
+    let client = cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    let mut seen = BTreeSet::new();
+    let mut advanced = Instant::now();
+    loop {
+        clinic.check()?;
+        let status = client.generation().await;
+        if let Ok(Some(status)) = &status {
+            if status.queued == 0 {
+                return Ok(());
+            }
+            if seen.insert((status.queued, status.void.as_ref().map(|void| void.count), status.batches)) {
+                advanced = Instant::now();
+                writeln!(
+                    std::io::stderr(),
+                    "{} keys are queued, at batch {}",
+                    status.queued,
+                    status.batches.unwrap_or(0)
+                )?;
+            }
+        }
+        ensure!(advanced.elapsed() < STANDSTILL_MAX, "the generation stands still: {status:?}");
+        tokio::time::sleep(SEARCH_PAUSE).await;
     }
 }
 
