@@ -42,8 +42,9 @@ impl SignedReport {
             };
             let took =
                 ending.took_millis().map_or_else(|| "UNFINISHED".to_owned(), |millis| format!("took {millis} ms"));
+            let due = deadline(ending.due().filter(|_| ending.took_millis().is_none()), facts.prepared_at);
             let detail = format!(
-                "{took}; later partial signatures: {}; receipts: {}",
+                "{took}; later partial signatures: {}; receipts: {}{due}",
                 ending.late_signatures,
                 receipts.join(", ")
             );
@@ -70,10 +71,11 @@ impl SignedReport {
         }
         if let Some(renewals) = facts.renewals() {
             for one in &renewals.switches {
-                add(Some(one.at), "key-switched", &one.holder, &[], former_key(one));
+                add(Some(one.at), "key-switched", &one.holder, &[], former_key(one, facts.prepared_at));
             }
-            for OwedRevocation { holder, issuer, serial, not_after } in &renewals.owed_revocations {
-                let detail = format!("serial {serial} of {issuer}; valid until {}", japan_time(*not_after));
+            for OwedRevocation { holder, issuer, serial, not_after, due } in &renewals.owed_revocations {
+                let due = deadline(*due, facts.prepared_at);
+                let detail = format!("serial {serial} of {issuer}; valid until {}{due}", japan_time(*not_after));
                 add(None, "revocation-owed", holder, &[], detail);
             }
             for one in &renewals.handovers {
@@ -104,12 +106,20 @@ impl SignedReport {
     }
 }
 
-fn former_key(switch: &Switch) -> String {
+/// Returns the last part of a detail, which is empty without a deadline.
+fn deadline(due: Option<UnixMillis>, now: UnixMillis) -> String {
+    let words =
+        |due: UnixMillis| format!("; {} {}", if now < due { "due by" } else { "OVERDUE since" }, japan_time(due));
+    due.map(words).unwrap_or_default()
+}
+
+fn former_key(switch: &Switch, now: UnixMillis) -> String {
+    let due = deadline((!switch.is_attested()).then(|| switch.due()), now);
     let Switch { handle, key, suite, origin, erasures, .. } = switch;
     let origin = serde_json::json!(origin);
     let receipts = Vec::from_iter(erasures.iter().map(|one| format!("node {} entry {}", one.node, one.position)));
     format!(
-        "{}; former key {handle} ({suite}, {}, public key {key}); destruction {}; receipts: {}",
+        "{}; former key {handle} ({suite}, {}, public key {key}); destruction {}; receipts: {}{due}",
         if switch.is_routine { "routine" } else { "not routine" },
         origin.as_str().unwrap_or_default(),
         if switch.is_attested() { "attested" } else { "UNFINISHED" },

@@ -65,11 +65,8 @@ impl SignedReport {
     /// Renders one self-contained page, in both languages.
     #[must_use]
     pub fn to_html(&self) -> String {
-        self.report
-            .facts
-            .supplement
-            .as_ref()
-            .map_or_else(|| v1::render(self), |more| v2::render(self, more, &v3::renewals(&self.report.facts)))
+        let edition = if self.report.format() == v3::FORMAT { v3::EDITION } else { v2::EDITION };
+        self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more, &edition))
     }
 
     /// Returns the JSON form.

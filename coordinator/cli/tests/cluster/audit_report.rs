@@ -35,6 +35,7 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     ensure_contains!(signed.to_html(), "strict since its genesis");
     ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
     ensure_contains!(signed.to_html(), "Revocations that the CA owes: 1 ");
+    ensure_contains!(signed.to_html(), "Revocations by the CA that are under way: 1,");
     ensure_lacks!(signed.to_html(), NAME);
     ensure_contains!(signed.to_html(), "=SUM(1) &lt;b&gt;");
     for (code, officer, words, expected) in [

@@ -281,12 +281,7 @@ fn japanese_texts_use_the_glossary() {
         ["page/v1", "columns.rs", "batch/columns.rs", "glossary.rs"].iter().any(|start| path.starts_with(start))
     };
     for (path, code) in bilingual_code().filter(|(path, _)| !is_exempt(path)) {
-        // This is the official name of a My Number Card's certificate.
-        let code = code.replace("利用者証明", "");
-        for (term, japanese, others) in warifu_pages::glossary::TERMS {
-            let found = others.iter().find(|other| code.contains(**other));
-            assert_eq!(found, None, "{}: `{term}` is {japanese}", path.display());
-        }
+        assert_eq!(warifu_pages::glossary::misused(&code), None, "{}", path.display());
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use warifu_pages::glossary::TERMS;
+use warifu_pages::glossary::misused;
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const SUMMARY: &str = "deploy/book/SUMMARY.md";
@@ -34,12 +34,10 @@ fn translations_have_the_english_commands() {
 
 #[test]
 fn translations_use_the_glossary() {
+    assert_eq!(misused("資格名簿と名簿"), Some(("名簿", "構成情報")));
+    assert_eq!(misused("鍵を失効させる"), Some(("鍵を失効", "永久停止")));
     for page in translations() {
-        // This is the official name of a My Number Card's certificate.
-        let text = read(&page).replace("利用者証明", "");
-        for (term, japanese, others) in TERMS {
-            assert_eq!(others.iter().find(|other| text.contains(**other)), None, "{page}: `{term}` is {japanese}");
-        }
+        assert_eq!(misused(&read(&page)), None, "{page}");
     }
 }
 

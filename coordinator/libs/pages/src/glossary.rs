@@ -11,7 +11,7 @@ use crate::language::{Language, Text, text};
 use crate::messages::Localize;
 
 /// Each term in English and Japanese, and the Japanese words that texts must not use for it. ARCHITECTURE.md defines them.
-pub const TERMS: &[(&str, &str, &[&str])] = &[
+const TERMS: &[(&str, &str, &[&str])] = &[
     ("holder", "加入者", &["利用者", "保有者"]),
     ("signer of a document", "署名者", &[]),
     ("order", "指示", &["命令"]),
@@ -19,19 +19,45 @@ pub const TERMS: &[(&str, &str, &[&str])] = &[
     ("consent", "同意", &[]),
     ("inbox", "承認箱", &["受信箱"]),
     ("site", "拠点", &["サイト"]),
-    ("roster", "構成情報", &["ロスター"]),
-    ("licence register", "資格名簿", &["資格の名簿"]),
+    ("roster", "構成情報", &["ロスター", "名簿"]),
+    ("licence register", "資格名簿", &[]),
     ("registrar", "登録局", &["申請受付サービス"]),
     ("operations staff", "運用担当者", &["運用者"]),
     ("auditor", "監査者", &["監査担当者", "監査人"]),
     ("share", "シェア", &["鍵片"]),
     ("binding", "ひも付け", &["紐付", "紐づ"]),
     ("suspension", "一時停止", &[]),
-    ("revocation of a key", "永久停止", &[]),
+    (
+        "revocation of a key",
+        "永久停止",
+        &[
+            "鍵の失効",
+            "鍵を失効",
+            "鍵が失効",
+            "鍵は失効",
+            "失効した鍵",
+            "失効させた鍵",
+            "加入者を失効",
+            "クレデンシャルを失効",
+        ],
+    ),
     ("revocation of a certificate", "失効", &[]),
     ("destruction", "廃棄", &["破棄"]),
     ("receipt", "受領証", &["レシート"]),
+    ("receipt number", "受付番号", &["受領番号"]),
+    ("work list", "作業一覧", &["作業リスト", "ワークリスト"]),
+    ("retirement", "利用終了", &[]),
 ];
+
+/// The names of a My Number Card's certificate and of licence registers, which contain a refused word.
+const PROPER_NAMES: [&str; 3] = ["利用者証明", "資格名簿", "薬剤師名簿"];
+
+/// Returns a word that a text must not use, and the word to use for it.
+#[must_use]
+pub fn misused(text: &str) -> Option<(&'static str, &'static str)> {
+    let text = PROPER_NAMES.iter().fold(text.to_owned(), |text, name| text.replace(*name, ""));
+    TERMS.iter().find_map(|(_, right, others)| Some((*others.iter().find(|other| text.contains(**other))?, *right)))
+}
 
 impl Localize for CredentialState {
     fn localize(&self, language: Language) -> String {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use warifu_pages::{Text, text};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 
-use super::finding::{ATTESTATION_MILLIS_MAX, Findings, Number, Outcome, listed};
+use super::finding::{Findings, Number, Outcome, listed};
 use super::{renewal, strictness};
 use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin, Keys};
 use crate::time::{duration, japan_time};
@@ -287,26 +287,19 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
     found.need_logs(facts);
     let destructions = endings(facts, EndingKind::Destruction);
     let (all, open) = (Number::of(&destructions), unfinished(&destructions));
-    let may_wait =
-        |ending: &Ending| facts.cluster.is_strict() && facts.prepared_at < ending.at.plus(ATTESTATION_MILLIS_MAX);
-    let waiting = Number::of(destructions.iter().filter(|ending| ending.took_millis().is_none() && may_wait(ending)));
     if all.0 == 0 && renewal::switches(facts).is_empty() {
         found.note(text!("期間内に廃棄した鍵はない。", "No key was destroyed in the period."));
     } else if all.0 > 0 {
         found.add(
-            if open.0 > 0 && waiting.0 == open.0 { Outcome::Unknown } else { outcome_of(facts, open) },
+            if open.0 == 0 { Outcome::Passed } else { Outcome::Note },
             text!(
                 "期間内の廃棄: {all} 件。全拠点の廃棄証明がそろっていないもの: {open} 件。",
                 "Destructions in the period: {all}. Those without a destruction receipt from every site: {open}."
             ),
         );
     }
-    if waiting.0 > 0 {
-        found.note(text!(
-            "そのうち、廃棄から 3 日未満で、廃棄証明の期限前のもの: {waiting} 件。期限後に報告書を作り直すこと。",
-            "Those of the last three days, whose receipts are not due yet: {waiting}. Prepare the report again after that time."
-        ));
-    }
+    let waiting = destructions.iter().filter(|ending| ending.took_millis().is_none());
+    found.deadlines(facts, &text!("廃棄", "Destructions"), waiting.filter_map(|ending| ending.due()));
     if let Some(Text { ja, en }) = slowest(&destructions) {
         found.note(text!(
             "全拠点で廃棄を終えるまでの最長時間: {ja}。",

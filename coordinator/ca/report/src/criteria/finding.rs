@@ -5,14 +5,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Text, grouped, text};
-use warifu_protocol::NodeId;
+use warifu_protocol::{NodeId, UnixMillis};
 
 use crate::facts::{Facts, Keys};
-use crate::time::DAY;
-
-/// The time after which a strict cluster's destruction receipts are overdue: a day until the next KEK rotation, and two
-/// for a daily point.
-pub(super) const ATTESTATION_MILLIS_MAX: u64 = 3 * DAY;
+use crate::time::japan_time;
 
 /// One thing that was found for a criterion.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -75,6 +71,30 @@ impl Findings {
 
     pub(super) fn note(&mut self, text: Text) {
         self.add(Outcome::Note, text);
+    }
+
+    /// Judges what is still owed by its deadlines. A person attests what is due, and what is overdue fails.
+    pub(super) fn deadlines(&mut self, facts: &Facts, Text { ja, en }: &Text, all: impl Iterator<Item = UnixMillis>) {
+        let (overdue, due): (Vec<_>, Vec<_>) = all.partition(|deadline| *deadline <= facts.prepared_at);
+        if let Some(first) = overdue.iter().copied().min().map(japan_time) {
+            let count = Number::of(&overdue);
+            // What seems to be missing may be in a log or CRL that was not read.
+            let is_certain = facts.has_every_log() && facts.crls.is_some();
+            self.add(
+                if is_certain { Outcome::Failed } else { Outcome::Unknown },
+                text!(
+                    "期限を過ぎた{ja}: {count} 件（最も早い期限は {first}）。",
+                    "{en} that are overdue: {count}, the first since {first}."
+                ),
+            );
+        }
+        if let Some(first) = due.iter().copied().min().map(japan_time) {
+            let count = Number::of(&due);
+            self.attest(text!(
+                "期限内の{ja} {count} 件は、手続中である（最も早い期限は {first}）。",
+                "{en} that are under way: {count}, the first due by {first}."
+            ));
+        }
     }
 
     /// Returns the keys, or records that they are unknown.

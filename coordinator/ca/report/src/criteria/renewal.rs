@@ -2,11 +2,11 @@
 
 use warifu_pages::text;
 
-use super::finding::{ATTESTATION_MILLIS_MAX, Findings, Number, Outcome, listed};
+use super::finding::{Findings, Number, Outcome, listed};
 use crate::facts::{Facts, HandoverStep, Switch};
 use crate::plot::total;
 
-/// Serial numbers that a finding names. It only counts the others.
+/// Serial numbers that a finding names, if the annex has all of them.
 const SERIALS_NAMED_MAX: usize = 10;
 
 pub(super) fn switches(facts: &Facts) -> &[Switch] {
@@ -44,18 +44,32 @@ pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
 
 pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     found.keys(facts);
-    let Some(owed) = facts.renewals().map(|all| &all.owed_revocations).filter(|owed| !owed.is_empty()) else { return };
+    let Some(renewals) = facts.renewals().filter(|all| !all.owed_revocations.is_empty()) else { return };
+    let owed = &renewals.owed_revocations;
+    let has_annex = facts.strict_roster().is_some() || !renewals.has_no_renewal();
+    let named = if has_annex { SERIALS_NAMED_MAX } else { owed.len() };
     let count = Number::of(owed);
-    let serials = listed(owed.iter().take(SERIALS_NAMED_MAX).map(|one| &one.serial));
-    let more = if owed.len() > SERIALS_NAMED_MAX { ", …" } else { "" };
+    let serials = listed(owed.iter().take(named).map(|one| &one.serial));
+    let more = if owed.len() > named { ", …" } else { "" };
     found.note(text!(
-        "認証局が失効すべき証明書: {count} 件（シリアル番号 {serials}{more}）。その鍵は使用を終えたが、完全な形で存在したか、一時停止中に切り替えられた。鍵の複製があれば、失効まで有効な署名ができる。",
-        "Revocations that the CA owes: {count} (serial numbers {serials}{more}). The cluster has given up these keys, which once existed whole or were switched during a suspension. A copy signs validly until the revocation."
+        "認証局が失効すべき証明書: {count} 件（シリアル番号 {serials}{more}）。その鍵は使用を終えたが、複製があれば、失効まで有効な署名ができる。",
+        "Revocations that the CA owes: {count} (serial numbers {serials}{more}). The cluster has given up these keys, but any copy signs validly until the revocation."
     ));
-    found.attest(text!(
-        "認証局は、これらの証明書の失効を手続中である。切り替えた鍵の失効理由は、鍵が漏えいした場合を除き superseded とする。keyCompromise は、調剤前の処方箋を無効にする。",
-        "The CA is revoking these certificates. After a switch the reason is superseded, unless the key has leaked, since keyCompromise voids open prescriptions."
+    found.note(text!(
+        "鍵を切り替えた場合、証明書の失効理由は、鍵が漏えいした場合を除き superseded とする。keyCompromise は、調剤前の処方箋を無効にする。",
+        "After a switch the reason is superseded, unless the key has leaked, since keyCompromise voids open prescriptions."
     ));
+    found.deadlines(facts, &text!("証明書の失効", "Revocations by the CA"), owed.iter().filter_map(|one| one.due));
+    let dateless = Number::of(owed.iter().filter(|one| one.due.is_none()));
+    if dateless.0 > 0 {
+        found.add(
+            Outcome::Unknown,
+            text!(
+                "鍵の使用を終えた日時がログになく、失効の期限が分からない証明書: {dateless} 件。",
+                "Revocations by the CA whose deadline is unknown, because no log has the end of the key: {dateless}."
+            ),
+        );
+    }
 }
 
 pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
@@ -64,20 +78,12 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
         return;
     }
     let open = || switches.iter().filter(|one| !one.is_attested());
-    let is_overdue =
-        |one: &&Switch| facts.prepared_at >= one.destroyed_at.unwrap_or(one.at).plus(ATTESTATION_MILLIS_MAX);
-    let all = Number::of(switches);
-    let unattested = Number::of(open());
-    let overdue = Number::of(open().filter(is_overdue));
-    let outcome = match unattested.0 {
-        0 => Outcome::Passed,
-        _ if overdue.0 > 0 && facts.has_every_log() => Outcome::Failed,
-        _ => Outcome::Unknown,
-    };
-    found.add(outcome, text!(
-        "期間内に廃棄の対象であった以前の鍵: {all} 件。全拠点の廃棄証明がそろっていないもの: {unattested} 件、うち 3 日の期限を過ぎたもの {overdue} 件。",
-        "Former keys that were to be destroyed in the period: {all}. Those without a destruction receipt from every site: {unattested}, of which past the limit of three days: {overdue}."
+    let (all, unattested) = (Number::of(switches), Number::of(open()));
+    found.add(if unattested.0 == 0 { Outcome::Passed } else { Outcome::Note }, text!(
+        "期間内に廃棄の対象であった以前の鍵: {all} 件。全拠点の廃棄証明がそろっていないもの: {unattested} 件。",
+        "Former keys that were to be destroyed in the period: {all}. Those without a destruction receipt from every site: {unattested}."
     ));
+    found.deadlines(facts, &text!("以前の鍵の廃棄", "Destructions of former keys"), open().map(Switch::due));
 }
 
 pub(super) fn handovers(facts: &Facts, found: &mut Findings) {

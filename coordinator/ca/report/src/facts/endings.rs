@@ -7,6 +7,11 @@ use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, Name, NodeId, StopId, StopKind, UnixMillis};
 
 use super::whole::Holder;
+use crate::time::DAY;
+
+/// The time after which destruction receipts are overdue: a day until the next KEK rotation, and two for a daily point.
+/// The page of `warifu-report-v3` shows it, so another value needs another format.
+pub const ERASURE_MILLIS_MAX: u64 = 3 * DAY;
 
 /// The revocation or the destruction of one key.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -138,6 +143,11 @@ impl Ending {
     #[must_use]
     pub fn is_late(&self, node: NodeId, position: u64, at: UnixMillis) -> bool {
         self.receipts.iter().any(|receipt| receipt.node == node && receipt.position < position && receipt.at < at)
+    }
+
+    /// Returns the deadline of a destruction's receipts.
+    pub(crate) fn due(&self) -> Option<UnixMillis> {
+        (self.kind == EndingKind::Destruction).then(|| self.at.plus(ERASURE_MILLIS_MAX))
     }
 
     /// Returns the nodes whose destruction receipts are missing.

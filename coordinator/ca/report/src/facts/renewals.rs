@@ -7,13 +7,16 @@ use warifu_pki::Certificate;
 use warifu_protocol::key_directory::runs_past_2030;
 use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle};
 use warifu_protocol::wire::{CredentialState, CredentialView};
-use warifu_protocol::{Blob, Name, NodeId, Origin, Sha256, UnixMillis};
+use warifu_protocol::{Blob, Name, NodeId, Sha256, UnixMillis};
 use warifu_threshold::Suite;
 
-use super::endings::Erasure;
+use super::endings::{ERASURE_MILLIS_MAX, Erasure};
 use super::keys::KeyOrigin;
 use super::whole::Holder;
-use crate::time::Period;
+use crate::time::{DAY, Period};
+
+/// The time that the CA has from the end of a key until a CRL lists its certificate.
+pub const REVOCATION_MILLIS_MAX: u64 = 7 * DAY;
 
 /// All but the handovers are from the registry, and are empty if that could not be read.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -49,7 +52,7 @@ pub struct Switch {
     pub erasures_owed: BTreeSet<NodeId>,
 }
 
-/// A certificate that is still valid, although the cluster has given up its key and somebody else may have that.
+/// A certificate that is still valid, although its credential has ended, or its former key may exist elsewhere.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OwedRevocation {
     pub holder: Holder,
@@ -57,6 +60,8 @@ pub struct OwedRevocation {
     /// In hexadecimal.
     pub serial: String,
     pub not_after: UnixMillis,
+    /// The CA's deadline; `None` if no log that was read has the end of the key.
+    pub due: Option<UnixMillis>,
 }
 
 /// A step of a handover in the period.
@@ -93,12 +98,12 @@ impl HandoverStep {
 
 impl Renewals {
     /// Adds one credential, without receipts. The registry does not note the CRLs that come after a credential's end,
-    /// so the caller must take their certificates out of the owed revocations.
+    /// so the caller must take their certificates out of the owed revocations, and date the others from the logs.
     pub fn add(&mut self, view: &CredentialView, keys: &CredentialKeys, period: Period, now: UnixMillis) {
         let name = Some(view.subject.common_name().to_owned());
         let holder = Holder { credential: Some(view.credential), id: Some(view.holder.clone()), name };
         let parsed = |der: &Blob| Certificate::parse(der.as_slice()).ok();
-        let mut exposed = Vec::new();
+        let mut owed = Vec::new();
         self.next_keys += u64::from(keys.next.is_some_and(|next| next.generated.is_some()));
         for former in &keys.former {
             *self.former_keys.entry(KeyOrigin::from(&former.origin)).or_default() += 1;
@@ -106,22 +111,23 @@ impl Renewals {
                 self.switches.push(Switch::of(holder.clone(), former));
             }
             if former.is_revocation_owed(now) {
-                exposed.extend(parsed(&former.certificate));
+                owed.extend(parsed(&former.certificate).map(|certificate| (certificate, Some(former.switched_at))));
             }
         }
         if let Some(certificate) = view.certificate.as_ref().and_then(parsed) {
             if view.state < CredentialState::Revoked {
                 let is_late = |suite: Suite| runs_past_2030(&suite.to_string(), certificate.not_after());
                 self.past_2030 += u64::from(certificate.key().suite().is_some_and(is_late));
-            } else if view.origin != Origin::Generated && now <= certificate.not_after() {
-                exposed.push(certificate);
+            } else if now <= certificate.not_after() {
+                owed.push((certificate, None));
             }
         }
-        self.owed_revocations.extend(exposed.iter().map(|certificate| OwedRevocation {
+        self.owed_revocations.extend(owed.iter().map(|(certificate, ended_at)| OwedRevocation {
             holder: holder.clone(),
             issuer: certificate.issuer().to_string(),
             serial: certificate.serial().as_bytes().iter().map(|byte| format!("{byte:02x}")).collect(),
             not_after: certificate.not_after(),
+            due: ended_at.map(|at| at.plus(REVOCATION_MILLIS_MAX)),
         }));
     }
 
@@ -158,6 +164,11 @@ impl Switch {
             erasures: Vec::new(),
             erasures_owed: BTreeSet::new(),
         }
+    }
+
+    /// Returns the deadline of the former key's destruction receipts.
+    pub(crate) fn due(&self) -> UnixMillis {
+        self.destroyed_at.unwrap_or(self.at).plus(ERASURE_MILLIS_MAX)
     }
 
     /// Returns true if every node that owes a destruction receipt has given one.

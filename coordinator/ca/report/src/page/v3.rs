@@ -1,9 +1,11 @@
 //! The part that the format `warifu-report-v3` adds to the second page. Its release freezes it, as [`super::v1`] is frozen.
 
 use maud::{Markup, html};
+use warifu_protocol::UnixMillis;
 
 use super::v1::bits::{both, heading, holder, names, nodes, remark, time};
 use super::v1::formats::{hex, plain};
+use super::v2::Edition;
 use super::v2::words::excerpt;
 use crate::facts::{Facts, HandoverEvent, HandoverStep, KeyOrigin, OwedRevocation, Switch};
 
@@ -13,7 +15,23 @@ pub(crate) const FORMAT: &str = "warifu-report-v3";
 const TIME: [&str; 2] = ["日時", "Time"];
 const HOLDER: [&str; 2] = ["加入者と鍵", "Holder and credential"];
 
-pub(crate) fn renewals(facts: &Facts) -> Markup {
+pub(crate) const EDITION: Edition = Edition {
+    revocation: "永久停止",
+    deadline: |facts, ending| ending.due().map(|due| deadline(due, facts.prepared_at)),
+    further: renewals,
+};
+
+fn deadline(due: UnixMillis, now: UnixMillis) -> Markup {
+    html! {
+        @if now < due {
+            div { (both("期限内", "Due by")) " " (time(due)) }
+        } @else {
+            div.not-met { (both("期限超過", "Overdue since")) " " (time(due)) }
+        }
+    }
+}
+
+fn renewals(facts: &Facts) -> Markup {
     let Some(renewals) = facts.renewals() else { return html! {} };
     let of_registry = |table: Markup| {
         html! { @if facts.keys.is_some() { (table) } @else { p.missing { (both("読み取れなかった。", "They could not be read.")) } } }
@@ -27,16 +45,16 @@ pub(crate) fn renewals(facts: &Facts) -> Markup {
                 "廃棄証明は「拠点 #監査ログ内の位置」の形で示す。* は KEK がファイルであり、消去を証明できないことを示す。",
                 "Each receipt reads \"site #position in its audit log\". * marks a KEK file, whose erasure cannot be proved.",
             ))
-            (of_registry(switches(&renewals.switches)))
+            (of_registry(switches(&renewals.switches, facts.prepared_at)))
             (heading("認証局が失効すべき証明書（作成時点）", "Revocations that the CA owes, at preparation"))
-            (of_registry(revocations(&renewals.owed_revocations)))
+            (of_registry(revocations(&renewals.owed_revocations, facts.prepared_at)))
             (heading("カードの引き継ぎ", "Handovers of cards"))
             (handovers(&renewals.handovers))
         }
     }
 }
 
-fn switches(all: &[Switch]) -> Markup {
+fn switches(all: &[Switch], now: UnixMillis) -> Markup {
     let mut all = Vec::from_iter(all);
     all.sort_by_key(|one| one.is_attested());
     let columns = [TIME, HOLDER, ["以前の鍵", "Former key"], ["由来", "Origin"], ["廃棄証明", "Destruction receipts"]];
@@ -61,20 +79,27 @@ fn switches(all: &[Switch]) -> Markup {
                 } @else if !one.is_attested() {
                     p.missing.inline { (both("不足", "Missing")) ": " (nodes(missing)) }
                 }
+                @if !one.is_attested() { (deadline(one.due(), now)) }
             }
         }
     })
 }
 
-fn revocations(all: &[OwedRevocation]) -> Markup {
+fn revocations(all: &[OwedRevocation], now: UnixMillis) -> Markup {
     excerpt(
-        &[HOLDER, ["発行者とシリアル番号", "Issuer and serial number"], ["有効期限", "Valid until"]],
+        &[
+            HOLDER,
+            ["発行者とシリアル番号", "Issuer and serial number"],
+            ["有効期限", "Valid until"],
+            ["失効の期限", "Deadline"],
+        ],
         all,
         |one| {
             html! {
                 td { (holder(&one.holder)) }
                 td { (plain(&one.issuer)) code.id { (plain(&one.serial)) } }
                 td { (time(one.not_after)) }
+                td { @match one.due { Some(due) => (deadline(due, now)), None => (both("不明", "Unknown")) } }
             }
         },
     )

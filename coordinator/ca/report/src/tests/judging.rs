@@ -186,16 +186,18 @@ fn a_report_is_not_whole_without_a_retired_log_or_the_keys_histories() {
 }
 
 #[test]
-fn a_strict_cluster_has_three_days_for_its_destruction_receipts() {
-    let has_failed = |is_strict: bool, age: u64| {
+fn destruction_receipts_are_due_for_three_days_and_then_overdue() {
+    let status = |is_strict: bool, age: u64| {
         let mut facts = facts();
         facts.cluster.strict = is_strict.then(|| Strictness { since: 0, key_rules: KeyRules::default() });
         facts.endings[1].erasures.truncate(4);
         facts.endings[1].at = facts.prepared_at.minus(age);
         let criteria = unsigned(facts).report.criteria;
         let destruction = criteria.iter().find(|criterion| criterion.id == "K9").expect("K9");
-        assert!(destruction.has(Outcome::Failed) || destruction.has(Outcome::Unknown));
-        destruction.has(Outcome::Failed)
+        (destruction.status, destruction.has(Outcome::Failed))
     };
-    assert_eq!([has_failed(true, 3 * DAY - 1), has_failed(true, 3 * DAY), has_failed(false, 0)], [false, true, true]);
+    for is_strict in [true, false] {
+        assert_eq!(status(is_strict, 3 * DAY - 1), (Status::ToAttest, false));
+        assert_eq!(status(is_strict, 3 * DAY), (Status::NotMet, true));
+    }
 }

@@ -66,19 +66,59 @@ fn a_switch_hides_no_import_and_makes_no_second_key() {
 }
 
 #[test]
-fn the_ca_owes_the_revocation_of_a_given_up_key_that_was_whole_until_its_certificate_ends() {
-    let owes = |credential: &_, now| outcome(&counted(credential, PERIOD, now), "K8", "The CA is revoking");
+fn the_ca_owes_a_revocation_until_a_crl_lists_the_certificate_or_it_ends() {
+    let owes = |credential: &_, now| outcome(&counted(credential, PERIOD, now), "K8", "the CA owes").is_some();
     let mut credential = switched(imported(), 2029);
-    assert_eq!([NOW, NOW.plus(36_500 * DAY)].map(|now| owes(&credential, now)), [Some(Outcome::ToAttest), None]);
+    assert_eq!([NOW, NOW.plus(36_500 * DAY)].map(|now| owes(&credential, now)), [true, false]);
     credential.1.former[0].listed_at = Some(NOW);
-    assert_eq!(owes(&credential, NOW), None);
+    assert!(!owes(&credential, NOW));
 
     let mut credential = switched(Origin::Generated, 2029);
-    credential.0.state = CredentialState::Destroyed;
-    assert_eq!(owes(&credential, NOW), None);
-    credential.0.origin = imported();
-    assert_eq!([NOW, NOW.plus(36_500 * DAY)].map(|now| owes(&credential, now)), [Some(Outcome::ToAttest), None]);
-    assert!(outcome(&counted(&credential, PERIOD, NOW), "K8", "serial numbers abcd").is_some());
+    assert!(!owes(&credential, NOW));
+    for state in [CredentialState::Revoked, CredentialState::Destroyed] {
+        credential.0.state = state;
+        assert_eq!([NOW, NOW.plus(36_500 * DAY)].map(|now| owes(&credential, now)), [true, false]);
+        assert!(outcome(&counted(&credential, PERIOD, NOW), "K8", "serial numbers abcd").is_some());
+    }
+}
+
+#[test]
+fn an_owed_revocation_is_due_for_a_week_and_then_overdue() {
+    let mut credential = switched(imported(), 2029);
+    for (age, expected, on_page, in_annex) in [
+        (7 * DAY - 1, Outcome::ToAttest, ">Due by<", "due by"),
+        (7 * DAY, Outcome::Failed, ">Overdue since<", "OVERDUE"),
+    ] {
+        credential.1.former[0].switched_at = facts().prepared_at.minus(age);
+        let mut renewals = Renewals { switches: Vec::new(), ..counted(&credential, PERIOD, NOW) };
+        assert_eq!(outcome(&renewals, "K8", "Revocations by the CA"), Some(expected));
+        let signed = unsigned(with(&renewals));
+        assert!(signed.to_html().contains(on_page) && signed.annex().concat().concat().contains(in_annex));
+        renewals.owed_revocations[0].due = None;
+        assert_eq!(outcome(&renewals, "K8", "Revocations by the CA"), Some(Outcome::Unknown));
+    }
+}
+
+#[test]
+fn a_report_whose_annex_lacks_the_owed_revocations_names_them_all() {
+    let mut renewals = counted(&switched(imported(), 2029), PERIOD, NOW);
+    renewals.owed_revocations = vec![renewals.owed_revocations[0].clone(); 11];
+    renewals.owed_revocations[10].serial = "c0ffee".to_owned();
+    assert!(outcome(&renewals, "K8", "c0ffee").is_none());
+    assert!(unsigned(with(&renewals)).annex().concat().concat().contains("c0ffee"));
+    renewals.former_keys.clear();
+    assert!(outcome(&renewals, "K8", "c0ffee").is_some());
+}
+
+#[test]
+fn the_third_page_dates_an_unfinished_destruction_and_uses_the_glossary() {
+    let mut facts =
+        with(&Renewals { switches: Vec::new(), ..counted(&switched(Origin::Generated, 2029), PERIOD, NOW) });
+    facts.endings[1].erasures.truncate(4);
+    facts.endings[1].at = facts.prepared_at.minus(DAY);
+    let page = unsigned(facts).to_html();
+    assert!(page.contains(">Due by<") && page.contains(">鍵の永久停止<"));
+    assert_eq!(["Unfinished", "鍵の失効", ">失効<", "名簿"].iter().find(|word| page.contains(**word)), None);
 }
 
 #[test]
@@ -86,17 +126,17 @@ fn a_former_key_needs_every_sites_receipt_within_three_days() {
     let mut renewals = counted(&switched(Origin::Generated, 2029), PERIOD, NOW);
     let prepared_at = facts().prepared_at;
     for (receipts, age, expected) in [
-        (5, Some(3 * DAY), Outcome::Passed),
-        (4, Some(3 * DAY), Outcome::Failed),
-        (4, Some(3 * DAY - 1), Outcome::Unknown),
-        (0, None, Outcome::Failed),
+        (5, Some(3 * DAY), None),
+        (4, Some(3 * DAY), Some(Outcome::Failed)),
+        (4, Some(3 * DAY - 1), Some(Outcome::ToAttest)),
+        (0, None, Some(Outcome::Failed)),
     ] {
         let switch = &mut renewals.switches[0];
         switch.destroyed_at = age.map(|age| prepared_at.minus(age));
         switch.erasures_owed = (1..=5).map(node).collect();
         switch.erasures =
             (1..=receipts).map(|number| Erasure { node: node(number), at: NOW, position: 1, proved: true }).collect();
-        assert_eq!(outcome(&renewals, "K9", "Former keys"), Some(expected), "{receipts}, {age:?}");
+        assert_eq!(outcome(&renewals, "K9", "Destructions of former keys"), expected, "{receipts}, {age:?}");
     }
 }
 

@@ -6,7 +6,7 @@ use warifu_pages::text;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, CREDENTIALS_ASKED_MAX, Filter, KIND_SIGNATURE, Records};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::{AuditEvent, CredentialId, StopObject, UnixMillis};
-use warifu_report::facts::{Ending, EndingKind, Holder};
+use warifu_report::facts::{Ending, EndingKind, Holder, OwedRevocation, REVOCATION_MILLIS_MAX};
 
 use super::events::RosterHistory;
 use super::reader::{Reader, holder_of, of_kinds};
@@ -63,6 +63,25 @@ pub(super) async fn signatures_since(
         }
     }
     Ok(all)
+}
+
+/// Sets the deadlines for the credentials that have ended, in any period, and puts the most urgent first.
+pub(super) async fn set_deadlines(reader: &Reader<'_>, owed: &mut [OwedRevocation]) -> Result<(), AuditError> {
+    let mut ends = BTreeMap::new();
+    if owed.iter().any(|one| one.due.is_none()) {
+        let stops = of_kinds(&[EndingKind::Revocation.order_kind(), EndingKind::Destruction.order_kind(), "receipt"]);
+        for found in reader.look_up(&stops, Records::Omit, None).await? {
+            let Some(credential) = ended_credential(&found) else { continue };
+            let first = ends.entry(credential).or_insert(found.entry.at);
+            *first = found.entry.at.min(*first);
+        }
+    }
+    for one in owed.iter_mut().filter(|one| one.due.is_none()) {
+        let ended_at = one.holder.credential.and_then(|credential| ends.get(&credential));
+        one.due = ended_at.map(|at| at.plus(REVOCATION_MILLIS_MAX));
+    }
+    owed.sort_by_key(|one| one.due);
+    Ok(())
 }
 
 fn ended_credential(found: &FoundEntry) -> Option<CredentialId> {

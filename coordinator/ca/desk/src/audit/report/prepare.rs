@@ -62,6 +62,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let keys = state::keys(auditor, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
     let active = crls.as_deref().unwrap_or_default();
     let dates = listings::dates(&reader, &registered, active, &mut renewals.owed_revocations).await?;
+    endings::set_deadlines(&reader, &mut renewals.owed_revocations).await?;
     let listings = match &histories {
         Some(all) => Some(listings::read(&reader, all.values().collect(), &registered, &dates).await?),
         None => None,

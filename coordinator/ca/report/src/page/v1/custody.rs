@@ -23,7 +23,7 @@ pub(super) fn tables(facts: &Facts) -> Markup {
     html! {
         (heading("鍵の内訳（作成時点）", "Keys by origin, suite and state, at preparation"))
         @match &facts.keys {
-            Some(found) => (keys(found)),
+            Some(found) => (keys(found, "失効")),
             None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
         }
         (heading("失効", "Revocations"))
@@ -42,7 +42,8 @@ pub(super) fn tables(facts: &Facts) -> Markup {
     }
 }
 
-pub(in crate::page) fn keys(keys: &Keys) -> Markup {
+/// `revoked` is the Japanese name of that state.
+pub(in crate::page) fn keys(keys: &Keys, revoked: &str) -> Markup {
     let rows = keys.groups.iter().map(|group| {
         let origin = match group.origin {
             KeyOrigin::Generated => both("拠点による分散生成", "generated"),
@@ -55,7 +56,7 @@ pub(in crate::page) fn keys(keys: &Keys) -> Markup {
             CredentialState::Certified => both("証明書登録済み", "certified"),
             CredentialState::Active => both("有効", "active"),
             CredentialState::Suspended => both("一時停止", "suspended"),
-            CredentialState::Revoked => both("失効", "revoked"),
+            CredentialState::Revoked => both(revoked, "revoked"),
             CredentialState::Destroyed => both("廃棄済み", "destroyed"),
         };
         html! {
@@ -71,11 +72,15 @@ pub(in crate::page) fn keys(keys: &Keys) -> Markup {
 }
 
 fn ending(ending: &Ending) -> Markup {
-    ending_row(ending, |count, needed| format!("{count} 拠点（必要 {needed}）"))
+    ending_row(ending, None, |count, needed| format!("{count} 拠点（必要 {needed}）"))
 }
 
-/// `in_japanese` words the numbers of given and needed receipts.
-pub(in crate::page) fn ending_row(ending: &Ending, in_japanese: fn(usize, usize) -> String) -> Markup {
+/// `in_japanese` words the numbers of given and needed receipts. `deadline` replaces the word "Unfinished".
+pub(in crate::page) fn ending_row(
+    ending: &Ending,
+    deadline: Option<Markup>,
+    in_japanese: fn(usize, usize) -> String,
+) -> Markup {
     let receipt = |node: NodeId, at: UnixMillis, position: u64, mark: &str| {
         let [_, after] = duration(at.0.saturating_sub(ending.at.0));
         html! { span.receipt { b { (node.get()) (mark) ":" } " +" (after) " #" (position) } " " }
@@ -93,6 +98,7 @@ pub(in crate::page) fn ending_row(ending: &Ending, in_japanese: fn(usize, usize)
             owed.map(|erasure| erasure.at).max().filter(|_| missing.is_empty())
         }
     };
+    let unfinished = deadline.unwrap_or_else(|| html! { span.not-met { (both("未完了", "Unfinished")) } });
     let late = ending.late_signatures;
     html! {
         td { (time(ending.at)) }
@@ -112,7 +118,7 @@ pub(in crate::page) fn ending_row(ending: &Ending, in_japanese: fn(usize, usize)
         td.word {
             @match end.map(|end| duration(end.0.saturating_sub(ending.at.0))) {
                 Some([japanese, english]) => (both(&japanese, &english)),
-                None => span.not-met { (both("未完了", "Unfinished")) },
+                None => (unfinished),
             }
         }
     }

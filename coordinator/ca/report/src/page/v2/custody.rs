@@ -3,13 +3,17 @@
 use maud::{Markup, html};
 
 use super::bits::{both, heading, holder, number, remark, table, time};
+use super::edition::Edition;
 use super::formats::{duration, total};
 use super::plot::{BLUE, plot};
 use super::words::excerpt;
 use crate::facts::{Ending, EndingKind, Facts, Listing, Supplement};
 use crate::page::v1::custody::{ending_row, keys};
 
-pub(super) fn tables(facts: &Facts, more: &Supplement) -> Markup {
+pub(super) fn tables(facts: &Facts, more: &Supplement, edition: &Edition) -> Markup {
+    let ending = |one: &Ending| {
+        ending_row(one, (edition.deadline)(facts, one), |count, needed| format!("{count} か所（必要 {needed} か所）"))
+    };
     let of_kind = |kind| {
         let mut all = Vec::from_iter(facts.endings.iter().filter(|ending| ending.kind == kind));
         all.sort_by_key(|one| {
@@ -32,10 +36,10 @@ pub(super) fn tables(facts: &Facts, more: &Supplement) -> Markup {
     html! {
         (heading("鍵の内訳（作成時点）", "Keys by origin, suite and state, at preparation"))
         @match &facts.keys {
-            Some(found) => (keys(found)),
+            Some(found) => (keys(found, edition.revocation)),
             None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
         }
-        (heading("鍵の失効（担当者の指示）", "Revocations by order"))
+        (heading(&format!("鍵の{}（担当者の指示）", edition.revocation), "Revocations by order"))
         (remark(
             "所要時間は、最初の拠点が指示を受けてから必要な数の受領証がそろうまでの時間で、各拠点の時計による。受領証は「拠点: 経過時間 #監査ログ内の位置」の形で示す。",
             "A revocation lasts from the first site's action until enough receipts exist, by the sites' clocks. Each receipt reads \"site: delay #position in its audit log\".",
@@ -75,10 +79,6 @@ fn listings(all: &[Listing]) -> Markup {
             }
         }
     })
-}
-
-fn ending(ending: &Ending) -> Markup {
-    ending_row(ending, |count, needed| format!("{count} か所（必要 {needed} か所）"))
 }
 
 fn refreshes(facts: &Facts, more: &Supplement) -> Markup {

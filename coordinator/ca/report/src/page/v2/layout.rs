@@ -3,6 +3,7 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::bits::{both, heading, remark, role, table, text, time};
+use super::edition::Edition;
 use super::formats::{hex, japan_time, plain};
 use super::{criteria, custody, operation, signing, words};
 use crate::facts::{Source, Supplement, Unread};
@@ -14,8 +15,7 @@ pub(crate) const FORMAT: &str = "warifu-report-v2";
 
 const STYLE: &str = include_str!("../v1/style.css");
 
-/// `further` has the parts that a later format adds, and is empty in this one.
-pub(crate) fn render(signed: &SignedReport, more: &Supplement, further: &Markup) -> String {
+pub(crate) fn render(signed: &SignedReport, more: &Supplement, edition: &Edition) -> String {
     let (facts, digest) = (&signed.report.facts, hex(signed.report.digest()));
     // In JSON, `<` occurs only inside strings, where its escape keeps a name from ending the element.
     let data = serde_json::to_string(signed).expect("a report serializes to JSON").replace('<', "\\u003c");
@@ -42,7 +42,7 @@ pub(crate) fn render(signed: &SignedReport, more: &Supplement, further: &Markup)
                 (part(both("判定の一覧", "Summary"), criteria::summary(signed)))
                 (part(both("第 1 部　鍵預かり", "Part 1: Key custody"), html! {
                     (criteria::details(signed, Part::Custody))
-                    (custody::tables(facts, more))
+                    (custody::tables(facts, more, edition))
                 }))
                 (part(both("第 2 部　リモート署名", "Part 2: Remote signing"), html! {
                     (criteria::details(signed, Part::RemoteSigning))
@@ -52,9 +52,9 @@ pub(crate) fn render(signed: &SignedReport, more: &Supplement, further: &Markup)
                     (criteria::details(signed, Part::Both))
                     (operation::tables(facts))
                 }))
-                (further)
+                ((edition.further)(facts))
                 (part(both("確認と署名", "Attestations and signatures"), attestations(signed)))
-                (heading("用語", "Terms")) (words::glossary())
+                (heading("用語", "Terms")) (words::glossary(edition.revocation))
                 "\n" (PreEscaped(DATA_START)) (PreEscaped(data)) (PreEscaped(DATA_END))
             }
         }

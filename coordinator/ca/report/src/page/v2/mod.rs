@@ -5,6 +5,7 @@
 
 mod criteria;
 mod custody;
+mod edition;
 mod layout;
 mod operation;
 mod signing;
@@ -12,4 +13,5 @@ pub(super) mod words;
 
 use super::v1::{bits, formats, plot};
 
+pub(crate) use edition::{EDITION, Edition};
 pub(crate) use layout::{FORMAT, render};

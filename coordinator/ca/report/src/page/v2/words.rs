@@ -45,8 +45,9 @@ pub(super) fn refusal(code: &str) -> Markup {
     )
 }
 
-pub(super) fn glossary() -> Markup {
-    const TERMS: [[&str; 4]; 9] = [
+pub(super) fn glossary(revocation: &str) -> Markup {
+    let by_order = format!("鍵の{revocation}");
+    let terms = [
         [
             "拠点",
             "site",
@@ -80,7 +81,7 @@ pub(super) fn glossary() -> Markup {
             "Another site's signature that a log was not rewritten.",
         ],
         [
-            "鍵の失効",
+            by_order.as_str(),
             "revocation by order",
             "担当者の指示で、鍵の使用を永久に止めること。証明書には影響しない。",
             "Officers stop a key for good. Its certificate is not affected.",
@@ -93,5 +94,5 @@ pub(super) fn glossary() -> Markup {
         ],
     ];
     let row = |[term_ja, term_en, japanese, english]: [&str; 4]| html! { td.word { (both(term_ja, term_en)) } td { (both(japanese, english)) } };
-    table(&[["用語", "Term"], ["意味", "Meaning"]], TERMS.map(row))
+    table(&[["用語", "Term"], ["意味", "Meaning"]], terms.map(row))
 }
