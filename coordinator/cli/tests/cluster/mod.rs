@@ -20,6 +20,7 @@ mod holders;
 mod import;
 mod inbox;
 mod lies;
+mod next_key_stops;
 mod partition;
 mod readiness;
 mod recovery;

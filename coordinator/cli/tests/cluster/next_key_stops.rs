@@ -1,0 +1,50 @@
+//! A suspension and a revocation in the middle of a change of key.
+
+use anyhow::{Context as _, ensure};
+use warifu_client::keys::KeyKind;
+use warifu_document::sample;
+use warifu_protocol::{DocumentKind, OrderCommand};
+use warifu_testkit::{ensure_contains, ensure_eq};
+use warifu_threshold::rsa::KeySize;
+
+use crate::cluster::commands::until_all_applied;
+use crate::cluster::running_under_the_root;
+
+const DOCTOR: &str = "Medical Doctor";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn a_suspension_outlasts_the_switch_and_a_revocation_takes_both_keys() -> anyhow::Result<()> {
+    let run = running_under_the_root().await?;
+    let cluster = &run.cluster;
+    let doctor = run.holder("dr-1", DOCTOR).await?;
+    let credential = doctor.credential;
+    let sign = async |step: &str| {
+        until_all_applied(cluster).await?;
+        let mut session = doctor.log_in(cluster, &run.directory.path().join(step), KeyKind::Ed25519, 1).await?;
+        session.sign(sample::prescription(step), DocumentKind::Prescription).await?;
+        anyhow::Ok(())
+    };
+    let is_refused = async |step: &str, state: &str| {
+        let refusal = sign(step).await.err().with_context(|| format!("she signs at the step {step}"))?;
+        ensure_contains!(format!("{refusal:#}"), state);
+        anyhow::Ok(())
+    };
+
+    let next = cluster.order_next_key(credential, KeySize::Rsa2048).await?;
+    sign("ordered").await?;
+    cluster.order(OrderCommand::Suspend { credential }, None).await?;
+    cluster.await_next_key(&next).await?;
+    is_refused("generated", "suspended").await?;
+    cluster.switch_key(credential, &[DOCTOR]).await?;
+    is_refused("switched", "suspended").await?;
+    ensure_eq!(cluster.keys_of(credential).await?.keys.in_use, next.key);
+    cluster.order(OrderCommand::Resume { credential }, None).await?;
+    sign("resumed").await?;
+
+    cluster.order_next_key(credential, KeySize::Rsa2048).await?;
+    cluster.order(OrderCommand::Revoke { credential }, None).await?;
+    is_refused("last", "revoked").await?;
+    ensure!(cluster.keys_of(credential).await?.keys.next.is_none(), "her next key outlives the revocation");
+    Ok(())
+}
