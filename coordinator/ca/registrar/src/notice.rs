@@ -49,11 +49,15 @@ impl Notice {
     /// Returns the notices of a new or changed application, without their contacts.
     pub(crate) fn of_change(old: Option<&Dossier>, new: &Dossier) -> Vec<Self> {
         let (stage, was, short) = (new.standing.stage, old.map(|old| old.standing.stage), new.short_id());
+        let receipt = new.receipt_number();
         let mut notices = Vec::new();
         // A renewal with a new card waits for operators twice: for the card, and for the certificate.
         let occasion = if new.issued.is_some() { "issued" } else { "" };
         let mut tell = |event, to, Text { ja, en }| {
-            let text = text!("申請 {short}：{ja}", "Application {short}: {en}");
+            let text = text!(
+                "申請 {short}（受付番号 {receipt}）：{ja}",
+                "Application {short} (receipt number {receipt}): {en}"
+            );
             notices.push(Self {
                 application: Some(new.id()),
                 holder: Some(new.holder.clone()),

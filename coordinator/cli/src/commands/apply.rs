@@ -4,7 +4,9 @@ use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_application::{Applicant, Date, Licence, Outlook, RegistrationNumber, Standing, Submission, cms};
+use warifu_application::{
+    Applicant, Date, Licence, Outlook, ReceiptNumber, RegistrationNumber, Standing, Submission, cms,
+};
 use warifu_client::card::{CardChoice, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
@@ -207,6 +209,7 @@ pub(crate) fn print_standing(console: Console, standing: &Standing) {
         let refusal = standing.refusal.as_ref().map(|refusal| format!("\n{refusal}")).unwrap_or_default();
         let outlook =
             standing.outlook.map(Outlook::text).map(|text| format!("\n{}\n{}", text.en, text.ja)).unwrap_or_default();
-        format!("application {id}: {} / {}{refusal}{outlook}", state.en, state.ja)
+        let receipt = ReceiptNumber::of(id);
+        format!("application {id}: {} / {}{refusal}{outlook}\nreceipt number / 受付番号: {receipt}", state.en, state.ja)
     });
 }

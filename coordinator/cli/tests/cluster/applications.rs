@@ -372,15 +372,17 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     let agent = warifu_agent::start(AgentConfig { registrar, ..config }).await?;
     let (pin, name) =
         (fs::read_to_string(&holder.pin_file)?, NAME.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>());
-    let post = |password: &str| {
+    let fill_in = |password: &str| {
         let page = http(agent.address, "GET /apply", "")?;
         let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.get(..32)).context("a form")?;
         let fields = format!(
             "form={form}&holder=dr-3&name={name}&latin_name=%3Cb%3E&licence=dentist&number=3&registered=H22.4.20"
         );
         let fields = if password.is_empty() { fields } else { fields.replace("%3Cb%3E", "Hanako") };
-        http(agent.address, "POST /apply", &format!("{fields}&pin={pin}&password={password}"))
+        anyhow::Ok(format!("{fields}&pin={pin}&password={password}"))
     };
+    let send = |form: &str| http(agent.address, "POST /apply", form);
+    let post = |password: &str| send(&fill_in(password)?);
     let page = post("")?;
     ensure!(page.contains("「ローマ字氏名」") && page.contains("&lt;b&gt;"), "{page}");
     let page = post("WRONG123")?;
@@ -390,9 +392,16 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     let page = post("SIGN1234")?;
     ensure!(page.contains("署名用電子証明書が見つかりません"), "{page}");
     fs::rename(signature.with_extension("away"), &signature)?;
-    let response = post("SIGN1234")?;
+    let form = fill_in("SIGN1234")?;
+    let response = send(&form)?;
     let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
-    ensure_contains!(http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?, "waiting for review");
+    ensure!(send(&form)?.contains(id), "a double click loses the application");
+    ensure!(!send(&form.replace("Hanako", "Taro"))?.contains(id), "another application is called received");
+    let receipt = warifu_application::ReceiptNumber::of(id.parse()?).to_string();
+    let page = http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?;
+    ensure!(page.contains("waiting for review") && page.contains(&receipt), "{page}");
+    ensure!(!http(agent.address, &format!("GET /apply/{receipt}?lang=en"), "")?.contains("waiting for review"));
+    ensure_contains!(office.json(&format!("registrar show {receipt}"))?.to_string(), id);
     Ok(id.to_owned())
 }
 

@@ -107,6 +107,18 @@ impl Applicant {
         Ok(Self { name, latin_name, licence, registration_number, registration_date, birth_date })
     }
 
+    /// Returns the name and the Latin name, as the application will have them.
+    #[must_use]
+    pub fn names(&self) -> (&str, &str) {
+        (self.name.as_str(), &self.latin_name)
+    }
+
+    /// Returns the dates of registration and of birth.
+    #[must_use]
+    pub const fn dates(&self) -> (Date, Option<Date>) {
+        (self.registration_date, self.birth_date)
+    }
+
     /// Has the card sign its binding, and returns the application. A new holder passes no `credential`, and one is drawn.
     pub fn fill_in(
         self,

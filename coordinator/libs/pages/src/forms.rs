@@ -5,29 +5,34 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use warifu_protocol::canonical::sha256;
 
-/// Tokens of forms that were issued and not yet submitted. Each is valid once, so that a reload or a double click does
-/// not use another PIN try.
-#[derive(Debug, Default)]
-pub struct Forms(Mutex<Vec<(String, Instant)>>);
+/// The forms that were issued, each with its token and its state.
+#[derive(Debug)]
+pub struct Forms<T>(Mutex<Vec<(String, Instant, T)>>);
 
-impl Forms {
+impl<T> Default for Forms<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Clone> Forms<T> {
     /// Returns the token for a new form.
-    pub fn issue(&self) -> String {
-        let form = secret();
+    pub fn issue(&self, state: T) -> String {
+        let token = secret();
         let mut forms = self.0.lock();
-        forms.retain(|(_, since)| since.elapsed() < FORM_LIFE);
+        forms.retain(|(_, since, _)| since.elapsed() < FORM_LIFE);
         if forms.len() == FORMS_MAX {
             forms.remove(0);
         }
-        forms.push((form.clone(), Instant::now()));
-        form
+        forms.push((token.clone(), Instant::now(), state));
+        token
     }
 
-    /// Uses up a token, and returns true if it was valid.
-    pub fn take(&self, form: &str) -> bool {
-        let mut forms = self.0.lock();
-        let index = forms.iter().position(|(given, since)| is_same_secret(given, form) && since.elapsed() < FORM_LIFE);
-        index.map(|index| forms.remove(index)).is_some()
+    /// Returns the state of the form with this token, unless the form is unknown or too old.
+    pub fn find(&self, token: &str) -> Option<T> {
+        let forms = self.0.lock();
+        let found = forms.iter().find(|(own, since, _)| is_same_secret(own, token) && since.elapsed() < FORM_LIFE);
+        found.map(|(.., state)| state.clone())
     }
 }
 
@@ -51,12 +56,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_form_is_good_once() {
+    fn only_the_newest_forms_are_found() {
         let forms = Forms::default();
-        let (one, two) = (forms.issue(), forms.issue());
-        assert!(forms.take(&one) && !forms.take(&one) && !forms.take("") && forms.take(&two));
-        let first = forms.issue();
-        (0..FORMS_MAX).for_each(|_| drop(forms.issue()));
-        assert!(!forms.take(&first) && forms.0.lock().len() == FORMS_MAX);
+        let tokens = Vec::from_iter((0..=FORMS_MAX).map(|number| forms.issue(number)));
+        assert_eq!([0, 1, FORMS_MAX].map(|number| forms.find(&tokens[number])), [None, Some(1), Some(FORMS_MAX)]);
+        assert_eq!(forms.find(""), None);
     }
 }

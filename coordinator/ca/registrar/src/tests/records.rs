@@ -44,6 +44,8 @@ async fn the_same_application_twice_is_one_and_no_other_may_use_its_parts() {
         assert_eq!(store.insert(dossier, &original), Err(reason.into()));
     }
     assert_eq!(store.page(&[], 0).unwrap().applications, std::slice::from_ref(&stored));
+    let found = |dossier: &Dossier| store.search(&[], &dossier.receipt_number().to_string(), 0).unwrap().applications;
+    assert_eq!([&stored, &second].map(found), [vec![stored.clone()], vec![]]);
     let refuse = |dossier: &mut Dossier| {
         dossier.standing.stage = Stage::Refused;
         Ok(())

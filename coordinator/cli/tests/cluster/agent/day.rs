@@ -26,7 +26,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     ensure_contains!(agent.type_pin("dr-2", wrong)?.1, "残り1回です。", "the second");
     ensure_contains!(
         agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1,
-        "暗証番号は送信されていません",
+        "今回は何も行っていません",
         "a form that is not good"
     );
     ensure_contains!(agent.type_pin("dr-2", &pin)?.1, "ログインしました", "the right one");

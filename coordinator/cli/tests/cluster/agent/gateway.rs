@@ -139,7 +139,8 @@ fn log_in_step_by_step(hospital: &Hospital, sato: &Holder) -> anyhow::Result<Str
     let wrong = wrong_pin(&pin);
     browser.submit(&page, wrong)?.must_say("2 tries are left.")?;
     let again = browser.submit(&page, wrong)?;
-    again.must_say("the PIN was not sent to the card")?;
+    again.must_say("Its answer was: The PIN is wrong.")?;
+    again.must_say("Tries left: 2")?;
     let finish = browser.submit(&again, &pin)?.next()?;
     ensure!(hospital.card()?.describe().pin_state != PinState::Tries(2), "a signature shows in the card's tries");
     ensure_eq!(browser.submit(&again, &pin)?.next()?, finish, "a double click leads on too");

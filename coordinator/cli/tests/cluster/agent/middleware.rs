@@ -112,7 +112,9 @@ fn apply(desk: &Desk<'_>, hospital: &Hospital, agent: &Served) -> anyhow::Result
     let page = browser.submit(&page, &format!("{fields}trial123"))?;
     ensure_eq!(page.status, 422);
     ensure!(tries(desk, "other/sign").is_empty(), "a password in small letters is not tried");
-    let standing = browser.submit(&page, &format!("{fields}TRIAL123"))?.next()?;
+    let page = browser.submit(&page, "1234&password=WRONG123")?;
+    page.must_say("Tries left: few")?;
+    let standing = browser.submit(&page, "1234&password=TRIAL123")?.next()?;
     browser.get(&format!("{}{standing}", agent.http()?))?.must_say("Received")
 }
 

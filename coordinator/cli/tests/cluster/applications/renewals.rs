@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
@@ -74,6 +75,15 @@ impl Office {
     }
 }
 
+/// Runs a command at a terminal, types a secret, and returns what the terminal showed.
+fn type_at_prompt(command: &Command, secret: &str) -> anyhow::Result<String> {
+    let mut typist = Command::new("python3");
+    typist.args(["-c", include_str!("typist.py"), secret]).arg(command.get_program()).args(command.get_args());
+    typist.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    let ended = Ended::of(typist.current_dir(command.get_current_dir().context("a directory")?))?;
+    Ok(ended.out + &ended.err)
+}
+
 fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<String> {
     let page = http(machine, "GET /apply", "")?;
     let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.get(..32)).context("a form")?;
@@ -123,6 +133,12 @@ async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_appr
     office.tells("handover-used", "holder").await?;
     ensure_contains!(office.printed("credential show dentist-1")?, "handover used");
     office.card("thief", NAME, 1)?;
+    let prompting = apply("thief", 1, "--handover");
+    let unasked = Ended::of(office.command(&prompting).stdin(Stdio::null()))?;
+    ensure!(unasked.code == Some(2) && unasked.err.contains("pass --handover-file"), "{}", unasked.err);
+    let screen = type_at_prompt(&office.command(&prompting), &code)?;
+    ensure!(screen.contains("Handover code /") && screen.contains("handover-used"), "{screen}");
+    ensure_lacks!(screen, code.as_str());
     files::write_new(&office.path("code"), code.as_bytes(), MODE_SECRET)?;
     office.refused(&apply("thief", 1, "--handover-file code"), &["handover-used", "使用済み"])
 }

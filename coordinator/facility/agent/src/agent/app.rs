@@ -5,11 +5,13 @@ use std::sync::Arc;
 use warifu_pages::forms::Forms;
 
 use crate::agent::guard::Guard;
+use crate::agent::pin_forms::PinForms;
 use crate::shared::sessions::Agent;
 
 /// The state of a terminal's pages.
 pub(crate) struct App {
     pub(crate) agent: Arc<Agent>,
     pub(crate) guard: Arc<Guard>,
-    pub(crate) forms: Forms,
+    pub(crate) logins: PinForms<()>,
+    pub(crate) logouts: Forms<()>,
 }

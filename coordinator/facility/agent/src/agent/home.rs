@@ -101,8 +101,7 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
 
 fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
     let texts = Texts::of(language);
-    // All forms share one token, because the page refreshes often and must not evict the tokens of PIN pages.
-    let form = app.forms.issue();
+    let form = app.logouts.issue(());
     html! {
         h2 { (texts.signers) }
         @for state in app.agent.holders() {
@@ -125,7 +124,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                         }
                     }
                     (certificate(app, holder, language))
-                    (card_warning(language, state.signer.particulars().card_ends, Some(holder)))
+                    (card_warning(language, state.signer.particulars().renewal_to_prepare(now()), Some(holder)))
                 }
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {

@@ -11,6 +11,7 @@ use warifu_pages::forms::Forms;
 use crate::agent::app::App;
 use crate::agent::guard::{Guard, guard};
 use crate::agent::home::home;
+use crate::agent::pin_forms::{PinForms, Repeat};
 use crate::agent::relay::Relay;
 use crate::agent::{apply, handover, pages, relay};
 use crate::shared::api::{REQUESTS_MAX, with_fallbacks};
@@ -28,8 +29,9 @@ pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard) -> Router {
     let forms = Router::new()
         .route("/login", get(pages::ask_for_pin).post(pages::log_in))
         .route("/logout", post(pages::log_out));
-    let portal = apply::Portal::of_terminal(&agent.config, agent.roster.configured().cluster);
-    let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), forms: Forms::default() };
+    let portal = apply::Portal::of_terminal(&agent.config, agent.roster.configured().cluster, &relay.readers);
+    let logins = PinForms::new(&relay.readers, Repeat::WhileRunning);
+    let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), logins, logouts: Forms::default() };
     let routes = limited(forms)
         .merge(limited(Router::new().route("/", get(home))))
         .with_state(Arc::new(app))

@@ -8,16 +8,16 @@ use http::header::ORIGIN;
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
-use tokio::task::block_in_place;
-use warifu_client::card::{CardChoice, PinEntry, PinState};
 use warifu_client::clock::now;
 use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
-use warifu_protocol::{AuthenticatorKind, Name, UnixMillis};
+use warifu_protocol::{Name, UnixMillis};
 use zeroize::Zeroizing;
 
 use crate::agent::app::App;
-use crate::shared::cards::{card_end, read_card, typed_pin};
+use crate::agent::pin_forms::spent;
+use crate::agent::pin_prompt::PinPrompt;
+use crate::shared::cards::{read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody, Retry};
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
@@ -57,9 +57,9 @@ pub(crate) async fn ask_for_pin(
     };
     let back = query.back.as_deref().filter(|url| app.guard.may_return_to(url));
     let obstacle = match holder {
-        Ok(holder) => match obstacle(&app, &holder).await {
-            None => return pin_page(&app, &holder, back, language, None).await.into_response(),
-            Some(failure) => failure,
+        Ok(holder) => match rehearse(&app, &holder).await {
+            Ok(renewal) => return pin_page(&app, &holder, back, language, renewal, None).await.into_response(),
+            Err(failure) => failure,
         },
         Err(failure) => failure,
     };
@@ -70,66 +70,22 @@ pub(crate) async fn ask_for_pin(
     (obstacle.status_code(), page(language, None, HOME, &content)).into_response()
 }
 
-/// Returns the reason why the PIN would not help, unless the PIN page itself tells it.
-async fn obstacle(app: &App, holder: &Name) -> Option<ErrorBody> {
-    let (agent, state) = (&app.agent, app.agent.holder(holder).ok()?);
+/// Fails if the PIN would not help, unless the PIN page itself tells why. Returns the end of a card without a handover.
+async fn rehearse(app: &App, holder: &Name) -> Result<Option<UnixMillis>, ErrorBody> {
+    let agent = &app.agent;
+    let Ok(state) = agent.holder(holder) else { return Ok(None) };
     let rehearsal = async {
         let ahead_millis = agent.check_clock().await?;
         agent.check_standing(&state).await?;
         let (_, shown) = read_card(&agent.card_of(&state).await)?;
         agent.offer(&state, 1, shown, ahead_millis).await
     };
-    rehearsal
-        .await
-        .err()
-        .filter(|failure| failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.is_card_stopped())
-}
-
-/// The parts of a PIN page that depend on the card.
-pub(crate) struct PinPrompt {
-    /// The earlier failure, and the card's state if it needs attention.
-    pub(crate) banners: Markup,
-    pub(crate) card_ends: Option<UnixMillis>,
-    pub(crate) is_locked: bool,
-    /// The instructions, and the input unless the PIN is typed on the reader.
-    pub(crate) input: Markup,
-}
-
-impl PinPrompt {
-    /// Looks at the card without using a try.
-    pub(crate) fn of(choice: &CardChoice, language: Language, failure: Option<&str>, is_required: bool) -> Self {
-        let texts = Texts::of(language);
-        let mut ends = None;
-        let card = block_in_place(|| {
-            choice.open(None).map(|mut card| {
-                ends = card.certificate().ok().and_then(|certificate| card_end(&certificate));
-                card.describe()
-            })
-        });
-        let (on_reader, pin_state) = match &card {
-            Ok(card) => (card.pin_entry == PinEntry::Reader, card.pin_state),
-            Err(_) => (false, PinState::Unknown),
-        };
-        let is_mnc = choice.name.as_os_str() == "mnc"
-            || card.as_ref().is_ok_and(|card| card.kind == Some(AuthenticatorKind::MyNumberCard));
-        let mut banners: Vec<String> = failure.map(str::to_owned).into_iter().collect();
-        match pin_state {
-            PinState::Locked => banners.push(localized(language, &ErrorBody::new(Code::CardLocked))),
-            PinState::FinalTry | PinState::Tries(1) => banners.push(texts.last_try.to_owned()),
-            _ => banners.extend(card.as_ref().err().map(|error| localized(language, &ErrorBody::from(error)))),
+    match rehearsal.await {
+        Ok(offer) => Ok(offer.particulars.renewal_to_prepare(now())),
+        Err(failure) if failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.is_card_stopped() => {
+            Err(failure)
         }
-        // The login error and the card's state may produce the same message.
-        banners.dedup();
-        let input = html! {
-            p { @if on_reader { (texts.pin_on_reader) } @else if is_mnc { (texts.pin_help_mnc) } @else { (texts.pin_help) } }
-            @if !on_reader {
-                label for="pin" { (texts.pin) }
-                input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[is_required] autofocus;
-            }
-            p.quiet { (texts.take_card) }
-        };
-        let banners = html! { @for text in &banners { p.banner.bad role="alert" { (text) } } };
-        Self { banners, card_ends: ends, is_locked: pin_state == PinState::Locked, input }
+        Err(_) => Ok(None),
     }
 }
 
@@ -158,18 +114,25 @@ pub(crate) fn reload_button(language: Language, here: (&str, &[(&str, &str)]), t
     html! { form action=(here.0) { (hidden(here.1)) button name="lang" value=(language.code()) { (text) } } }
 }
 
-async fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, failure: Option<&str>) -> Markup {
+async fn pin_page(
+    app: &App,
+    holder: &Name,
+    back: Option<&str>,
+    language: Language,
+    renewal: Option<UnixMillis>,
+    failure: Option<&str>,
+) -> Markup {
     let texts = Texts::of(language);
     let Ok(state) = app.agent.holder(holder) else {
         return notice(language, &localized(language, &ErrorBody::new(Code::HolderUnknown)));
     };
-    let prompt =
-        PinPrompt::of(&app.agent.card_of(&state).await, language, failure, state.config.trial_pin_file.is_none());
+    let card = app.agent.card_of(&state).await;
+    let prompt = PinPrompt::of(&app.logins.issue(), &card, language, failure, state.config.trial_pin_file.is_none());
     let mut here = vec![("holder", holder.as_str())];
     here.extend(back.map(|back| ("return", back)));
     let content = html! {
         (prompt.banners)
-        (card_warning(language, prompt.card_ends, Some(holder)))
+        (card_warning(language, renewal, Some(holder)))
         h2 { (label(app, holder)) }
         (certificate(app, holder, language))
         @if prompt.is_locked {
@@ -178,7 +141,7 @@ async fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Langua
             form.sheet method="post" action="/login" autocomplete="off" {
                 (prompt.input)
                 (hidden(&here))
-                (hidden(&[("lang", language.code()), ("form", &app.forms.issue())]))
+                (prompt.hidden)
                 p.quiet { (texts.login_hours[0]) (app.agent.hours_of_next_login(&state)) (texts.login_hours[1]) }
                 button { (texts.log_in) }
             }
@@ -204,33 +167,22 @@ pub(crate) struct PageForm {
 /// Tries the PIN once.
 pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
     let language = negotiate_language(form.lang.as_deref(), &headers);
-    let texts = Texts::of(language);
     let back = form.back.as_deref().filter(|url| app.guard.may_return_to(url));
-    let again = async |text: String| {
-        (StatusCode::FORBIDDEN, pin_page(&app, &form.holder, back, language, Some(&text)).await).into_response()
+    let agent = Arc::clone(&app.agent);
+    let holder = form.holder.clone();
+    let pin = typed_pin(&form.pin);
+    let login = async move {
+        let hours = agent.hours_of_next_login(&*agent.holder(&holder)?);
+        agent.log_in(&holder, hours, pin?).await
     };
-    if !app.forms.take(&form.form) {
-        // After a double click, the first one counts.
-        let is_logged_in = app.agent.is_logged_in(&form.holder).await;
-        return if is_logged_in {
-            logged_in(&app, &form.holder, language, back)
-        } else {
-            again(texts.form_used.to_owned()).await
-        };
+    if let Err(failure) = app.logins.submit(&form.form, login).await {
+        let has_worked_before = failure == spent() && app.agent.is_logged_in(&form.holder).await;
+        if !has_worked_before {
+            let again = pin_page(&app, &form.holder, back, language, None, Some(&localized(language, &failure))).await;
+            return (StatusCode::FORBIDDEN, again).into_response();
+        }
     }
-    let pin = match typed_pin(&form.pin) {
-        Ok(pin) => pin,
-        Err(failure) => return again(localized(language, &failure)).await,
-    };
-    let (agent, holder) = (Arc::clone(&app.agent), form.holder.clone());
-    match run_to_completion(async move {
-        agent.log_in(&holder, agent.hours_of_next_login(&*agent.holder(&holder)?), pin).await
-    })
-    .await
-    {
-        Ok(()) => logged_in(&app, &form.holder, language, back),
-        Err(failure) => again(localized(language, &failure)).await,
-    }
+    logged_in(&app, &form.holder, language, back)
 }
 
 fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -> Response {
@@ -248,7 +200,7 @@ fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -
 pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
     let language = negotiate_language(form.lang.as_deref(), &headers);
     // A page from before a sleep or a restart must still log out. The guard has checked its origin, if it gave one.
-    if !app.forms.take(&form.form) && !headers.contains_key(ORIGIN) {
+    if app.logouts.find(&form.form).is_none() && !headers.contains_key(ORIGIN) {
         return (StatusCode::FORBIDDEN, notice(language, Texts::of(language).not_logged_out)).into_response();
     }
     match run_to_completion(async move { app.agent.log_out(&form.holder).await }).await {

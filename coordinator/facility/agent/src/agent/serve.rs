@@ -58,7 +58,7 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 /// Starts an agent that only serves gateways. It reads its files and writes none.
 pub async fn start_card_agent(config: CardAgentConfig) -> Result<CardAgent, AgentError> {
     let relay = card_relay(&config)?;
-    let portal = Portal::of_card_agent(&config, relay.roster.configured().cluster);
+    let portal = Portal::of_card_agent(&config, relay.roster.configured().cluster, &relay.readers);
     let (listener, address) = listen(config.listen).await?;
     Ok(CardAgent { address, _tasks: serve(listener, card_router(relay, portal, Guard::for_pages(address))) })
 }

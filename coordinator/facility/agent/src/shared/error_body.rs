@@ -57,6 +57,16 @@ impl ErrorBody {
         Self { ja: ja.to_owned(), en: en.to_owned(), ..self }
     }
 
+    /// Puts words before the message.
+    pub(crate) fn after(self, ja: &str, en: &str) -> Self {
+        Self { ja: format!("{ja}{}", self.ja), en: format!("{en}{}", self.en), ..self }
+    }
+
+    /// Returns the error of a PIN form that is not carried out.
+    pub(crate) fn form_refused(why: Message) -> Self {
+        Self::new(Code::PageRefused).with_message(why)
+    }
+
     pub(crate) fn session_used_up() -> Self {
         Self::new(Code::LoginNeeded).with_message(error_texts::SESSION_USED_UP)
     }

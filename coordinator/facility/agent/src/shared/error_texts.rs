@@ -5,6 +5,24 @@ use warifu_client::card::CardError;
 /// A message in Japanese and in English.
 pub(crate) type Message = (&'static str, &'static str);
 
+pub(crate) const FORM_SPENT: Message = (
+    "このページは送信済みか古いため、今回は何も行っていません。現在の状態と残りの入力回数を確認してください。",
+    "This page was sent before or is too old, so nothing was done this time. Check the present state and the tries left.",
+);
+pub(crate) const FORM_OUTDATED: Message = (
+    "このパソコンで直前に入力された暗証番号が違っていたため、今回の入力は試していません。残りの入力回数を確認して、もう一度入力してください。",
+    "A wrong PIN was entered on this computer meanwhile, so this one was held back. Check the tries left, and type it again.",
+);
+/// It stands before the first answer.
+pub(crate) const FORM_REPEATED: Message = (
+    "同じページが再度送信されたため、最初の送信の結果を表示します。",
+    "This page was sent more than once, and only the first time counted. Its answer was: ",
+);
+pub(crate) const CARD_CHANGED: Message = (
+    "カードが入れ替わったため、暗証番号は送信されていません。",
+    "The card was changed, so the PIN was not sent to it.",
+);
+
 pub(crate) const SESSION_USED_UP: Message = (
     "1回のログインで署名できる件数に達しました。カードを置いて、もう一度ログインしてください。",
     "This login has no signatures left. Put the card on the reader and log in again.",

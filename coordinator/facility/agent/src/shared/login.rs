@@ -10,11 +10,13 @@ use warifu_api::{CardShown, HolderCredential, ProblemCode};
 use warifu_client::card::{CardChoice, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::handover::read_handovers;
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{
     LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
 };
-use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement};
+use warifu_protocol::directory::CARD_NOTICE_MILLIS;
+use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
@@ -168,6 +170,7 @@ impl Agent {
         let particulars = Particulars {
             certificate_ends: found.and_then(|found| found.certificate_ends),
             card_ends: card_end(card.card_certificate.as_slice()),
+            handover_ends: self.handover_end(signer.credential, &card.card_certificate).await,
             name: checked.name,
         };
         if signer.refuses_clock(ahead_millis) {
@@ -184,6 +187,15 @@ impl Agent {
         };
         let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
         Ok(Offer { statement: terms.statement(&self.terminal, &key), signer, card, particulars, key })
+    }
+
+    /// Returns the end of a card's handover code. It asks the nodes only for a card whose holder would be reminded.
+    async fn handover_end(&self, credential: CredentialId, certificate: &Blob) -> Option<UnixMillis> {
+        card_end(certificate.as_slice()).filter(|ends| *ends < now().plus(CARD_NOTICE_MILLIS))?;
+        let known = answer(read_handovers(&self.coordinators, &self.roster.chain(), credential)).await?;
+        let card = card_hash(certificate);
+        let own = known.handovers.iter().rfind(|one| one.holds_at(now()) && one.card.as_bytes() == card.as_bytes());
+        own.map(|one| one.not_after)
     }
 
     fn countersign(&self, offer: Offer, card_signature: Blob) -> Result<Login, ErrorBody> {
@@ -388,7 +400,7 @@ pub(crate) struct Offer {
     pub(crate) statement: Statement,
     pub(crate) signer: Signer,
     pub(crate) card: CardShown,
-    particulars: Particulars,
+    pub(crate) particulars: Particulars,
     key: LocalKey,
 }
 

@@ -117,6 +117,9 @@ pub(crate) struct Fields {
     pub(crate) statement: Statement,
     pub(crate) signer: Signer,
     pub(crate) application: Name,
+    /// True if the card has a handover code, so that its holder needs no reminder.
+    #[serde(default)]
+    pub(crate) has_handover: bool,
 }
 
 /// The card's signature over the statement.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use tokio::time::timeout;
-use warifu_api::{ApiClient, ApiError, HolderCredential, ProblemCode, StatusAnswer, TerminalShown, TerminalsBody};
+use warifu_api::{ApiClient, HolderCredential, ProblemCode, StatusAnswer, TerminalShown, TerminalsBody};
 use warifu_client::clock::now;
 use warifu_client::keys::TerminalKey;
 use warifu_pki::{Certificate, PathError, verify_path};
@@ -145,7 +145,7 @@ pub(crate) fn shown(facility: &Name, key: &TerminalKey) -> TerminalShown {
     TerminalShown { facility: facility.clone(), terminal: key.terminal, key: key.public() }
 }
 
-pub(crate) async fn answer<T>(call: impl Future<Output = Result<T, ApiError>>) -> Option<T> {
+pub(crate) async fn answer<T, E>(call: impl Future<Output = Result<T, E>>) -> Option<T> {
     timeout(CHECK_DEADLINE, call).await.ok()?.ok()
 }
 

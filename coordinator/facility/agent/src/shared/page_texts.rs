@@ -47,7 +47,6 @@ pub(crate) struct Texts {
     pub(crate) other_card: &'static str,
     pub(crate) logged_in: &'static str,
     pub(crate) go_back: &'static str,
-    pub(crate) form_used: &'static str,
     pub(crate) certificate_of: &'static str,
     /// Before and after the number.
     pub(crate) login_hours: [&'static str; 2],
@@ -100,7 +99,6 @@ const JAPANESE: Texts = Texts {
     other_card: "別のカードでログイン",
     logged_in: "ログインしました。",
     go_back: "戻る",
-    form_used: "このページは使用済みです。暗証番号は送信されていません。もう一度入力してください。",
     certificate_of: "署名に使う証明書: ",
     login_hours: ["ログインは", "時間有効です。"],
     few_left: ["このログインで署名できるのは、あと", "件です。ログインを延長してください。"],
@@ -150,7 +148,6 @@ const ENGLISH: Texts = Texts {
     other_card: "Log in with another card",
     logged_in: "You are logged in.",
     go_back: "Go back",
-    form_used: "This form was already used, so the PIN was not sent to the card. Type it again.",
     certificate_of: "Signs with the certificate of ",
     login_hours: ["The login lasts ", " h."],
     few_left: ["This login can sign only ", " more. Renew it."],

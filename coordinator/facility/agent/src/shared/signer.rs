@@ -68,8 +68,17 @@ impl Signer {
 pub(crate) struct Particulars {
     pub(crate) certificate_ends: Option<UnixMillis>,
     pub(crate) card_ends: Option<UnixMillis>,
+    /// The end of that card's handover code, if the nodes have confirmed one.
+    pub(crate) handover_ends: Option<UnixMillis>,
     /// The name in Japanese.
     pub(crate) name: Option<String>,
+}
+
+impl Particulars {
+    /// Returns the card's end, unless the holder has a code for its renewal.
+    pub(crate) fn renewal_to_prepare(&self, now: UnixMillis) -> Option<UnixMillis> {
+        self.card_ends.filter(|_| self.handover_ends.is_none_or(|ends| ends < now))
+    }
 }
 
 #[derive(PartialEq, Debug, Serialize, Deserialize)]
@@ -112,6 +121,14 @@ impl SignerFile {
         self.signer.lock().as_ref().map(|record| record.particulars.clone()).unwrap_or_default()
     }
 
+    /// Records that the holder has made or ended a handover. It changes only a reminder, so a full disk is no failure.
+    pub(crate) fn note_handover(&self, credential: CredentialId, ends: Option<UnixMillis>) {
+        if let Some(record) = self.signer.lock().as_mut().filter(|record| record.signer.credential == credential) {
+            record.particulars.handover_ends = ends;
+            let _ = files::replace(&self.path, &files::json_bytes(&*record), MODE_SECRET);
+        }
+    }
+
     /// Stores the signer if it has changed.
     pub(crate) fn store(&self, signer: Signer, particulars: Particulars) -> Result<(), FileError> {
         let (mut current, record) = (self.signer.lock(), Some(Record { signer, particulars }));
@@ -137,6 +154,21 @@ mod tests {
         for (seconds, is_refused) in [(0, false), (11, false), (12, true), (15, true), (-17, false), (-19, true)] {
             assert_eq!(signer("rsa-2048").refuses_clock(seconds * 1000), is_refused, "{seconds} s");
             assert!(!signer("ed25519").refuses_clock(seconds * 1000));
+        }
+    }
+
+    #[test]
+    fn the_reminder_rests_while_her_own_handover_holds() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let open = || SignerFile::open(directory.path().join("of-dr-1.json")).expect("opens");
+        let [own, other] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
+        let particulars = Particulars { card_ends: Some(UnixMillis(9)), ..Particulars::default() };
+        open().store(Signer::new(own), particulars).expect("stores");
+        for (credential, ends, reminds) in
+            [(other, Some(5), true), (own, Some(5), false), (own, Some(4), true), (own, None, true)]
+        {
+            open().note_handover(credential, ends.map(UnixMillis));
+            assert_eq!(open().particulars().renewal_to_prepare(UnixMillis(5)).is_some(), reminds);
         }
     }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use warifu_protocol::AuthenticatorKind;
 
 use super::error::CardError;
-use super::interface::Card;
+use super::interface::{Card, PinState};
 use super::pin::{Pin, PinPrompt, PinShape};
 use super::pkcs11::{Pkcs11Card, Pkcs11Options, TokenSelector, readers};
 use super::software::SoftwareCard;
@@ -46,6 +46,15 @@ impl CardChoice {
             PinShape::SignaturePassword.check(pin)?;
         }
         Ok(Box::new(Pkcs11Card::open_for_signature(&self.options(signature_module(module, kind)), pin)?))
+    }
+
+    /// Returns the state of the signature key's PIN, without using a try.
+    pub fn signature_pin_state(&self) -> Result<PinState, CardError> {
+        let Some(module) = self.module() else {
+            return Ok(SoftwareCard::open(&SoftwareCard::signature_path(&self.name))?.describe().pin_state);
+        };
+        let kind = self.kind(self.open(None)?.as_ref());
+        Pkcs11Card::signature_pin_state(&self.options(signature_module(module, kind)))
     }
 
     /// Returns the kind of the card that [`Self::open`] opened.

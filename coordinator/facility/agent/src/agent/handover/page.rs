@@ -1,6 +1,6 @@
 //! The form of a handover, and the page with its code.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Bytes;
@@ -9,12 +9,9 @@ use axum::response::{Html, IntoResponse as _, Response};
 use axum::routing::get;
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, PreEscaped, html};
-use parking_lot::Mutex;
 use serde::Deserialize;
-use tokio::sync::OnceCell;
 use warifu_client::clock::now;
 use warifu_client::handover::HandoverCode;
-use warifu_pages::forms::{Forms, is_same_secret};
 use warifu_pages::{Language, Localize as _, Text, messages, negotiate_language, text};
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::handover::{HandoverState, Handovers};
@@ -22,13 +19,14 @@ use warifu_protocol::{Name, Sha256, UnixMillis};
 use zeroize::Zeroizing;
 
 use super::steps::Machine;
-use crate::agent::pages::{HANDOVER_PAGE, PinPrompt, day, handover_title, home_address, reload_button};
+use crate::agent::pages::{HANDOVER_PAGE, day, handover_title, home_address, reload_button};
+use crate::agent::pin_forms::{PinForms, Repeat, needs_new_form, spent};
+use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::agent::relay::Relay;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::{HANDOVER_REFUSED, HANDOVER_UNCONFIRMED, HANDOVER_UNSUPPORTED};
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
-use crate::shared::server::run_to_completion;
 use crate::shared::sessions::Agent;
 
 /// Marks the place of the code in a rendered page. Escaped text cannot contain it.
@@ -47,8 +45,6 @@ messages! {
         Ended => "引き継ぎを取り消しました。以前のコードは使えません。", "The handover has ended. No earlier code works.";
         FormUsed => "このページは使用済みで、コードを再表示することはできません。控えがない場合は、新しく作成してください。",
             "This form was already used, and a code is never shown again. If you have no printout, make a new code.";
-        CardChanged => "カードが入れ替わったため、暗証番号は送信されていません。",
-            "The card was changed, so the PIN was not sent to it.";
         PrintNow => "このコードは一度しか表示されません。今すぐ印刷（Ctrl+P）するか書き写して、このページを閉じてください。",
             "This code is shown only once. Print it now (Ctrl+P) or write it down, and close this page.";
         Keep => "コードは誰にも教えず、カードとは別に保管します。", "Tell the code to nobody, and keep it apart from your card.";
@@ -63,35 +59,12 @@ messages! {
 
 struct Pages {
     machine: Machine,
-    forms: Forms,
-    in_progress: InProgress,
+    forms: PinForms<Outcome>,
 }
-
-/// The form that is being handled. After a double click, the browser shows only the second response.
-#[derive(Default)]
-struct InProgress(Mutex<(String, Weak<Submission>)>);
-
-impl InProgress {
-    /// Joins the handling of this form, or begins it. Its outcome lives only as long as a request waits for it.
-    fn join(&self, form: &str) -> Arc<Submission> {
-        let mut in_progress = self.0.lock();
-        let submission = in_progress.1.upgrade().filter(|_| is_same_secret(&in_progress.0, form)).unwrap_or_default();
-        *in_progress = (form.to_owned(), Arc::downgrade(&submission));
-        submission
-    }
-}
-
-type Submission = OnceCell<Result<Outcome, ErrorBody>>;
 
 enum Outcome {
-    Made {
-        name: String,
-        code: HandoverCode,
-        not_after: UnixMillis,
-    },
+    Made { name: String, code: HandoverCode, not_after: UnixMillis },
     Ended,
-    /// The PIN was not tried.
-    Again(Words),
 }
 
 /// The query of the page, and its form.
@@ -114,8 +87,8 @@ impl Fields {
 }
 
 pub(crate) fn routes(agent: Option<Arc<Agent>>, relay: Arc<Relay>) -> Router {
-    let pages =
-        Pages { machine: Machine { agent, relay }, forms: Forms::default(), in_progress: InProgress::default() };
+    let forms = PinForms::new(&relay.readers, Repeat::WhileRunning);
+    let pages = Pages { machine: Machine { agent, relay }, forms };
     Router::new().route(HANDOVER_PAGE, get(ask).post(submit)).with_state(Arc::new(pages))
 }
 
@@ -125,33 +98,28 @@ async fn ask(State(pages): State<Arc<Pages>>, Query(fields): Query<Fields>, head
 
 async fn submit(State(pages): State<Arc<Pages>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
     let language = negotiate_language(fields.lang.as_deref(), &headers);
-    let response = run_to_completion(async move {
-        let submission = pages.in_progress.join(&fields.form);
-        Ok(match submission.get_or_init(|| pages.carry_out(&fields)).await {
-            Ok(Outcome::Made { name, code, not_after }) => printout(language, name, code, *not_after),
-            Ok(Outcome::Ended) => {
-                let content = html! { p.banner.good role="status" { (Words::Ended.localize(language)) } };
-                framed(language, &fields, &content).into_response()
-            }
-            Ok(Outcome::Again(why)) => pages.show(language, &fields, Some(&why.localize(language))).await,
-            Err(failure) if failure.is(Code::PinWrong) => {
-                pages.show(language, &fields, Some(&localized(language, failure))).await
-            }
-            Err(failure) => fail(language, &fields, failure.clone()),
-        })
-    });
-    response.await.unwrap_or_else(|failure| fail(language, &Fields::default(), failure))
+    let fields = Arc::new(fields);
+    let answer = pages.forms.submit(&fields.form, Arc::clone(&pages).carry_out(Arc::clone(&fields))).await;
+    match answer.as_deref() {
+        Ok(Outcome::Made { name, code, not_after }) => printout(language, name, code, *not_after),
+        Ok(Outcome::Ended) => {
+            let content = html! { p.banner.good role="status" { (Words::Ended.localize(language)) } };
+            framed(language, &fields, &content).into_response()
+        }
+        Err(failure) if *failure == spent() => {
+            pages.show(language, &fields, Some(&Words::FormUsed.localize(language))).await
+        }
+        Err(failure) if needs_new_form(failure) => {
+            pages.show(language, &fields, Some(&localized(language, failure))).await
+        }
+        Err(failure) => fail(language, &fields, failure.clone()),
+    }
 }
 
 impl Pages {
-    async fn carry_out(&self, fields: &Fields) -> Result<Outcome, ErrorBody> {
-        if !self.forms.take(&fields.form) {
-            return Ok(Outcome::Again(Words::FormUsed));
-        }
+    async fn carry_out(self: Arc<Self>, fields: Arc<Fields>) -> Result<Outcome, ErrorBody> {
         let card = self.machine.card(fields.holder.as_ref()).await?;
-        if Some(card.hash()) != fields.card {
-            return Ok(Outcome::Again(Words::CardChanged));
-        }
+        check_same_card(fields.card, &card.shown.card_certificate)?;
         let owner = self.machine.owner(&card.shown).await?;
         let name = owner.name.clone();
         let made = self.machine.carry_out(card, owner, fields.end, &fields.pin).await?;
@@ -170,12 +138,11 @@ impl Pages {
     async fn form(&self, language: Language, fields: &Fields, again: Option<&str>) -> Result<Markup, ErrorBody> {
         let card = self.machine.card(fields.holder.as_ref()).await?;
         let owner = self.machine.owner(&card.shown).await?;
-        let hash = card.hash().to_string();
         let can_make = card.is_my_number_card;
         let choice = card.choice.clone();
         // The prompt opens the card itself.
         drop(card);
-        let prompt = PinPrompt::of(&choice, language, again, true);
+        let prompt = PinPrompt::of(&self.forms.issue(), &choice, language, again, true);
         let is_early = prompt.card_ends.is_some_and(|ends| ends >= now().plus(CARD_NOTICE_MILLIS));
         Ok(html! {
             (prompt.banners)
@@ -187,7 +154,7 @@ impl Pages {
                 form.sheet method="post" action=(HANDOVER_PAGE) autocomplete="off" {
                     (prompt.input)
                     (hidden(&fields.query()))
-                    (hidden(&[("lang", language.code()), ("card", &hash), ("form", &self.forms.issue())]))
+                    (prompt.hidden)
                     @if can_make { button { (Words::Make.localize(language)) } " " }
                     button.plain name="end" value="true" { (Words::End.localize(language)) }
                 }
@@ -255,21 +222,4 @@ fn framed(language: Language, fields: &Fields, content: &Markup) -> Markup {
         p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
     page(language, None, (HANDOVER_PAGE, &fields.query()), &content)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_double_click_shares_an_outcome() {
-        let in_progress = InProgress::default();
-        let first = in_progress.join("hers");
-        assert!(first.set(Ok(Outcome::Ended)).is_ok());
-        assert!(in_progress.join("hers").initialized());
-        drop(first);
-        let later = in_progress.join("hers");
-        assert!(later.set(Ok(Outcome::Ended)).is_ok(), "the outcome was kept");
-        assert!(!in_progress.join("another").initialized());
-    }
 }

@@ -8,7 +8,7 @@ use warifu_client::card::{Card, CardChoice};
 use warifu_client::clock::now;
 use warifu_client::handover::{HandoverCode, HandoverDraft, HandoverPlace, read_handovers};
 use warifu_protocol::handover::Handovers;
-use warifu_protocol::{AuthenticatorKind, Name, RosterChain, Sha256, UnixMillis};
+use warifu_protocol::{AuthenticatorKind, Name, RosterChain, UnixMillis};
 
 use crate::agent::relay::Relay;
 use crate::shared::cards::{card_hash, pin_for, read_card, typed_pin};
@@ -49,10 +49,6 @@ impl PresentCard {
         let (card, shown) = read_card(&choice)?;
         let is_my_number_card = choice.kind(card.as_ref()) == AuthenticatorKind::MyNumberCard;
         Ok(Self { choice, is_my_number_card, card, shown })
-    }
-
-    pub(super) fn hash(&self) -> Sha256 {
-        card_hash(&self.shown.card_certificate)
     }
 }
 
@@ -96,6 +92,7 @@ impl Machine {
         is_ending: bool,
         pin: &str,
     ) -> Result<Option<(HandoverCode, UnixMillis)>, ErrorBody> {
+        let credential = owner.place.credential;
         let new_draft = if is_ending { HandoverDraft::end } else { HandoverDraft::make };
         let draft = new_draft(owner.chain.cluster().cluster, owner.place, now());
         let typed = typed_pin(pin)?;
@@ -109,7 +106,12 @@ impl Machine {
             Terminal::Own(agent) => agent.send_handover(request).await?,
             Terminal::Gateway { url } => self.relay.send_handover(url, &request).await?,
         };
-        draft.confirm(&owner.chain, &answers).map_err(|error| ErrorBody::from(&error))
+        let made = draft.confirm(&owner.chain, &answers).map_err(|error| ErrorBody::from(&error))?;
+        if let Terminal::Own(agent) = &owner.terminal {
+            let ends = made.as_ref().map(|(_, ends)| *ends);
+            block_in_place(|| agent.holders().for_each(|state| state.signer.note_handover(credential, ends)));
+        }
+        Ok(made)
     }
 }
 

@@ -10,26 +10,28 @@ use serde_json::Value;
 use warifu_api::{ApiClient, ApiError};
 use warifu_client::clock::now;
 use warifu_client::files;
-use warifu_pages::forms::Forms;
 use warifu_protocol::Name;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 
 use crate::agent::checkup::{Finding, Part, check_card, check_clock};
+use crate::agent::pin_forms::{PinForms, Readers, Repeat};
 use crate::shared::cards::Cards;
 use crate::shared::config::{GatewayEntry, PEM_BYTES_MAX, proxy_of};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::OUTAGE;
-use crate::shared::login_steps::{GatewayStatus, SESSIONS, STATUS, SessionsRequest};
+use crate::shared::login_steps::{GatewayStatus, Nonce, SESSIONS, STATUS, SessionsRequest};
 use crate::shared::roster::Roster;
 
 /// The state of the pages for gateways.
 pub(crate) struct Relay {
     pub(crate) roster: Arc<Roster>,
     pub(super) gateways: Vec<Gateway>,
-    pub(super) forms: Forms,
-    /// Held while a submitted form is handled, so that a double click sees the outcome of the first.
-    pub(super) submission: tokio::sync::Mutex<()>,
+    pub(crate) readers: Arc<Readers>,
+    /// A login results in the code that completes it.
+    pub(super) logins: PinForms<Nonce>,
+    /// A logout results in the number of sessions that it ended, and the failures of gateways.
+    pub(super) logouts: PinForms<(usize, Vec<ErrorBody>)>,
     pub(crate) cards: Cards,
 }
 
@@ -49,7 +51,10 @@ impl Relay {
             Ok(gateway)
         };
         let gateways = entries.into_iter().map(open).collect::<Result<_, AgentError>>()?;
-        Ok(Self { roster, gateways, forms: Forms::default(), submission: tokio::sync::Mutex::new(()), cards })
+        let readers = Arc::default();
+        let logins = PinForms::new(&readers, Repeat::WhileRunning);
+        let logouts = PinForms::new(&readers, Repeat::WhileRunning);
+        Ok(Self { roster, gateways, readers, logins, logouts, cards })
     }
 
     /// Returns the gateway with this URL, if the settings name it for this facility.

@@ -19,7 +19,9 @@ use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, U
 use zeroize::Zeroizing;
 
 use super::gateways::{Gateway, Relay};
-use crate::agent::pages::{HOME, PinPrompt, card_warning, clock_time, day, reload_button};
+use crate::agent::pages::{HOME, card_warning, clock_time, day, reload_button};
+use crate::agent::pin_forms::needs_new_form;
+use crate::agent::pin_prompt::PinPrompt;
 use crate::shared::cards::{pin_for, read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{hidden, localized, page, refusal};
@@ -27,7 +29,6 @@ use crate::shared::login_steps::{
     CANCEL, CONFIRM, FIELDS, FINISH, Fields, FieldsRequest, Next, Nonce, PIN, SIGNATURE, SignatureRequest, url,
 };
 use crate::shared::page_texts::Texts;
-use crate::shared::server::run_to_completion;
 
 /// The query of these pages, and the PIN form. Any page on the web can make up a query.
 #[derive(Deserialize)]
@@ -97,20 +98,24 @@ pub(super) async fn sign(
     form: Result<Form<Parameters>, FormRejection>,
 ) -> Response {
     let Ok(Form(parameters)) = form else { return refuse(&headers, None, &ErrorBody::new(Code::Malformed)) };
-    let own_headers = headers.clone();
-    let response = run_to_completion(async move {
-        let login = Login::of(&relay, &parameters, &own_headers)?;
-        let _one = relay.submission.lock().await;
-        if !relay.forms.take(&parameters.form) {
-            return Ok(login.show(Some(Texts::of(login.language).form_used)).await);
+    let parameters = Arc::new(parameters);
+    let login = match Login::of(&relay, &parameters, &headers) {
+        Ok(login) => login,
+        Err(failure) => return refuse(&headers, None, &failure),
+    };
+    let signing = {
+        let relay = Arc::clone(&relay);
+        let parameters = Arc::clone(&parameters);
+        async move {
+            let login = Login::of(&relay, &parameters, &headers)?;
+            login.sign().await
         }
-        Ok(match login.sign().await {
-            Ok(code) => login.lead_on(code),
-            Err(failure) if failure.is(Code::PinWrong) => login.show(Some(&localized(login.language, &failure))).await,
-            Err(failure) => login.fail(&failure),
-        })
-    });
-    response.await.unwrap_or_else(|failure| refuse(&headers, None, &failure))
+    };
+    match relay.logins.submit(&parameters.form, signing).await {
+        Ok(code) => login.lead_on(*code),
+        Err(failure) if needs_new_form(&failure) => login.show(Some(&localized(login.language, &failure))).await,
+        Err(failure) => login.fail(&failure),
+    }
 }
 
 /// Shows a refusal without any text from the request, so that nobody can put words on this machine's page.
@@ -202,12 +207,12 @@ impl<'a> Login<'a> {
             Err(failure) => return self.fail(&failure),
         };
         let (language, texts) = (self.language, Texts::of(self.language));
-        let prompt = PinPrompt::of(&choice, language, failure, true);
+        let prompt = PinPrompt::of(&self.relay.logins.issue(), &choice, language, failure, true);
         let shown = fields.statement.session().to_string();
         let content = self.page(|here| {
             html! {
                 (prompt.banners)
-                (card_warning(language, prompt.card_ends, None))
+                (card_warning(language, prompt.card_ends.filter(|_| !fields.has_handover), None))
                 h2 { (fields.signer.display_name()) }
                 (self.terms(&fields))
                 @if prompt.is_locked {
@@ -216,7 +221,8 @@ impl<'a> Login<'a> {
                     form.sheet method="post" action=(PIN) autocomplete="off" {
                         (prompt.input)
                         (hidden(here))
-                        (hidden(&[("lang", language.code()), ("shown", &shown), ("form", &self.relay.forms.issue())]))
+                        (hidden(&[("shown", &shown)]))
+                        (prompt.hidden)
                         button { (texts.log_in) }
                     }
                 }

@@ -11,18 +11,18 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::terminal::close_by_card;
 use warifu_pages::{Language, negotiate_language};
-use warifu_protocol::Blob;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
+use warifu_protocol::{Blob, Sha256};
 use zeroize::Zeroizing;
 
 use super::gateways::{Gateway, Relay};
-use crate::agent::pages::{PageQuery, PinPrompt, clock_time, home_address, reload_button};
+use crate::agent::pages::{PageQuery, clock_time, home_address, reload_button};
+use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::shared::cards::{card_hash, pin_for, read_card, typed_pin};
 use crate::shared::error_body::ErrorBody;
-use crate::shared::layout::{hidden, localized, page, refusal};
+use crate::shared::layout::{localized, page, refusal};
 use crate::shared::login_steps::{CLOSING, CardSession, SESSIONS, SessionsRequest};
 use crate::shared::page_texts::Texts;
-use crate::shared::server::run_to_completion;
 
 pub(super) const PATH: &str = "/gateway/logout";
 
@@ -36,6 +36,7 @@ pub(crate) fn logout_link(language: Language) -> Markup {
 pub(super) struct LogoutForm {
     form: String,
     lang: Option<String>,
+    card: Option<Sha256>,
     pin: Zeroizing<String>,
 }
 
@@ -51,32 +52,26 @@ pub(super) async fn ask_for_pin(
 /// Ends the card's sessions. It stops at the first wrong PIN.
 pub(super) async fn end(State(relay): State<Arc<Relay>>, headers: HeaderMap, Form(form): Form<LogoutForm>) -> Response {
     let language = negotiate_language(form.lang.as_deref(), &headers);
-    let response = run_to_completion(async move {
-        let _one = relay.submission.lock().await;
-        if !relay.forms.take(&form.form) {
-            return Ok(show(&relay, language, Some(Texts::of(language).form_used)).await);
+    let answer = relay.logouts.submit(&form.form, end_all(Arc::clone(&relay), form.card, form.pin)).await;
+    match answer.as_deref() {
+        Ok((0, none)) if none.is_empty() => show(&relay, language, None).await,
+        Ok((_, none)) if none.is_empty() => {
+            let done = language.pick("ログアウトしました。", "You are logged out.");
+            framed(language, &html! { p.banner.good role="status" { (done) } }).into_response()
         }
-        Ok(match end_all(&relay, &form.pin).await {
-            Ok((0, none)) if none.is_empty() => show(&relay, language, None).await,
-            Ok((_, none)) if none.is_empty() => {
-                let done = language.pick("ログアウトしました。", "You are logged out.");
-                framed(language, &html! { p.banner.good role="status" { (done) } }).into_response()
-            }
-            Ok((ended, failures)) => {
-                let partly = warifu_pages::text!(
-                    "{ended} 件のログインを終了しました。次のゲートウェイでは、まだログイン中の可能性があります。",
-                    "{ended} login(s) have ended. You may still be logged in at the following gateways."
-                );
-                let content = html! {
-                    p.banner.bad role="status" { (partly.get(language)) }
-                    @for failure in &failures { (refusal(language, failure)) }
-                };
-                framed(language, &content).into_response()
-            }
-            Err(failure) => show(&relay, language, Some(&localized(language, &failure))).await,
-        })
-    });
-    response.await.unwrap_or_else(|failure| fail(language, &failure))
+        Ok((ended, failures)) => {
+            let partly = warifu_pages::text!(
+                "{ended} 件のログインを終了しました。次のゲートウェイでは、まだログイン中の可能性があります。",
+                "{ended} login(s) have ended. You may still be logged in at the following gateways."
+            );
+            let content = html! {
+                p.banner.bad role="status" { (partly.get(language)) }
+                @for failure in failures { (refusal(language, failure)) }
+            };
+            framed(language, &content).into_response()
+        }
+        Err(failure) => show(&relay, language, Some(&localized(language, failure))).await,
+    }
 }
 
 /// Returns the sessions that the card has opened, and the errors of gateways that did not list theirs.
@@ -97,11 +92,16 @@ async fn sessions<'a>(relay: &'a Relay, certificate: &Blob) -> (Vec<(&'a Gateway
 }
 
 /// Returns the number of sessions that it ended, and the failures of gateways. One failure keeps no other session open.
-async fn end_all(relay: &Relay, pin: &str) -> Result<(usize, Vec<ErrorBody>), ErrorBody> {
+async fn end_all(
+    relay: Arc<Relay>,
+    expected: Option<Sha256>,
+    pin: Zeroizing<String>,
+) -> Result<(usize, Vec<ErrorBody>), ErrorBody> {
     let (mut card, shown) = read_card(&relay.cards.first())?;
-    let (found, mut failures) = sessions(relay, &shown.card_certificate).await;
+    check_same_card(expected, &shown.card_certificate)?;
+    let (found, mut failures) = sessions(&relay, &shown.card_certificate).await;
     let unlisted = failures.len();
-    let typed = typed_pin(pin)?;
+    let typed = typed_pin(&pin)?;
     let pin = block_in_place(|| pin_for(card.as_ref(), typed, None)).map_err(|error| ErrorBody::from(&error))?;
     for (gateway, CardSession { session, .. }) in &found {
         let closing = block_in_place(|| close_by_card(*session, card.as_mut(), &pin));
@@ -118,7 +118,8 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
         Err(failure) => return fail(language, &failure),
     };
     let (found, failures) = sessions(relay, &certificate).await;
-    let (texts, prompt) = (Texts::of(language), PinPrompt::of(name, language, failure, true));
+    let texts = Texts::of(language);
+    let prompt = PinPrompt::of(&relay.logouts.issue(), name, language, failure, true);
     let content = html! {
         @for failure in &failures { (refusal(language, failure)) }
         @if found.is_empty() {
@@ -140,7 +141,7 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
             @if !prompt.is_locked {
                 form.sheet method="post" action=(PATH) autocomplete="off" {
                     (prompt.input)
-                    (hidden(&[("lang", language.code()), ("form", &relay.forms.issue())]))
+                    (prompt.hidden)
                     button { (texts.log_out) }
                 }
             }

@@ -95,6 +95,14 @@ impl Pkcs11Card {
         Ok(Self { module, path, slot, token, certificate, key, private_key: None, prompt: None })
     }
 
+    /// Returns the state of the PIN that [`Self::open_for_signature`] would try.
+    pub(crate) fn signature_pin_state(options: &Pkcs11Options) -> Result<PinState, CardError> {
+        let module = Module::load(&options.module)?;
+        let (slot, _) = module.search(|pkcs11| find_signature_token(pkcs11, options))?;
+        let info = module.lock().get_token_info(slot);
+        Ok(info.map_or(PinState::Unknown, |info| TokenFlags::from(&info).pin_state()))
+    }
+
     /// Sets the prompt that is used if PIN entry on the reader's keypad fails. By default that failure is an error.
     #[must_use]
     pub fn with_prompt(self, prompt: Option<PinPrompt>) -> Self {

@@ -1,0 +1,288 @@
+//! The page on which a holder applies for a credential with her card. The agent sends the application to the registrar
+//! and stores nothing of it.
+
+mod form;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Form, Path, Query, State};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::get;
+use http::{HeaderMap, StatusCode};
+use maud::{Markup, html};
+use tokio::task::block_in_place;
+use warifu_application::{Reason, ReceiptNumber, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms};
+use warifu_client::card::{CardChoice, CardError, Pin};
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_client::error::chain;
+use warifu_client::handover::HandoverCode;
+use warifu_pages::{Explain as _, Language, Localize as _, Text, negotiate_language, text};
+use warifu_protocol::{Blob, ClusterId, Sha256};
+
+use self::form::{Fields, Label, Stated, Step, facts_page, refused, review_page};
+use crate::agent::app::App;
+use crate::agent::pages::{PageQuery, home_address, notice};
+use crate::agent::pin_forms::{PinForms, Readers, Repeat, spent};
+use crate::agent::pin_prompt::check_same_card;
+use crate::shared::cards::{Cards, read_card};
+use crate::shared::config::{AgentConfig, CardAgentConfig, HolderConfig, PortalConfig, RegistrarConfig};
+use crate::shared::error_body::ErrorBody;
+use crate::shared::layout::{localized, page};
+use crate::shared::page_texts::Texts;
+
+/// Longer than the registrar waits for a licence register.
+const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
+const REFRESH_SECONDS: u32 = 20;
+
+/// An application that the registrar has received.
+struct Received {
+    id: Sha256,
+    /// See [`Fields::digest`].
+    facts: [u8; 32],
+}
+
+/// What the pages need of an agent's settings.
+pub(crate) struct Portal {
+    cluster: ClusterId,
+    registrar: Option<Connection>,
+    holders: Vec<HolderConfig>,
+    /// The cards of applicants whom the settings do not name, if those may apply.
+    cards: Option<Vec<PathBuf>>,
+    reader: Option<String>,
+    forms: PinForms<Received>,
+}
+
+impl Portal {
+    pub(crate) fn of_terminal(config: &AgentConfig, cluster: ClusterId, readers: &Arc<Readers>) -> Self {
+        let own = &config.coordinators;
+        let registrar = config.registrar.clone().map(|RegistrarConfig { url, ca }| {
+            connection(PortalConfig {
+                url,
+                ca,
+                certificate: own.certificate.clone(),
+                key: own.key.clone(),
+                proxy: own.proxy.clone(),
+            })
+        });
+        Self {
+            cluster,
+            registrar,
+            holders: config.holders.clone(),
+            cards: config.holders_by_card.then(|| config.cards.clone()),
+            reader: config.reader.clone(),
+            forms: PinForms::new(readers, Repeat::Always),
+        }
+    }
+
+    pub(crate) fn of_card_agent(config: &CardAgentConfig, cluster: ClusterId, readers: &Arc<Readers>) -> Self {
+        Self {
+            cluster,
+            registrar: config.registrar.clone().map(connection),
+            holders: Vec::new(),
+            cards: Some(config.cards.clone()),
+            reader: config.reader.clone(),
+            forms: PinForms::new(readers, Repeat::Always),
+        }
+    }
+
+    pub(crate) fn routes(self) -> Router {
+        Router::new()
+            .route("/apply", get(ask).post(send))
+            .route("/apply/{id}", get(standing))
+            .with_state(Arc::new(self))
+    }
+
+    fn card_of(&self, applicant: &str) -> Result<CardChoice, ErrorBody> {
+        let named = self.holders.iter().find(|holder| holder.name.as_str() == applicant);
+        let names = named.map(|holder| std::slice::from_ref(&holder.card)).or(self.cards.as_deref());
+        Ok(Cards::new(names.ok_or_else(|| Label::Applicant.wrong())?, self.reader.as_ref()).first())
+    }
+
+    fn ask_for_facts(&self, language: Language, fields: &Fields, failure: Option<&ErrorBody>) -> Response {
+        let content = facts_page(&self.forms.issue(), &self.holders, self.cards.is_some(), language, fields, failure);
+        (status(failure), content).into_response()
+    }
+}
+
+fn connection(PortalConfig { url, ca, certificate, key, proxy }: PortalConfig) -> Connection {
+    Connection {
+        url: Some(url),
+        ca: Some(ca),
+        certificate: Some(certificate),
+        key: Some(key),
+        proxy: proxy.and_then(|proxy| proxy.parse().ok()),
+        timeout: REQUEST_DEADLINE,
+    }
+}
+
+/// Renders the link to the page, if a registrar is configured.
+pub(crate) fn link(app: &App, language: Language) -> Markup {
+    html! {
+        @if app.agent.config.registrar.is_some() { p { a href={ "/apply?lang=" (language.code()) } { (Label::Title.localize(language)) } } }
+    }
+}
+
+/// Shows the empty form.
+async fn ask(State(portal): State<Arc<Portal>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
+    let language = negotiate_language(query.lang.as_deref(), &headers);
+    match registrar(&portal) {
+        Ok(_) => portal.ask_for_facts(language, &Fields::default(), None),
+        Err(failure) => (StatusCode::NOT_FOUND, notice(language, &localized(language, &failure))).into_response(),
+    }
+}
+
+/// Handles both pages. They share a token, so that a reload of the second finds an application that is under way.
+async fn send(State(portal): State<Arc<Portal>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
+    let language = negotiate_language(fields.lang.as_deref(), &headers);
+    let (card, stated) = match (portal.card_of(&fields.holder), fields.read()) {
+        (Ok(card), Ok(stated)) => (card, stated),
+        (Err(failure), _) | (_, Err(failure)) => return portal.ask_for_facts(language, &fields, Some(&failure)),
+    };
+    let fields = Arc::new(fields);
+    let answer = match fields.step {
+        Step::Edit => return portal.ask_for_facts(language, &fields, None),
+        Step::Review => portal.forms.answer_to(&fields.form).await,
+        Step::Sign => {
+            let work = apply(Arc::clone(&portal), card.clone(), stated.clone(), Arc::clone(&fields));
+            Some(portal.forms.submit(&fields.form, work).await)
+        }
+    };
+    let failure = match answer {
+        // After Back, somebody may have typed another application into the same form.
+        Some(Ok(received)) if received.facts != fields.digest() => (fields.step == Step::Sign).then(spent),
+        Some(Ok(received)) => {
+            return Redirect::to(&format!("/apply/{}?lang={}", received.id, language.code())).into_response();
+        }
+        Some(Err(failure)) => Some(failure),
+        None => None,
+    };
+    let token = portal.forms.carry_over(&fields.form);
+    (status(failure.as_ref()), review_page(&token, &card, &stated, language, &fields, failure.as_ref())).into_response()
+}
+
+const fn status(failure: Option<&ErrorBody>) -> StatusCode {
+    if failure.is_some() { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::OK }
+}
+
+/// Signs and sends an application. It stops at the first wrong PIN.
+async fn apply(
+    portal: Arc<Portal>,
+    choice: CardChoice,
+    stated: Stated,
+    fields: Arc<Fields>,
+) -> Result<Received, ErrorBody> {
+    let Stated { applicant, kana, contact } = stated;
+    let code = Some(fields.code.trim()).filter(|text| !text.is_empty()).map(str::parse::<HandoverCode>);
+    let code = code.transpose().map_err(|error| refused(error.text()))?;
+    let pin = Pin::new(fields.pin.to_string()).map_err(|_| Label::Pin.wrong())?;
+    let password = Pin::new(fields.password.to_string()).map_err(|_| Label::Password.wrong())?;
+    // The registrar is asked first, so that no PIN is tried while it is unreachable.
+    let registrar = registrar(&portal)?;
+    let credential = registrar.credential_of(applicant.licence, &applicant.registration_number).await;
+    let credential = credential.map_err(|error| of_registrar(&error))?;
+    if code.is_some() && credential.is_none() {
+        return Err(of_registrar(&Refusal::from(Reason::HandoverUnknown).into()));
+    }
+    let (mut card, shown) = read_card(&choice)?;
+    check_same_card(fields.card, &shown.card_certificate)?;
+    let application = block_in_place(|| {
+        let kind = choice.kind(card.as_ref());
+        applicant.fill_in(portal.cluster, credential, kind, card.as_mut(), &pin, now())
+    });
+    drop(card);
+    let mut application = application.map_err(|error| of_card(&Label::Pin, &error))?;
+    application.kana = kana;
+    application.handover = code.map(|code| code.approve(&application.binding));
+    let file = application.to_bytes();
+    let signed = block_in_place(|| cms::sign(&file, choice.open_for_signature(&password)?.as_mut(), &password));
+    let signed = signed.map_err(|error| match error {
+        // The card has signed with its other key a moment ago.
+        CardError::NoToken { .. } | CardError::NoObject { .. } | CardError::NoCertificate { .. } => {
+            no_signature_certificate()
+        }
+        CardError::File { source, .. } if source.kind() == std::io::ErrorKind::NotFound => no_signature_certificate(),
+        error => of_card(&Label::Password, &error),
+    })?;
+    let submission = Submission { cms: Blob(signed), application: None, contact };
+    let standing = registrar.submit(&submission).await.map_err(|error| of_registrar(&error))?;
+    Ok(Received { id: standing.id, facts: fields.digest() })
+}
+
+/// Shows the state of an application.
+async fn standing(
+    State(portal): State<Arc<Portal>>,
+    Path(id): Path<Sha256>,
+    Query(query): Query<PageQuery>,
+    headers: HeaderMap,
+) -> Markup {
+    let language = negotiate_language(query.lang.as_deref(), &headers);
+    let ask = async { registrar(&portal)?.standing(id).await.map_err(|error| of_registrar(&error)) };
+    let standing = match ask.await {
+        Ok(standing) => standing,
+        Err(failure) => return notice(language, &localized(language, &failure)),
+    };
+    let content = html! {
+        h2 { (language.pick("申請の状況", "Your application")) }
+        @if let Some(refusal) = &standing.refusal {
+            p.banner.bad role="alert" { (language.pick(refusal.japanese(), refusal.english())) }
+        } @else if standing.hindrance.is_some() || standing.stage == Stage::Withdrawal {
+            p.banner.bad role="alert" { (standing.text().get(language)) }
+            p { (language.pick("登録局にお問い合わせください。", "Please contact the registration authority.")) }
+        } @else {
+            p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
+            @if let Some(outlook) = standing.outlook { p { strong { (outlook.text().get(language)) } } }
+            p { (language.pick(
+                "ほかに手続きは要りません。完了すると、同じカードでログインして署名できます。",
+                "You need do nothing more. When it is ready, log in with the same card and sign.",
+            )) }
+        }
+        div.sheet {
+            p { (language.pick("受付番号", "Receipt number")) br; span #receipt translate="no" { (ReceiptNumber::of(id)) } }
+            (language.pick("この番号を控えて、お問い合わせの際にお伝えください。", "Write this number down, and give it when you call the desk."))
+        }
+        p { (Texts::of(language).take_card) }
+        details { summary { (Texts::of(language).for_support) } code { (id) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+    };
+    let path = format!("/apply/{id}");
+    let again = format!("{path}?lang={}", language.code());
+    let refresh = Stage::OPEN.contains(&standing.stage).then_some((REFRESH_SECONDS, again.as_str()));
+    page(language, refresh, (&path, &[]), &content)
+}
+
+fn registrar(portal: &Portal) -> Result<RegistrarClient, ErrorBody> {
+    let absent =
+        || refused(text!("この端末には申請先が設定されていません。", "No registrar is configured on this machine."));
+    let connection = portal.registrar.as_ref().ok_or_else(absent)?;
+    block_in_place(|| RegistrarClient::new(connection)).map_err(|error| of_registrar(&error))
+}
+
+fn of_registrar(error: &RegistrarError) -> ErrorBody {
+    if let RegistrarError::Refused(refusal) = error {
+        return refused(Text::new(refusal.japanese(), refusal.english()));
+    }
+
+    let cause = chain(error);
+    tracing::warn!(?cause, "the registrar did not serve a request");
+    refused(text!(
+        "登録局で処理できませんでした。しばらくしてからもう一度お試しください。",
+        "The registrar could not serve the request. Try again later. ({cause})"
+    ))
+}
+
+/// Says which of the card's two secrets an error is about.
+fn of_card(field: &Label, error: &CardError) -> ErrorBody {
+    let Text { ja, en } = field.text();
+    ErrorBody::from(error).after(&format!("{ja}: "), &format!("{en}: "))
+}
+
+fn no_signature_certificate() -> ErrorBody {
+    refused(text!(
+        "署名用電子証明書が見つかりません。カードを置き直しても同じなら、発行元（マイナンバーカードは市区町村）にご相談ください。",
+        "The card shows no signature certificate. Put it on the reader again, and ask its issuer if that does not help."
+    ))
+}
