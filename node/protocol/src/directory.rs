@@ -81,7 +81,9 @@ impl DirectoryQuery {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Search {
-    /// Words, each a part of the holder's identifier, serial number or names; or a credential's identifier.
+    /// Words, each a part of the holder's identifier, serial number or names, former ones too, or the whole serial
+    /// number of a certificate; or a credential's identifier; or 12 or more digits that begin a card's, key's or
+    /// certificate's hash.
     pub text: String,
     /// The accepted states. If empty, all are accepted, except that `ends_before` and `without_card` leave out revoked
     /// and destroyed credentials.
@@ -292,7 +294,8 @@ pub struct CardRow {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Naming {
-    /// A holder's name in Japanese. An absent part keeps its value.
+    /// A holder's name in Japanese. An absent part keeps its value, except that from version 5 on the reading ends
+    /// with the name in kanji.
     Holder { credential: CredentialId, kanji: Option<Note>, kana: Option<Note> },
     /// The name of a clinic or pharmacy.
     Facility { facility: Name, name: Note },

@@ -19,7 +19,7 @@ use crate::{
     UnixMillis,
 };
 
-/// Questions in one query. An asker with more sends several.
+/// Questions in one query, where each row of a page counts as one. An asker with more sends several.
 pub const QUESTIONS_MAX: usize = 256;
 
 /// Questions for every node.
@@ -88,6 +88,15 @@ pub enum Question {
     /// Did the sites write the order with this digest, for such keys? Since version 5.
     #[cfg(feature = "version-5")]
     Redrafted(Sha256),
+    /// To whom is this duty owed? Since version 5.
+    #[cfg(feature = "version-5")]
+    Due(crate::career::DueQuery),
+    /// What does this credential have, and what has it had? Since version 5.
+    #[cfg(feature = "version-5")]
+    Career(CredentialId),
+    /// Which credentials has this holder had? Since version 5.
+    #[cfg(feature = "version-5")]
+    CredentialsOf(Name),
 }
 
 /// A node's answer to a question.
@@ -145,6 +154,15 @@ pub enum Answer {
     /// True if they did, and the inbox still has it.
     #[cfg(feature = "version-5")]
     Redrafted(bool),
+    /// One page of the list.
+    #[cfg(feature = "version-5")]
+    Due(crate::career::DuePage),
+    /// Absent if there is no such credential.
+    #[cfg(feature = "version-5")]
+    Career(Option<Box<crate::career::Career>>),
+    /// The oldest first, including destroyed ones.
+    #[cfg(feature = "version-5")]
+    CredentialsOf(Vec<CredentialId>),
 }
 
 /// How far a cluster is on its way to being strict.
@@ -251,8 +269,13 @@ impl FactQuery {
     /// Returns true if the query is small enough to be answered.
     #[must_use]
     pub fn is_within_limits(&self) -> bool {
-        let is_long = |question: &Question| matches!(question, Question::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX);
-        self.questions.len() <= QUESTIONS_MAX && !self.questions.iter().any(is_long)
+        let weight = |question: &Question| match question {
+            Question::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX => None,
+            #[cfg(feature = "version-5")]
+            Question::Due(query) => (query.limit > 0).then_some(usize::from(query.limit)),
+            _ => Some(1),
+        };
+        self.questions.iter().map(weight).sum::<Option<usize>>().is_some_and(|all| all <= QUESTIONS_MAX)
     }
 
     /// Returns the answer that t nodes of `cluster` have signed for each question. `chain` is the hash of the roster

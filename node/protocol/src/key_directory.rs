@@ -57,7 +57,7 @@ pub struct KeyFilter {
     pub next: Option<NextKeyStage>,
     /// The credential has switched its key at least once.
     pub has_former: bool,
-    /// The CA has still to revoke a former key's certificate.
+    /// The CA has still to revoke the certificate of an ended key.
     pub owes_revocation: bool,
     /// The key in use is RSA-2048, and its certificate runs past 2030.
     pub past_2030: bool,
@@ -117,6 +117,6 @@ pub struct KeyCounts {
     pub next_queued: u64,
     /// The next keys that wait for their certificates.
     pub next_generated: u64,
-    /// The credentials with a former key whose certificate the CA has still to revoke.
+    /// The credentials with an ended key whose certificate the CA has still to revoke.
     pub owing_revocation: u64,
 }

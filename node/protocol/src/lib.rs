@@ -10,6 +10,7 @@ pub mod audit_query;
 pub mod backup;
 pub mod blob;
 pub mod canonical;
+pub mod career;
 pub mod chain;
 pub mod cluster;
 pub mod command;

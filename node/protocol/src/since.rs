@@ -246,7 +246,10 @@ impl Question {
             | Self::Handovers(_)
             | Self::HandoverNews(_)
             | Self::WaitingKeys
-            | Self::Redrafted(_) => 5,
+            | Self::Redrafted(_)
+            | Self::Due(_)
+            | Self::Career(_)
+            | Self::CredentialsOf(_) => 5,
             Self::Credentials(_)
             | Self::Shares(_)
             | Self::Note(_)

@@ -248,7 +248,7 @@ impl StateDatabase {
                 }
                 let changes = overlay.into_changes();
                 let difference = Counts::difference(&view, &changes).map_err(corrupt)?;
-                let (changed, mut deleted) = (changed_credentials(&changes), Vec::new());
+                let (changed, mut deleted) = (changed_credentials(&view, &changes).map_err(corrupt)?, Vec::new());
                 for id in &changed {
                     if changes.get(&registry::key(registry::table::CREDENTIAL, &[id.as_ref()])) == Some(&None) {
                         deleted.extend(view.credential(*id).map_err(corrupt)?.map(|record| (*id, record.holder)));

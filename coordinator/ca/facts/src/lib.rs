@@ -11,6 +11,7 @@
 
 pub mod applications;
 mod assessment;
+mod careers;
 mod claims;
 mod csr;
 pub mod directory;

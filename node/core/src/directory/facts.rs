@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use warifu_protocol::career::{DuePage, DueQuery, DueRow};
 use warifu_protocol::facts::{Answer, Cards, CrlIssue, Question};
 use warifu_protocol::limits::CRLS_MAX;
-use warifu_protocol::{CredentialChange, Sha256};
+use warifu_protocol::{CredentialChange, CredentialId, Name, Policy, Sha256};
 
+use super::careers::career;
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
@@ -73,11 +75,47 @@ pub fn answer_all(
             Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
             Question::Lost(digest) => Answer::Lost(crate::registry::is_order_lost(state, *digest)?),
             Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),
+            Question::Due(_) | Question::CredentialsOf(_) if !index.is_complete() => return Ok(None),
+            Question::Due(query) => Answer::Due(due_page(state, index, &cluster.policy, query)?),
+            Question::Career(id) => Answer::Career(career(state, &cluster.policy, *id)?.map(Box::new)),
+            Question::CredentialsOf(holder) => Answer::CredentialsOf(credentials_of(state, index, holder)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))
     };
     questions.iter().map(answer).collect()
+}
+
+fn due_page(
+    state: &impl StateStore,
+    index: &HolderIndex,
+    policy: &Policy,
+    query: &DueQuery,
+) -> Result<DuePage, StateStoreError> {
+    let (mut page, mut last) = (DuePage::default(), None);
+    for (place, _) in index.due(query.duty, query.now, query.horizon) {
+        page.total += 1;
+        if page.rows.len() == usize::from(query.limit) {
+            page.next = last;
+        } else if Some(place) > query.after {
+            page.rows.extend(career(state, policy, place.credential)?.map(|career| DueRow { at: place.at, career }));
+            last = Some(place);
+        }
+    }
+    Ok(page)
+}
+
+fn credentials_of(
+    state: &impl StateStore,
+    index: &HolderIndex,
+    holder: &Name,
+) -> Result<Vec<CredentialId>, StateStoreError> {
+    let mut enrolled = Vec::new();
+    for id in index.credentials_of(holder) {
+        enrolled.push((state.history(id)?.first().map(|event| event.index), id));
+    }
+    enrolled.sort_unstable();
+    Ok(enrolled.into_iter().map(|(_, id)| id).collect())
 }
 
 /// CRLs are stored by their CA's key, which an asker who has only the CRL does not know.

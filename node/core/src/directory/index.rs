@@ -2,31 +2,34 @@
 //!
 //! Each credential has a slot, and each [`Feature`] has the set of the slots that show it. A search intersects the sets of
 //! its own features, and compares the text of only the few credentials that remain. Filters and totals need no more than
-//! the sets. The index takes about 400 bytes for each credential, is kept in memory only, and is not part of the
-//! replicated state.
+//! the sets. The index takes less than 1 kB for each credential, is kept in memory only, and is not part of the
+//! replicated state. It also has the duties in the order of their times, so their lists pass over nobody else.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use warifu_pki::folding::{bare_number, fold, fold_romaji};
 use warifu_pki::names_and_serial;
+use warifu_protocol::career::{DuePlace, Duty, NameKind};
 use warifu_protocol::directory::Search;
 use warifu_protocol::key_directory::{KeyCounts, KeyFilter, NextKeyStage, OriginKind, runs_past_2030};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, UnixMillis};
+use warifu_protocol::{CredentialId, Name, UnixMillis};
 use warifu_threshold::Suite;
 
+use super::careers::{Records, has_ended};
+use super::changes::Basis;
+use super::duties::{CardEnds, NEVER, duties, window};
 use super::slots::Slots;
-use crate::registry::{
-    Changes, CredentialRecord, KeyReads as _, Registry as _, StateStore, StateStoreError, holder_names, table,
-};
+use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError, holder_names};
 
 /// Fragments hash to this many bits. A holder has some 70 fragments, and so about an eighth of all hashes.
 const HASH_BITS: u32 = 9;
 /// Credentials that are read at a time while the index is built: a few milliseconds, for which a search may wait.
 const BUILD_PAGE: usize = 256;
-/// The end for a credential without a certificate, which is before no time.
-const NEVER: UnixMillis = UnixMillis(u64::MAX);
+/// A hash is found by this many of its first bytes.
+const PREFIX_BYTES: usize = 6;
+const FIRST_ID: CredentialId = CredentialId::new([0; CredentialId::LEN]);
 
 /// A place in the results: a holder's identifier, then the credential's.
 pub(super) type Position<'a> = (&'a [u8], CredentialId);
@@ -45,6 +48,12 @@ pub struct HolderIndex {
     live_ends: BTreeSet<(UnixMillis, usize)>,
     /// The slots in the order of the results.
     ordered: BTreeMap<(Box<[u8]>, CredentialId), usize>,
+    /// The end of each slot's last usable card.
+    card_ends: Vec<UnixMillis>,
+    duties: BTreeMap<(Duty, DuePlace), usize>,
+    /// The prefixes of hashes, with their slots.
+    prefixes: BTreeSet<(u64, usize)>,
+    basis: Basis,
     built_up_to: Option<CredentialId>,
     is_complete: bool,
 }
@@ -56,14 +65,11 @@ enum Feature {
     Any,
     /// The credential is neither revoked nor destroyed.
     Live,
-    WithoutCard,
     State(CredentialState),
     Suite(Suite),
     Origin(OriginKind),
     NextKey(NextKeyStage),
     FormerKey,
-    /// The CA owes a revocation, unless the certificate has expired since.
-    Unrevoked,
     Past2030,
     /// The hash of a fragment of the text.
     Fragment(u16),
@@ -75,27 +81,20 @@ pub(super) struct Entry {
     /// The holder's identifier, then the folded serial number and names, each on a line of its own.
     text: Box<str>,
     holder_len: usize,
-    /// The certificate's serial number, which matches only as a whole.
-    certificate_serial: Box<str>,
+    /// The serial numbers of its certificates, each on a line of its own. They match only as a whole.
+    certificate_serials: Box<str>,
+    /// The prefixes of the hashes of its cards, keys and certificates.
+    prefixes: Box<[u64]>,
     certificate_ends: UnixMillis,
     state: CredentialState,
     suite: Option<Suite>,
-    has_card: bool,
+    cards_end: UnixMillis,
     /// Absent until there is a key.
     origin: Option<OriginKind>,
     next_key: NextKeyStage,
     has_former_key: bool,
-    /// The last end of the former certificates that the CA should revoke.
-    unrevoked_until: Option<UnixMillis>,
+    duties: Box<[(Duty, UnixMillis)]>,
     is_past_2030: bool,
-}
-
-/// Returns the credentials whose entries these changes affect.
-#[must_use]
-pub fn changed_credentials(changes: &Changes) -> Vec<CredentialId> {
-    let of_table = |table: u8| changes.range(vec![table]..vec![table + 1]);
-    let keys = of_table(table::CREDENTIAL).chain(of_table(table::HOLDER_NAMES)).chain(of_table(table::CREDENTIAL_KEYS));
-    keys.filter_map(|(key, _)| Some(CredentialId::new(key.get(1..)?.try_into().ok()?))).collect()
 }
 
 impl HolderIndex {
@@ -105,8 +104,12 @@ impl HolderIndex {
         self.is_complete
     }
 
-    /// Reads the next page of credentials, if any is left.
+    /// Reads the next page of credentials, if any is left. It starts again if all entries may be outdated.
     pub fn build(&mut self, state: &impl StateStore) -> Result<(), StateStoreError> {
+        let basis = Basis::of(state)?;
+        if basis != self.basis {
+            *self = Self { basis, ..Self::default() };
+        }
         if self.is_complete {
             return Ok(());
         }
@@ -136,17 +139,36 @@ impl HolderIndex {
         self.live_ends.range((now, 0)..).take_while(|(end, _)| *end < until).count()
     }
 
-    /// Returns all matches.
-    pub(super) fn search(&self, search: &Search) -> Slots {
+    /// Lists the places and slots of those to whom a duty is owed, in order.
+    pub(super) fn due(
+        &self,
+        duty: Duty,
+        now: UnixMillis,
+        horizon: UnixMillis,
+    ) -> impl Iterator<Item = (DuePlace, usize)> {
+        let (times, bound) = (window(duty, now, horizon), |at| (duty, DuePlace { at, credential: FIRST_ID }));
+        let found = self.duties.range(bound(times.start)..bound(times.end)).map(|((_, place), slot)| (*place, *slot));
+        found.filter(move |(_, slot)| duty != Duty::CardEnd || self.card_ends[*slot] >= now)
+    }
+
+    /// Returns all credentials that have this holder's identifier.
+    pub(super) fn credentials_of(&self, holder: &Name) -> Vec<CredentialId> {
+        let holder = Box::<[u8]>::from(holder.as_str().as_bytes());
+        let following = self.ordered.range((holder.clone(), FIRST_ID)..).map(|(position, _)| position);
+        following.take_while(|position| position.0 == holder).map(|position| position.1).collect()
+    }
+
+    /// Returns all matches at the time `now`.
+    pub(super) fn search(&self, search: &Search, now: UnixMillis) -> Slots {
         let words = search.text.split(|character: char| character.is_whitespace() || character == ',').map(fold);
         let words: Vec<String> = words.filter(|word| !word.is_empty()).collect();
-        let mut found = self.filter(search);
-        let named = match words.as_slice() {
+        let mut found = self.filter(search, now);
+        let mut named = match words.as_slice() {
             [] => return found,
-            [word] => word.parse::<CredentialId>().ok().and_then(|id| self.slots.get(&id).copied()),
-            _ => None,
+            [word] => self.named_by(word),
+            _ => Vec::new(),
         };
-        let named = named.filter(|slot| found.contains(*slot));
+        named.retain(|slot| found.contains(*slot));
         let words = Vec::from_iter(words.into_iter().map(Word::of));
         for word in &words {
             let forms = word.parts.iter().map(String::as_str);
@@ -159,6 +181,14 @@ impl HolderIndex {
         found.iter().filter(|slot| self.entry(*slot).is_some_and(has_words)).chain(named).collect()
     }
 
+    /// Returns the slots that have this word as their identifier, or as the beginning of a hash.
+    fn named_by(&self, word: &str) -> Vec<usize> {
+        let by_id = word.parse::<CredentialId>().ok().and_then(|id| self.slots.get(&id).copied());
+        let prefix = word.get(..2 * PREFIX_BYTES).and_then(|digits| u64::from_str_radix(digits, 16).ok());
+        let by_hash = prefix.into_iter().flat_map(|prefix| self.prefixes.range((prefix, 0)..=(prefix, usize::MAX)));
+        by_hash.map(|(_, slot)| *slot).chain(by_id).collect()
+    }
+
     /// Returns the matches whose keys meet these further conditions at the time `now`.
     pub(super) fn search_keys(&self, search: &Search, filter: &KeyFilter, now: UnixMillis) -> Slots {
         let is_about_live_keys = filter.origin.is_some() || filter.next.is_some() || filter.past_2030;
@@ -169,7 +199,7 @@ impl HolderIndex {
             filter.has_former.then_some(Feature::FormerKey),
             filter.past_2030.then_some(Feature::Past2030),
         ];
-        let mut found = self.search(search);
+        let mut found = self.search(search, now);
         for feature in required.into_iter().flatten() {
             found.intersect(&self.with_any([feature]));
         }
@@ -199,8 +229,7 @@ impl HolderIndex {
     }
 
     fn owing_revocation(&self, now: UnixMillis) -> Slots {
-        let is_valid = |entry: &Entry| entry.unrevoked_until >= Some(now);
-        self.with_any([Feature::Unrevoked]).iter().filter(|slot| self.entry(*slot).is_some_and(is_valid)).collect()
+        self.due(Duty::Revocation, now, now).map(|(_, slot)| slot).collect()
     }
 
     /// Returns the destroyed credentials, or the others, whose identifier, serial number or name is this text.
@@ -237,7 +266,7 @@ impl HolderIndex {
     }
 
     /// Returns the slots that meet all conditions of a search but its text.
-    fn filter(&self, search: &Search) -> Slots {
+    fn filter(&self, search: &Search, now: UnixMillis) -> Slots {
         let mut found = match search.states.as_slice() {
             [] if search.ends_before.is_some() || search.without_card => self.with_any([Feature::Live]),
             [] => self.with_any([Feature::Any]),
@@ -251,7 +280,7 @@ impl HolderIndex {
             found.intersect(&Slots::passing(&self.ends, |end| *end < limit));
         }
         if search.without_card {
-            found.intersect(&self.with_any([Feature::WithoutCard]));
+            found.intersect(&Slots::passing(&self.card_ends, |end| *end < now));
         }
         found
     }
@@ -279,10 +308,14 @@ impl HolderIndex {
         if slot == next {
             self.entries.push(None);
             self.ends.push(NEVER);
+            self.card_ends.push(NEVER);
         }
         self.vacate(slot);
         entry.features().for_each(|feature| self.features.entry(feature).or_default().set(slot, true));
         self.ends[slot] = entry.certificate_ends;
+        self.card_ends[slot] = entry.cards_end;
+        self.duties.extend(entry.places().map(|place| (place, slot)));
+        self.prefixes.extend(entry.prefixes.iter().map(|prefix| (*prefix, slot)));
         if entry.is_live() {
             self.live_ends.insert((entry.certificate_ends, slot));
         }
@@ -294,6 +327,12 @@ impl HolderIndex {
         let Some(entry) = self.entries[slot].take() else { return };
         entry.features().for_each(|feature| self.features.entry(feature).or_default().set(slot, false));
         self.live_ends.remove(&(entry.certificate_ends, slot));
+        for place in entry.places() {
+            self.duties.remove(&place);
+        }
+        for prefix in &entry.prefixes {
+            self.prefixes.remove(&(*prefix, slot));
+        }
         self.ordered.remove(&(entry.position().0.into(), entry.credential));
     }
 }
@@ -308,22 +347,30 @@ impl Entry {
         let mut lines = vec![record.holder.to_string(), fold(subject.serial_number()), fold(subject.common_name())];
         lines.push(subject.common_name().split(' ').map(fold_romaji).collect());
         lines.extend(japanese.map(fold));
+        let (records, cards) = (Records::read(state, id, record)?, CardEnds::of(state, record)?);
+        for former in records.former_names() {
+            lines.push(fold(&former.name));
+            if former.kind == NameKind::Latin {
+                lines.push(former.name.split(' ').map(fold_romaji).collect());
+            }
+        }
         lines.dedup();
-        let keys = state.credential_keys(id)?;
-        let unrevoked = keys.former.iter().filter(|former| former.is_revocation_owed(former.not_after));
+        let replaced = records.past.certificates.iter().map(|one| names_and_serial(one.record.der.as_slice()).1);
+        let keys = &records.keys;
         Ok(Self {
             credential: id,
             text: lines.join("\n").into(),
             holder_len: record.holder.as_str().len(),
-            certificate_serial: serial.into(),
+            certificate_serials: Vec::from_iter(replaced.chain([serial])).join("\n").into(),
+            prefixes: prefixes(&records),
             certificate_ends: certificate.map_or(NEVER, |certificate| certificate.not_after),
             state: record.state,
             suite: record.suite(),
-            has_card: record.authenticators.iter().any(|card| !card.suspended),
+            cards_end: cards.last(),
             origin: record.key.as_ref().map(|_| OriginKind::from(&record.origin)),
-            next_key: NextKeyStage::from(&keys),
+            next_key: NextKeyStage::from(keys),
             has_former_key: !keys.former.is_empty(),
-            unrevoked_until: unrevoked.map(|former| former.not_after).max(),
+            duties: duties(state, &records, &cards)?,
             is_past_2030: record
                 .suite()
                 .zip(certificate)
@@ -335,6 +382,10 @@ impl Entry {
         (&self.text.as_bytes()[..self.holder_len], self.credential)
     }
 
+    fn places(&self) -> impl Iterator<Item = (Duty, DuePlace)> {
+        self.duties.iter().map(move |&(duty, at)| (duty, DuePlace { at, credential: self.credential }))
+    }
+
     /// Returns true if the identifier, the serial number or a name equals this folded text.
     fn has_field(&self, folded: &str) -> bool {
         self.text.lines().any(|field| field == folded)
@@ -342,28 +393,40 @@ impl Entry {
 
     fn has_word(&self, word: &Word) -> bool {
         word.parts.iter().any(|part| self.text.contains(part.as_str()))
-            || word.serial.as_deref() == Some(&self.certificate_serial)
+            || self.certificate_serials.lines().any(|serial| word.serial.as_deref() == Some(serial))
             || word.number.as_ref().is_some_and(|number| self.text.lines().any(|field| bare_number(field) == number))
     }
 
     fn features(&self) -> impl Iterator<Item = Feature> + '_ {
         let optional = [
             self.is_live().then_some(Feature::Live),
-            (!self.has_card).then_some(Feature::WithoutCard),
             self.suite.map(Feature::Suite),
             self.origin.map(Feature::Origin),
             Some(Feature::NextKey(self.next_key)),
             self.has_former_key.then_some(Feature::FormerKey),
-            self.unrevoked_until.map(|_| Feature::Unrevoked),
             self.is_past_2030.then_some(Feature::Past2030),
         ];
         let all = [Feature::Any, Feature::State(self.state)].into_iter().chain(optional.into_iter().flatten());
-        all.chain(self.text.lines().chain([tail(&self.certificate_serial)]).flat_map(fragments))
+        all.chain(self.text.lines().chain(self.certificate_serials.lines().map(tail)).flat_map(fragments))
     }
 
     const fn is_live(&self) -> bool {
-        !matches!(self.state, CredentialState::Revoked | CredentialState::Destroyed)
+        !has_ended(self.state)
     }
+}
+
+fn prefixes(records: &Records<'_>) -> Box<[u64]> {
+    let Records { record, keys, past, .. } = records;
+    let cards = record.authenticators.iter().chain(record.pending.iter().map(|pending| &pending.authenticator));
+    let mut hashes = Vec::from_iter(cards.map(|bound| *bound.card.as_bytes()));
+    hashes.extend(past.cards.iter().map(|ended| *ended.card.as_bytes()));
+    hashes.extend(records.certificates().map(|(_, certificate)| *certificate.hash.as_bytes()));
+    hashes.extend(past.earlier_certificates.iter().map(|hash| *hash.as_bytes()));
+    hashes.extend(record.key.iter().map(|key| key.group_key));
+    hashes.extend(keys.former.iter().map(|former| *former.key.as_bytes()));
+    hashes.extend(keys.next.iter().chain(&keys.cancelled).filter_map(|next| Some(*next.generated?.key.as_bytes())));
+    let prefix = |hash: &[u8; 32]| hash[..PREFIX_BYTES].iter().fold(0_u64, |all, byte| (all << 8) | u64::from(*byte));
+    hashes.iter().map(prefix).collect()
 }
 
 /// The readings of one word of a search.
@@ -419,15 +482,16 @@ mod tests {
                 credential: CredentialId::new((number as u128).to_be_bytes()),
                 text: format!("dr-{number:06}\n{}\nhanakotakahashi\n高橋花子", 100_000 + number).into(),
                 holder_len: "dr-000000".len(),
-                certificate_serial: format!("{number:x}").into(),
+                certificate_serials: format!("{number:x}").into(),
+                prefixes: Box::default(),
                 certificate_ends: UnixMillis(1),
                 state: CredentialState::Active,
                 suite: Some(Suite::RSA[0]),
-                has_card: true,
+                cards_end: NEVER,
                 origin: None,
                 next_key: NextKeyStage::Absent,
                 has_former_key: false,
-                unrevoked_until: None,
+                duties: Box::default(),
                 is_past_2030: false,
             });
         }
@@ -436,7 +500,8 @@ mod tests {
             assert!((1..=HOLDERS / 100).contains(&read), "{word}: {read}");
         }
         let all = Search { suite: Some("rsa".to_owned()), ends_before: Some(UnixMillis(2)), ..Search::default() };
-        let (found, after) = (index.search(&all), Some((&b"dr-000500"[..], CredentialId::new([0xff; 16]))));
+        let (found, after) =
+            (index.search(&all, UnixMillis(1)), Some((&b"dr-000500"[..], CredentialId::new([0xff; 16]))));
         assert_eq!((found.count(), index.contenders(&found, after, 2).len()), (HOLDERS, 2));
         let page = Vec::from_iter(index.first(&found, after, 2).into_iter().map(|entry| entry.position().0));
         assert_eq!(page, [b"dr-000501", b"dr-000502"]);

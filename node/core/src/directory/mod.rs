@@ -1,6 +1,9 @@
 //! The directory: searches and lists over applied state. Equal states give equal answers, so that a coordinator can
 //! compare those of several nodes.
 
+mod careers;
+mod changes;
+mod duties;
 mod facts;
 mod index;
 mod keys;
@@ -8,8 +11,9 @@ mod queries;
 mod rows;
 mod slots;
 
+pub use changes::changed_credentials;
 pub use facts::answer_all;
-pub use index::{HolderIndex, changed_credentials};
+pub use index::HolderIndex;
 pub use keys::{key_histories, keys_of_credentials, known_key};
 pub use queries::{answer, needs_index};
 pub use rows::next_key_view;

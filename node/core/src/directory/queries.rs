@@ -40,7 +40,7 @@ pub fn answer(
             DirectoryAnswer::Indexing
         }
         DirectoryQuery::Search { search, after, limit } => {
-            let matches = index.search(search);
+            let matches = index.search(search, state.time()?);
             let (holders, next) = search_page(index, &matches, after.as_ref(), *limit, |id| rows::holder(state, id))?;
             DirectoryAnswer::Holders(HolderPage { holders, total: matches.count() as u64, next })
         }

@@ -40,18 +40,41 @@ pub(crate) fn card_status(
     policy: &Policy,
     card: &AuthenticatorRecord,
 ) -> Result<CardStatus, StateStoreError> {
-    let kept: Option<(UnixMillis, ListedAt)> = read(state, &key(table::CARD_VALIDITY, &[card.serial_digest.as_ref()]))?;
-    let (ends, listed) = kept.unzip();
-    if listed.is_none() && crl_tally(state)?.is_some_and(|tally| tally.lists > SEARCHED_CRLS_MAX) {
-        return Ok(CardStatus { card: card.card, kind: card.kind, ends, is_revoked: false, crl_fresh_until: None });
+    let ((ends, is_revoked), (_, listed)) = (card_end(state, card)?, kept(state, card)?.unzip());
+    let mut crl_fresh_until = None;
+    if listed.is_some() || searches_all_crls(state)? {
+        crl_fresh_until =
+            crl_to_rely_on(state, card.issuer, listed.as_ref(), policy)?.map(|crl| crl.fresh_until(policy));
     }
+    Ok(CardStatus { card: card.card, kind: card.kind, ends, is_revoked, crl_fresh_until })
+}
+
+/// Returns the end of a card if it is known, and whether a CRL is known to list the card.
+pub(crate) fn card_end(
+    state: &impl StateStore,
+    card: &AuthenticatorRecord,
+) -> Result<(Option<UnixMillis>, bool), StateStoreError> {
+    let (ends, listed) = kept(state, card)?.unzip();
+    let crls = match listed {
+        Some(at) => covering(state, card.issuer, &at)?,
+        None if searches_all_crls(state)? => state.crls_of(card.issuer)?,
+        None => Vec::new(),
+    };
     let mut is_revoked = false;
-    for (series, crl) in
-        listed.as_ref().map_or_else(|| state.crls_of(card.issuer), |at| covering(state, card.issuer, at))?
-    {
+    for (series, crl) in crls {
         is_revoked |= is_listed(state, series, crl.revoked, card.serial_digest)?;
     }
-    let crl_fresh_until =
-        crl_to_rely_on(state, card.issuer, listed.as_ref(), policy)?.map(|crl| crl.fresh_until(policy));
-    Ok(CardStatus { card: card.card, kind: card.kind, ends, is_revoked, crl_fresh_until })
+    Ok((ends, is_revoked))
+}
+
+/// Returns true while the CRLs are few enough to be searched for a card whose CRL location is not kept.
+pub(crate) fn searches_all_crls(state: &impl StateStore) -> Result<bool, StateStoreError> {
+    Ok(crl_tally(state)?.is_none_or(|tally| tally.lists <= SEARCHED_CRLS_MAX))
+}
+
+fn kept(
+    state: &impl StateStore,
+    card: &AuthenticatorRecord,
+) -> Result<Option<(UnixMillis, ListedAt)>, StateStoreError> {
+    read(state, &key(table::CARD_VALIDITY, &[card.serial_digest.as_ref()]))
 }

@@ -14,6 +14,7 @@ use warifu_protocol::{
 
 use super::handover::records::{changed_in, handovers};
 use super::key_reads::KeyReads as _;
+use super::past;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding};
 use super::store::{Overlay, StateStore, StateStoreError};
@@ -60,8 +61,12 @@ pub(super) fn note<S: StateStore>(
         let Some(new) = new else {
             // Enrolled in vain: no key came of it.
             trial.delete(key(table::HISTORY, &[id.as_ref()]));
+            past::forget(trial, id)?;
             continue;
         };
+        if let Some(old) = &old {
+            past::follow(before, trial, id, (old, &new), at)?;
+        }
         let mut changes = compare(old.as_ref(), &new);
         if FeatureGate::CardsInHistory.is_in(version)
             && let Some(old) = &old

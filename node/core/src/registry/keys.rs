@@ -30,6 +30,8 @@ pub mod table {
     pub const OTHER_KEY_HELD: u8 = 0x85;
     /// Former keys by the digest of their certificate's issuer and serial, until a CRL revokes it.
     pub const FORMER_SERIAL: u8 = 0x86;
+    /// The former names, certificates and cards of each credential that has any.
+    pub const PAST: u8 = 0x98;
     /// Credential by holder.
     pub const HOLDER: u8 = 0x13;
     /// Sessions.

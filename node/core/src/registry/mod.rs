@@ -25,6 +25,7 @@ mod next_keys;
 mod nodes;
 mod orders;
 mod other_keys;
+mod past;
 mod plan;
 mod reader;
 mod records;
@@ -44,7 +45,7 @@ mod workplaces;
 pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
 pub use backups::{backups, conversion_stage, is_backed_up, recovery_light, site_checks};
 pub(crate) use backups::{expects_backups, makes_points, recoverable_point};
-pub(crate) use card_validity::card_status;
+pub(crate) use card_validity::{card_end, card_status, searches_all_crls};
 pub(crate) use ceremony::ed25519::refresh::keeps_old_epoch;
 pub use ceremony::ed25519::repair::due_commitments;
 pub(crate) use ceremony::orders::is_ordered;
@@ -53,7 +54,9 @@ pub use ceremony::rsa::generation::GenerationReads;
 pub use ceremony::rsa::refresh::{RsaRefreshBatch, RsaRefreshReads, site_set};
 pub use crl::issuers::crls_missing;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, crls_in_use, session_card_listed};
+pub(crate) use crl::revocations::crl_listing;
 pub use crl::revocations::revocation_views;
+pub(crate) use crl::serials::changed_serials;
 pub use crl::signers::signer_revocations;
 pub use daily_points::{DAILY_POINTS_KEPT, DailyPoint, daily_points, lacks_daily_point};
 pub use due::DESTROYED_PER_ENTRY_MAX;
@@ -66,8 +69,10 @@ pub use inbox::{
 };
 pub use intermediates::intermediates_of;
 pub use key_reads::KeyReads;
+pub(crate) use names::is_spelt_alike;
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};
 pub use orders::is_order_lost;
+pub(crate) use past::{Past, past_of};
 pub use plan::membership_applied;
 pub use reader::{
     CeremonyMessage, Registry, ceremony_message_key, decode, encode, facility_ended_at, key, prefix_end, read,

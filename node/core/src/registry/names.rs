@@ -1,15 +1,19 @@
 //! Names and notes that officers record in batches. They authorize nothing.
 
 use serde::{Deserialize, Serialize};
+use warifu_pki::alternative_names;
+use warifu_protocol::career::{FormerName, NameKind};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{CredentialId, Name, Note, Refusal, TerminalId, UnixMillis};
 
 use super::context::ApplyAbort;
-use super::reader::{encode, key, read, table};
+use super::past::{self, PAST_SINCE, Past};
+use super::reader::{Registry as _, encode, key, read, table};
 use super::records::CredentialRecord;
 use super::store::{Overlay, StateStore, StateStoreError};
+use super::versions::log_version;
 use super::{GenerationReads as _, credentials};
 
 /// A name waits this long for its object: the longest life of the order that enrols it, and as long again for its key.
@@ -49,9 +53,8 @@ pub(super) fn record<S: StateStore>(
     for naming in names {
         let (name_key, value) = match naming {
             Naming::Holder { credential, kanji, kana } => {
-                let old = holder_names(state, *credential)?;
                 let text = |new: &Option<Note>| new.as_ref().map(Note::to_string);
-                let new = HolderNames { kanji: text(kanji).or(old.kanji), kana: text(kana).or(old.kana) };
+                let new = rename(state, now, *credential, HolderNames { kanji: text(kanji), kana: text(kana) })?;
                 (key(table::HOLDER_NAMES, &[credential.as_ref()]), encode(&new))
             }
             Naming::Facility { facility, name } => {
@@ -65,6 +68,36 @@ pub(super) fn record<S: StateStore>(
         state.put(name_key, value);
     }
     Ok(Applied::Done)
+}
+
+/// Returns a holder's names with the given parts, and keeps those that they replace.
+fn rename<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    until: UnixMillis,
+    id: CredentialId,
+    given: HolderNames,
+) -> Result<HolderNames, StateStoreError> {
+    let (old, record) = (holder_names(&*state, id)?, state.credential(id)?);
+    let certified = || alternative_names(record.as_ref()?.certificate.as_ref()?.der.as_slice()).into_iter().next();
+    let both = old.kanji.clone().or_else(certified).zip(given.kanji.as_ref());
+    let keeps_reading = both.is_none_or(|(old, new)| is_spelt_alike(&old, new)) || log_version(&*state)? < PAST_SINCE;
+    let new = HolderNames {
+        kanji: given.kanji.or_else(|| old.kanji.clone()),
+        kana: given.kana.or_else(|| old.kana.clone().filter(|_| keeps_reading)),
+    };
+    if record.is_some() {
+        let parts = [(NameKind::Kanji, old.kanji, &new.kanji), (NameKind::Kana, old.kana, &new.kana)];
+        let changed = parts.into_iter().filter(|(_, old, new)| old != *new);
+        let names = changed.filter_map(|(kind, name, _)| Some(FormerName { kind, name: name?, until })).collect();
+        past::add(state, id, Past { names, ..Past::default() })?;
+    }
+    Ok(new)
+}
+
+/// Compares names without their spaces. It uses no Unicode table, because those differ between releases.
+pub(crate) fn is_spelt_alike(one: &str, other: &str) -> bool {
+    let bare = |name: &str| name.replace([' ', '\u{3000}'], "");
+    bare(one) == bare(other)
 }
 
 /// Begins a name's time of waiting, or begins it again.

@@ -106,7 +106,7 @@ fn a_holder_is_found_by_any_part_of_any_name_and_by_each_filter() {
     for (search, expected) in [
         (text("高橋"), vec![her]),
         (Search { ends_before: Some(end.plus(1)), ..any() }, vec![]),
-        (text("渡辺"), vec![]),
+        (text("渡辺"), vec![him]),
         (text("山田"), vec![him]),
     ] {
         assert_eq!(found(&world, &index, search.clone()), expected, "{search:?}");

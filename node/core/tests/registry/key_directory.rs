@@ -75,7 +75,10 @@ fn searches_and_counts_follow_a_holder_off_her_imported_key() {
     let order = Command::Order(world.next_key_order(&[(credential, NEXT)], 2048));
     let mut trial = Overlay::new(&world.store);
     registry::apply(&mut trial, 1_000, &world.entry(order.clone())).unwrap();
-    assert!(changed_credentials(&trial.into_changes()).contains(&credential), "a running node's index would miss it");
+    assert!(
+        changed_credentials(&world.store, &trial.into_changes()).unwrap().contains(&credential),
+        "a running node's index would miss it"
+    );
     world.must(order);
     assert_eq!(found_by(&world), ["imported", "queued", "2030"]);
     assert_eq!(counts(&world), KeyCounts { next_queued: 1, ..imported.clone() });
@@ -95,7 +98,7 @@ fn searches_and_counts_follow_a_holder_off_her_imported_key() {
     assert_eq!(found_by(&world), ["former", "owed"]);
     assert_eq!(counts(&world), KeyCounts { owing_revocation: 1, ..KeyCounts::default() });
     world.must_load_list(&world.signing_ca.crl(2, world.now, &[70]), 2);
-    assert_eq!(found_by(&world), ["former"]);
+    assert_eq!(found_by(&world), ["former", "owed"], "the destroyed key's certificate is still valid");
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod audit_queries;
 mod backups;
 mod bindings;
+mod careers;
 mod ceremonies;
 mod certificates;
 mod crl_sets;

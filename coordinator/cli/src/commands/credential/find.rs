@@ -3,9 +3,9 @@
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde::Serialize;
 use warifu_desk::directory::{HolderRow, Search, drop_ended_cards, find_all_filtered};
-use warifu_protocol::UnixMillis;
 use warifu_protocol::key_directory::{KeyFilter, NextKeyStage, OriginKind};
 use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CertificateHash, UnixMillis};
 
 use crate::args::{ConnectionArgs, RowsArgs, start_time};
 use crate::console::Console;
@@ -34,7 +34,7 @@ pub(crate) struct FindArgs {
     /// Show only certificates that end before this day in Japan (2027-04-01) or within this many days (30d)
     #[arg(long, value_name = "DATE", value_parser = start_time)]
     ends_before: Option<UnixMillis>,
-    /// Show only credentials whose cards are all unbound or suspended; `credential cards` lists revoked and expired ones
+    /// Show only credentials whose cards are all unbound, suspended, revoked or expired
     #[arg(long)]
     without_card: bool,
     /// Maximum number of credentials to show; by default 100 in a table, and all in CSV or JSON
@@ -73,8 +73,17 @@ enum Stage {
 /// The JSON output.
 #[derive(Serialize)]
 struct Found<'a> {
-    holders: &'a [HolderRow],
+    holders: Vec<FoundHolder<'a>>,
     total: u64,
+}
+
+#[derive(Serialize)]
+struct FoundHolder<'a> {
+    #[serde(flatten)]
+    row: &'a HolderRow,
+    /// The bound cards that are revoked or expired, and so are not in the row.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ended_cards: Vec<CertificateHash>,
 }
 
 pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), CommandError> {
@@ -102,10 +111,12 @@ pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), Command
     let filter = KeyFilter { origin: origin.map(Into::into), next, past_2030, ..KeyFilter::default() };
     let client = connection.client()?;
     let mut page = find_all_filtered(&client, &search, &filter, limit).await?;
-    // The JSON lists the bound cards, and the other forms count the usable ones.
-    if !console.is_json() {
-        drop_ended_cards(&client, &mut page.holders).await;
-    }
+    let bound = Vec::from_iter(page.holders.iter().map(|row| row.cards.clone()));
+    drop_ended_cards(&client, &mut page.holders).await;
+    let holders = page.holders.iter().zip(bound).map(|(row, mut ended_cards)| {
+        ended_cards.retain(|card| !row.cards.contains(card));
+        FoundHolder { row, ended_cards }
+    });
     let footer = match page.next {
         Some(_) => format!(
             "{} of {} found are shown: narrow the search, or pass --limit or --csv",
@@ -114,7 +125,7 @@ pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), Command
         ),
         None => format!("{} found", page.holders.len()),
     };
-    rows.print_with(&page.holders, &Found { holders: &page.holders, total: page.total }, &footer, console)
+    rows.print_with(&page.holders, &Found { holders: holders.collect(), total: page.total }, &footer, console)
 }
 
 fn state(name: String) -> Result<CredentialState, serde_json::Error> {

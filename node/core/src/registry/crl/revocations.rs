@@ -1,9 +1,12 @@
 //! Revocation queries against the active CRLs, for clients that check certificates before they write an order.
 
 use warifu_pki::{Certificate, ListedAt, serial_digest};
+use warifu_protocol::SpkiHash;
+use warifu_protocol::career::CrlListing;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, RevocationView};
 
+use super::holds::is_held;
 use super::lookup::covering;
 use super::serials::is_listed;
 use crate::registry::{Registry as _, StateStore, StateStoreError};
@@ -32,4 +35,19 @@ pub fn revocation_views<S: StateStore>(
         views.push(view);
     }
     Ok(Some(views))
+}
+
+/// Looks a holder's certificate up in the active CRLs, fresh or not.
+pub(crate) fn crl_listing(
+    state: &impl StateStore,
+    issuer: SpkiHash,
+    certificate: &Certificate,
+) -> Result<CrlListing, StateStoreError> {
+    let digest = serial_digest(issuer, certificate.serial());
+    for (series, record) in covering(state, issuer, &ListedAt::of(certificate))? {
+        if is_listed(state, series, record.revoked, digest)? {
+            return Ok(if is_held(state, issuer, digest)? { CrlListing::Held } else { CrlListing::Revoked });
+        }
+    }
+    Ok(if state.authority_revoked(issuer)? { CrlListing::Revoked } else { CrlListing::Unlisted })
 }

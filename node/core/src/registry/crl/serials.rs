@@ -10,7 +10,7 @@ use warifu_protocol::Sha256;
 
 use super::lookup::crl_tally;
 use crate::registry::reader::{key, prefix_end, table};
-use crate::registry::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::store::{Changes, Overlay, StateStore, StateStoreError};
 
 /// Enough of a digest that no other serial is ever taken for a revoked one.
 const DIGEST_BYTES: usize = 16;
@@ -73,6 +73,24 @@ pub(in crate::registry) fn replace<S: StateStore>(
         state.put(block_key, block);
     }
     Ok(digests.into_iter().filter(|digest| !known.contains(&short(*digest))).collect())
+}
+
+/// Returns the short digests of the serials that these changes add to a list's blocks, or remove from them.
+pub(crate) fn changed_serials(before: &impl StateStore, changes: &Changes) -> Result<Vec<Digest>, StateStoreError> {
+    let blocks = Vec::from_iter(changes.range(vec![table::CRL_SERIALS]..vec![table::CRL_SERIALS + 1]));
+    let mut changed = Vec::new();
+    // A list that grows moves its serials to other blocks, so all blocks of a series are compared at once.
+    for series in blocks.chunk_by(|one, other| one.0.get(..1 + 32) == other.0.get(..1 + 32)) {
+        let mut both = Vec::new();
+        for &(place, new) in series {
+            for block in before.get(place)?.iter().chain(new) {
+                both.extend(block.chunks_exact(DIGEST_BYTES).filter_map(|digest| Digest::try_from(digest).ok()));
+            }
+        }
+        both.sort_unstable();
+        changed.extend(both.chunk_by(|one, other| one == other).filter(|same| same.len() == 1).map(|same| same[0]));
+    }
+    Ok(changed)
 }
 
 /// Forgets what a list had.

@@ -1,0 +1,67 @@
+//! Facts about persons, and about what is owed to them.
+//!
+//! Each function returns `None` if the cluster is too old to tell, or no genesis is known. That never means "nothing".
+
+use warifu_protocol::career::{CAREERS_MAX, Career, DuePage, DueQuery, DueRow, Duty};
+use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::{CredentialId, Name, UnixMillis};
+
+use crate::directory::DirectoryError;
+use crate::error::FactsError;
+use crate::lookups::Fact;
+use crate::sites::Sites;
+
+type Facts<T> = Result<Option<Vec<Fact<T>>>, FactsError>;
+
+impl Sites {
+    /// Returns one page for each query. That takes one request if their limits add up to at most [`CAREERS_MAX`].
+    pub async fn due(&self, queries: &[DueQuery]) -> Facts<DuePage> {
+        let rows: usize = queries.iter().map(|query| usize::from(query.limit)).sum();
+        let together = if rows <= usize::from(CAREERS_MAX) { usize::from(CAREERS_MAX) } else { 1 };
+        let mut pages = Vec::new();
+        for part in queries.chunks(together) {
+            let questions = Vec::from_iter(part.iter().copied().map(Question::Due));
+            let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
+            for answer in answers {
+                let Answer::Due(page) = answer else { return Err(DirectoryError::Unexpected.into()) };
+                pages.push(Fact(page));
+            }
+        }
+        Ok(Some(pages))
+    }
+
+    /// Returns the whole list of a duty.
+    pub async fn all_due(&self, duty: Duty, now: UnixMillis, horizon: UnixMillis) -> Facts<DueRow> {
+        let (mut rows, mut after) = (Vec::new(), None);
+        loop {
+            let pages = self.due(&[DueQuery { duty, now, horizon, after, limit: CAREERS_MAX }]).await?;
+            let Some(Fact(page)) = pages.and_then(|mut pages| pages.pop()) else { return Ok(None) };
+            rows.extend(page.rows.into_iter().map(Fact));
+            after = page.next;
+            if after.is_none() {
+                return Ok(Some(rows));
+            }
+        }
+    }
+
+    /// Returns the careers of those credentials that exist.
+    pub async fn careers(&self, credentials: &[CredentialId]) -> Facts<Career> {
+        let questions = Vec::from_iter(credentials.iter().copied().map(Question::Career));
+        let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
+        let mut careers = Vec::new();
+        for answer in answers {
+            let Answer::Career(career) = answer else { return Err(DirectoryError::Unexpected.into()) };
+            careers.extend(career.map(|career| Fact(*career)));
+        }
+        Ok(Some(careers))
+    }
+
+    /// Returns all credentials that a holder has had, the oldest first.
+    pub async fn person(&self, holder: &Name) -> Facts<Career> {
+        let Some(answers) = self.ask_since_5(&[Question::CredentialsOf(holder.clone())]).await? else {
+            return Ok(None);
+        };
+        let [Answer::CredentialsOf(credentials)] = &answers[..] else { return Err(DirectoryError::Unexpected.into()) };
+        self.careers(credentials).await
+    }
+}

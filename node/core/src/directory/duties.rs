@@ -1,0 +1,111 @@
+//! What is or will be owed to a credential, and when. Nothing here reads the clock, so the index can keep the result.
+
+use std::ops::Range;
+
+use warifu_pki::Certificate;
+use warifu_protocol::career::{CrlListing, Duty};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{AuthenticatorKind, CredentialChange, UnixMillis};
+
+use super::careers::{Records, has_ended};
+use crate::registry::{CertificateRecord, CredentialRecord, Registry as _, StateStore, StateStoreError, card_end};
+
+/// An end that is before no time.
+pub(super) const NEVER: UnixMillis = UnixMillis(u64::MAX);
+/// The end of what is revoked or missing.
+const ALREADY: UnixMillis = UnixMillis(0);
+
+/// The kinds and ends of a credential's cards that are not suspended. An unknown end is [`NEVER`].
+pub(super) struct CardEnds(Vec<(AuthenticatorKind, UnixMillis)>);
+
+impl CardEnds {
+    pub(super) fn of(state: &impl StateStore, record: &CredentialRecord) -> Result<Self, StateStoreError> {
+        let mut ends = Vec::new();
+        for card in record.authenticators.iter().filter(|card| !card.suspended) {
+            let (end, is_listed) = card_end(state, card)?;
+            let is_revoked = is_listed || state.authority_revoked(card.issuer)?;
+            ends.push((card.kind, if is_revoked { ALREADY } else { end.unwrap_or(NEVER) }));
+        }
+        Ok(Self(ends))
+    }
+
+    pub(super) fn last(&self) -> UnixMillis {
+        self.0.iter().map(|(_, end)| *end).max().unwrap_or(ALREADY)
+    }
+
+    /// Returns the first end that no card of the same kind outlasts.
+    fn first_unreplaced(&self) -> Option<UnixMillis> {
+        let unreplaced = self.0.iter().filter(|one| !self.0.iter().any(|other| other.0 == one.0 && other.1 > one.1));
+        unreplaced.map(|(_, end)| *end).min()
+    }
+}
+
+/// Returns the times at which a duty is on its list.
+pub(super) const fn window(duty: Duty, now: UnixMillis, horizon: UnixMillis) -> Range<UnixMillis> {
+    match duty {
+        Duty::CertificateEnd | Duty::CardEnd => ALREADY..horizon,
+        Duty::NoCard => ALREADY..now,
+        Duty::Revocation => now..NEVER,
+        Duty::FirstCertificate
+        | Duty::NextKey
+        | Duty::Destruction
+        | Duty::CardUnknown
+        | Duty::Binding
+        | Duty::Suspension
+        | Duty::Rename => ALREADY..NEVER,
+    }
+}
+
+pub(super) fn duties(
+    state: &impl StateStore,
+    records: &Records<'_>,
+    cards: &CardEnds,
+) -> Result<Box<[(Duty, UnixMillis)]>, StateStoreError> {
+    let record = records.record;
+    let mut all = vec![
+        (Duty::Revocation, unrevoked_until(state, records)?),
+        (Duty::Binding, record.pending.iter().map(|pending| pending.effective_at).min()),
+    ];
+    if has_ended(record.state) {
+        let at = record.destroy_at.or_else(|| records.ended_at()).unwrap_or(ALREADY);
+        all.push((Duty::Destruction, (record.state == CredentialState::Revoked).then_some(at)));
+    } else if let Some(certificate) = &record.certificate {
+        let is_listed = record.certificate_listed || state.authority_revoked(certificate.issuer)?;
+        all.extend([
+            (Duty::CertificateEnd, Some(if is_listed { ALREADY } else { certificate.not_after })),
+            (Duty::NextKey, records.keys.next.map(|next| next.since)),
+            (Duty::Rename, renamed_at(records, certificate)),
+            (Duty::NoCard, Some(cards.last())),
+            (Duty::CardEnd, cards.first_unreplaced()),
+            (Duty::CardUnknown, (cards.last() == NEVER).then_some(ALREADY)),
+            (Duty::Suspension, record.suspended_by_order.then(|| suspended_at(records))),
+        ]);
+    } else {
+        all.push((Duty::FirstCertificate, Some(records.enrolled_at().unwrap_or(ALREADY))));
+    }
+    Ok(all.into_iter().filter_map(|(duty, at)| Some((duty, at?))).collect())
+}
+
+/// Returns the last end of the certificates that the CA should revoke.
+fn unrevoked_until(state: &impl StateStore, records: &Records<'_>) -> Result<Option<UnixMillis>, StateStoreError> {
+    let mut last = None;
+    for (key, certificate) in records.certificates().filter(|(key, _)| records.revocation_due_since(*key).is_some()) {
+        if records.certificate_row(state, key, certificate)?.listing != CrlListing::Revoked {
+            last = last.max(Some(certificate.not_after));
+        }
+    }
+    Ok(last)
+}
+
+fn suspended_at(records: &Records<'_>) -> UnixMillis {
+    let suspension = CredentialChange::State { state: CredentialState::Suspended };
+    records.history.iter().rfind(|event| event.change == suspension).map_or(ALREADY, |event| event.at)
+}
+
+/// Returns the time of the last change of name, unless the certificate has the present subject.
+fn renamed_at(records: &Records<'_>, certificate: &CertificateRecord) -> Option<UnixMillis> {
+    let at = records.past.names.last()?.until;
+    let named =
+        Certificate::parse(certificate.der.as_slice()).ok().and_then(|one| one.subject().to_subject_fields().ok());
+    (named.as_ref() != Some(&records.record.subject)).then_some(at)
+}

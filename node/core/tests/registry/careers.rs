@@ -1,0 +1,309 @@
+//! Careers and the lists of duties, from an index that follows the log as a running node's does.
+
+use std::cell::Cell;
+
+use warifu_core::directory::{HolderIndex, answer, answer_all, changed_credentials};
+use warifu_core::registry::{
+    Changes, CredentialRecord, MemoryStore, Pairs, StateStore, StateStoreError, encode, table,
+};
+use warifu_protocol::career::Duty::{
+    Binding, CardEnd, CardUnknown, CertificateEnd, Destruction, FirstCertificate, NextKey, NoCard, Rename, Revocation,
+    Suspension,
+};
+use warifu_protocol::career::{CAREERS_MAX, Career, CrlListing, DuePage, DueQuery, Duty};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Naming, Search};
+use warifu_protocol::facts::{Answer, FactQuery, Question};
+use warifu_protocol::{Challenge, CredentialId, OrderCommand, SubjectFields, UnixMillis};
+use warifu_testkit::{Card, NOW, World, bytes16, name, trial_key_pair};
+
+use crate::directory::index_of;
+use crate::recovery_orders::with_rsa_key;
+use crate::support::{enrolment, install};
+
+const DUTIES: [Duty; 11] = [
+    FirstCertificate,
+    CertificateEnd,
+    NextKey,
+    Revocation,
+    Destruction,
+    NoCard,
+    CardEnd,
+    CardUnknown,
+    Binding,
+    Suspension,
+    Rename,
+];
+
+/// A node's index, and the state that it has seen.
+struct Watch {
+    seen: MemoryStore,
+    index: HolderIndex,
+    credential: CredentialId,
+}
+
+impl Watch {
+    fn of(world: &World, credential: CredentialId) -> Self {
+        Self { seen: world.store.clone(), index: index_of(world), credential }
+    }
+
+    fn follow(&mut self, world: &World) {
+        let (old, new) = (&self.seen.0, &world.store.0);
+        let differing = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
+        let changes = Changes::from_iter(differing.map(|key| (key.clone(), new.get(key).cloned())));
+        for id in changed_credentials(&self.seen, &changes).unwrap() {
+            self.index.update(&world.store, id).unwrap();
+        }
+        self.index.build(&world.store).unwrap();
+        self.seen = world.store.clone();
+    }
+
+    fn owed(&mut self, world: &World) -> Vec<Duty> {
+        self.owed_at(world, world.now, world.now)
+    }
+
+    fn owed_at(&mut self, world: &World, now: UnixMillis, horizon: UnixMillis) -> Vec<Duty> {
+        self.follow(world);
+        let restarted = index_of(world);
+        let is_owed = |duty: &Duty| {
+            let asked = DueQuery { now, horizon, ..query(*duty, 9) };
+            let found = page(&world.store, &self.index, asked);
+            assert_eq!(found, page(&world.store, &restarted, asked), "a restarted node disagrees on {duty:?}");
+            found.rows.iter().any(|row| row.career.keys.holder.credential == self.credential)
+        };
+        DUTIES.into_iter().filter(is_owed).collect()
+    }
+
+    fn finds(&mut self, world: &World, search: Search) -> bool {
+        self.follow(world);
+        let found = answer(&world.store, &self.index, &DirectoryQuery::Search { search, after: None, limit: 9 });
+        let Some(DirectoryAnswer::Holders(page)) = found.unwrap() else { panic!("no page") };
+        page.holders.iter().any(|row| row.credential == self.credential)
+    }
+}
+
+fn query(duty: Duty, limit: u16) -> DueQuery {
+    DueQuery { duty, now: NOW, horizon: NOW, after: None, limit }
+}
+
+fn ask(state: &impl StateStore, index: &HolderIndex, question: Question) -> Answer {
+    answer_all(state, index, &[question]).unwrap().unwrap().remove(0)
+}
+
+fn page(state: &impl StateStore, index: &HolderIndex, query: DueQuery) -> DuePage {
+    let Answer::Due(page) = ask(state, index, Question::Due(query)) else { panic!("no page") };
+    page
+}
+
+fn career(world: &World, id: CredentialId) -> Career {
+    let Answer::Career(career) = ask(&world.store, &HolderIndex::default(), Question::Career(id)) else { panic!() };
+    *career.unwrap()
+}
+
+fn owed_serials(world: &World, id: CredentialId) -> Vec<String> {
+    career(world, id).owed_revocations(world.now).map(|one| one.serial.clone()).collect()
+}
+
+fn renew(world: &mut World, id: CredentialId, serial: u64) {
+    let subject = world.credential(id).subject;
+    let certificate = world.signing_ca.certify(serial, trial_key_pair(1).public_key_raw(), &subject, "Dentist", |_| {});
+    world.must_order(install(id, certificate));
+}
+
+fn bind(world: &mut World, id: CredentialId) -> Card {
+    let card = Card::p384(&world.card_ca, 1001, |_| {});
+    world.must_order(card.binding(world.cluster(), id, None));
+    card
+}
+
+fn record_names(world: &mut World, credential: CredentialId, kanji: &str, kana: Option<&str>) {
+    let (kanji, kana) = (Some(kanji.parse().unwrap()), kana.map(|text| text.parse().unwrap()));
+    world.must_order(OrderCommand::RecordNames {
+        names: vec![Naming::Holder { credential, kanji, kana }],
+        with_keys: false,
+    });
+}
+
+fn rename(world: &mut World, credential: CredentialId, latin: &str, number: &str) {
+    world.must_order(OrderCommand::Rename {
+        credential,
+        subject: SubjectFields::new("JP", None, latin, number).unwrap(),
+    });
+}
+
+#[test]
+fn a_retirement_is_owed_until_a_crl_revokes_every_certificate_of_the_key() {
+    let (mut world, credential) = with_rsa_key();
+    let mut watch = Watch::of(&world, credential);
+    renew(&mut world, credential, 0x47);
+    world.must_order(OrderCommand::Suspend { credential });
+    assert_eq!(watch.owed(&world), [NoCard, Suspension]);
+    world.must_order(OrderCommand::Revoke { credential });
+    assert_eq!(watch.owed(&world), [Revocation, Destruction]);
+    world.must_order(OrderCommand::Destroy { credential });
+    assert_eq!(owed_serials(&world, credential), ["46", "47"]);
+    let end = career(&world, credential).certificates[1].not_after;
+    assert_eq!([end, end.plus(1)].map(|now| watch.owed_at(&world, now, now).len()), [1, 0]);
+
+    let hold = world.signing_ca.crl_with(2, world.now, &[0x46, 0x47], |crl| {
+        crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
+    });
+    world.must_load_list(&hold, 2);
+    assert_eq!(career(&world, credential).certificates[0].listing, CrlListing::Held);
+    assert_eq!((watch.owed(&world), owed_serials(&world, credential)), (vec![Revocation], vec!["46".to_owned()]));
+    world.must_load_list(&world.signing_ca.crl(3, world.now, &[0x46, 0x47]), 3);
+    assert!(watch.owed(&world).is_empty());
+    // This list has more blocks, and has lost one of her serials.
+    world.must_load_list(&world.signing_ca.crl(4, world.now, &Vec::from_iter(0x47..700)), 4);
+    assert_eq!(watch.owed(&world), [Revocation]);
+}
+
+#[test]
+fn only_a_routine_switch_lets_a_certificate_expire() {
+    let (mut world, credential) = with_rsa_key();
+    let mut watch = Watch::of(&world, credential);
+    let [second, third] = [0x4b, 0x4c].map(|byte| CredentialId::new([byte; 16]));
+    world.switch_as_if(credential, second, 1);
+    world.next_key_as_if(credential, third, 2);
+    assert_eq!(watch.owed(&world), [NextKey, NoCard]);
+    world.must_order(OrderCommand::Suspend { credential });
+    let switch = world.switch_command(credential);
+    world.must_order(switch);
+    assert_eq!(watch.owed(&world), [Revocation, NoCard, Suspension]);
+    let certificates = career(&world, credential).certificates;
+    let owed = Vec::from_iter(certificates.iter().map(|one| (one.key, one.is_revocation_owed(world.now))));
+    assert_eq!(owed, [(credential, false), (second, true), (third, false)]);
+}
+
+#[test]
+fn a_revoked_or_expired_card_is_no_card() {
+    let (mut world, credential) = with_rsa_key();
+    let mut watch = Watch::of(&world, credential);
+    let without_card = || Search { without_card: true, ..Search::default() };
+    bind(&mut world, credential);
+    assert!(watch.owed(&world).is_empty() && !watch.finds(&world, without_card()));
+    let after = career(&world, credential).cards[0].ends.unwrap().plus(1);
+    assert_eq!(watch.owed_at(&world, world.now, after), [CertificateEnd, CardEnd]);
+    assert_eq!(watch.owed_at(&world, after, after), [CertificateEnd, NoCard]);
+    world.must_load_list(&world.card_ca.crl(2, world.now, &[1001]), 2);
+    assert!(watch.finds(&world, without_card()));
+    let next = Card::p384(&world.card_ca, 1002, |_| {});
+    let order = world.binding_with_notice(credential, &next);
+    world.must_order(order);
+    assert_eq!(watch.owed(&world), [NoCard, Binding]);
+}
+
+#[test]
+fn the_index_follows_an_old_cards_first_login_and_the_end_of_a_ca() {
+    let (mut world, [her, _]) = World::ready();
+    world.upgrade();
+    let mut watch = Watch::of(&world, her.credential);
+    assert_eq!(watch.owed(&world), [CardUnknown]);
+    world.must_open(her.credential, &her.card);
+    assert!(watch.owed(&world).is_empty());
+    for authority in [world.card_ca.spki(), world.signing_ca.spki()] {
+        world.put(table::AUTHORITY_REVOKED, authority.as_ref(), Vec::new());
+    }
+    assert_eq!(watch.owed(&world), [CertificateEnd, NoCard]);
+}
+
+#[test]
+fn a_person_is_found_by_all_that_she_has_had() {
+    let (mut world, credential) = with_rsa_key();
+    let mut watch = Watch::of(&world, credential);
+    let card = bind(&mut world, credential).hash();
+    rename(&mut world, credential, "Hanako Yamada", "300101");
+    assert_eq!(watch.owed(&world), [Rename]);
+    renew(&mut world, credential, 0x5a_bcde);
+    assert!(watch.owed(&world).is_empty());
+    record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
+    for (kanji, kana) in [("山田花子", Some("やまだ はなこ")), ("鈴木 花子", None)] {
+        record_names(&mut world, credential, kanji, None);
+        assert_eq!(career(&world, credential).keys.holder.kana.as_deref(), kana);
+    }
+    rename(&mut world, credential, "Hanako Suzuki", "300102");
+    renew(&mut world, credential, 0x48);
+    world.must_order(OrderCommand::Destroy { credential });
+    let again = enrolment(1, "dentist");
+    world.generate_as_if(again.clone(), 1);
+    let all = ask(&world.store, &index_of(&world), Question::CredentialsOf(again.holder));
+    assert_eq!(all, Answer::CredentialsOf(vec![credential, again.credential]));
+    assert_eq!(Watch::of(&world, again.credential).owed(&world), [FirstCertificate]);
+
+    // Refreshes crowd events out of a history.
+    world.put(table::HISTORY, credential.as_ref(), encode(&Vec::<u8>::new()));
+    let (ended, hash) = (career(&world, credential), card.to_string());
+    assert_eq!(
+        (ended.ended_cards[0].card, ended.certificates.len(), ended.unrecorded_certificates.len()),
+        (card, 3, 0)
+    );
+    let mut finds = |text: &str| watch.finds(&world, Search { text: text.to_owned(), ..Search::default() });
+    for text in ["山田", "ヤマダ", "yamada", "300101", "鈴木", "5A:BC:DE", &hash[..], &hash[..12]] {
+        assert!(finds(text), "{text}");
+    }
+    assert!(!finds("佐藤") && !finds("0123456789ab"));
+}
+
+#[test]
+fn a_log_of_version_4_keeps_no_past_and_the_history_stands_in() {
+    let (mut world, [mut her, _]) = World::ready();
+    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    let (credential, first) = (her.credential, world.credential(her.credential).certificate.unwrap().hash);
+    her.serial += 10;
+    world.must_order(world.installation(&her, |_| {}));
+    rename(&mut world, credential, "Hanako Suzuki", her.subject.serial_number());
+    record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
+    record_names(&mut world, credential, "鈴木 花子", None);
+    assert!(world.store.0.keys().all(|key| key[0] != table::PAST), "a node of release 0.4.0 has another state");
+    assert!(career(&world, credential).keys.holder.kana.is_some(), "a node of release 0.4.0 keeps the reading");
+    world.upgrade();
+    world.must_order(OrderCommand::Destroy { credential });
+    let career = career(&world, credential);
+    assert_eq!((career.unrecorded_certificates, career.ended_cards.len()), (vec![first], 1));
+    assert_eq!(career.former_names[0].name, her.subject.common_name());
+}
+
+/// Counts the records that are read.
+struct Counting<'a>(&'a MemoryStore, Cell<usize>);
+
+impl StateStore for Counting<'_> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateStoreError> {
+        self.1.set(self.1.get() + 1);
+        self.0.get(key)
+    }
+
+    fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError> {
+        self.0.scan(from, to, limit).inspect(|pairs| self.1.set(self.1.get() + pairs.len()))
+    }
+}
+
+#[test]
+fn pages_have_each_row_once_and_read_nothing_of_other_holders() {
+    let (mut world, credential) = with_rsa_key();
+    let (record, id) = (world.credential(credential), |number: u64| CredentialId::new(bytes16(10_000 + number)));
+    for number in 0..4 {
+        world.put_credential(id(number), &CredentialRecord { certificate: None, ..record.clone() });
+    }
+    let reads = |world: &World| {
+        let (state, index) = (Counting(&world.store, Cell::new(0)), index_of(world));
+        let first = page(&state, &index, query(FirstCertificate, 2));
+        let second = page(&state, &index, DueQuery { after: first.next, ..query(FirstCertificate, 2) });
+        let listed = first.rows.iter().chain(&second.rows).map(|row| row.career.keys.holder.credential);
+        assert_eq!((Vec::from_iter(listed), second.total, second.next), (Vec::from_iter((0..4).map(id)), 4, None));
+        state.1.get()
+    };
+    let among_few = reads(&world);
+    (4..300).for_each(|number| world.put_credential(id(number), &record));
+    assert_eq!(reads(&world), among_few);
+}
+
+#[test]
+fn lists_are_bounded_and_wait_for_the_index() {
+    for question in [Question::Due(query(Revocation, 1)), Question::CredentialsOf(name("dentist"))] {
+        assert_eq!(answer_all(&World::founded().store, &HolderIndex::default(), &[question]).unwrap(), None);
+    }
+    let is_answered = |limits: [u16; 2]| {
+        let questions = limits.map(|limit| Question::Due(query(Revocation, limit))).to_vec();
+        FactQuery { nonce: Challenge::new([0; 32]), questions }.is_within_limits()
+    };
+    assert_eq!([[1, CAREERS_MAX - 1], [1, CAREERS_MAX], [1, 0]].map(is_answered), [true, false, false]);
+}
