@@ -80,7 +80,7 @@ async fn evidence_absence_receipts_and_the_report_know_both_keys() -> anyhow::Re
         "Imported keys: 1.",
         "recorded as generated, 1 have a valid proof",
         "Second keys of a holder: 0.",
-        "destroyed in the period: 1. Those without a destruction receipt from every site: 0,",
+        "destroyed in the period: 1. Those without a destruction receipt from every site: 0.",
         &format!("the CA owes: 1 (serial numbers {})", hex::encode(old.serial().as_bytes())),
     ] {
         ensure_contains!(page, finding);
