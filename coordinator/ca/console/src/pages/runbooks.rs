@@ -16,7 +16,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route(
         "/runbooks/{file}",
         get(async |page: Page, Path(file): Path<String>| {
-            page.show(Tab::Overview, page.t("運用手順書（英語）", "Runbook"), &view(&page, &file))
+            page.show(Tab::Overview, page.t("運用手順書", "Runbook"), &view(&page, &file))
         }),
     )
 }
@@ -29,13 +29,16 @@ fn view(page: &Page, file: &str) -> Markup {
     // The page has a first-level heading of its own.
     let (text, mut rendered) = (format!("#{text}"), String::new());
     pulldown_cmark::html::push_html(&mut rendered, Parser::new_ext(&text, Options::ENABLE_TABLES));
-    html! { article.card lang="en" { (PreEscaped(rendered)) } }
+    html! { article.card lang=(if file.contains(".ja") { "ja" } else { "en" }) { (PreEscaped(rendered)) } }
 }
 
 /// Renders a link to a runbook.
 pub(super) fn link(page: &Page, name: &str) -> Markup {
     let english = format!("Runbook: {}", if name == TRIAGE { "triage" } else { name });
-    html! { a href={ "/runbooks/" (name) ".md" } { (page.t("運用手順書（英語）", &english)) } }
+    let is_translated = text(&format!("{name}.ja")).is_some();
+    let japanese = if is_translated { (".ja.md", "運用手順書") } else { (".md", "運用手順書（英語）") };
+    let (ending, label) = page.t(japanese, (".md", english.as_str()));
+    html! { a href={ "/runbooks/" (name) (ending) } { (label) } }
 }
 
 macro_rules! runbooks {
@@ -56,7 +59,7 @@ runbooks! {
     "import-key", "kek", "key-generation", "keys-cannot-sign", "limit-near", "lost-disk", "no-leader", "node-alarm",
     "node-unconfirmed", "officer-key", "recover", "refresh-due", "restore",
     "rsa-refresh-stalled", "shares-missing", "slow-link",
-    "new-coordinator", "snapshot-unvouched", "upgrade",
+    "new-coordinator", "snapshot-unvouched", "upgrade", "end-a-key.ja",
 }
 
 /// The runbook that finds the right one from a message.
