@@ -9,7 +9,7 @@ use warifu_client::files;
 use warifu_core::directory::fold;
 use warifu_protocol::Sha256;
 use warifu_protocol::canonical::sha256;
-use warifu_sheet::{Column, SheetRow, scan_sheet};
+use warifu_sheet::{Column, LICENCE_COLUMN, REGISTRATION_COLUMN, SheetRow, scan_sheet};
 
 /// All licences of a register file.
 pub(crate) struct Register {
@@ -33,16 +33,30 @@ pub(crate) struct Entry {
 
 /// Every column is required: a status that was overlooked would let withdrawn licences pass.
 const COLUMNS: [&Column; 6] = [
-    &column(&["licence", "license", "資格", "資格種別", "職種"]),
-    &column(&["registration_number", "number", "登録番号", "医籍登録番号"]),
+    &Column { is_required: true, ..LICENCE_COLUMN },
+    &REGISTRATION_COLUMN,
     &column(&["name", "氏名", "名前"]),
     &column(&["birth_date", "date of birth", "生年月日"]),
     &column(&["registration_date", "登録年月日", "登録日"]),
     &column(&["status", "状態", "状況"]),
 ];
 const VALID: [&str; 3] = ["valid", "active", "有効"];
-const WITHDRAWN: [&str; 9] =
-    ["withdrawn", "suspended", "revoked", "取消", "取消し", "停止", "業務停止", "抹消", "無効"];
+const WITHDRAWN: [&str; 14] = [
+    "withdrawn",
+    "suspended",
+    "revoked",
+    "取消",
+    "取消し",
+    "免許取消",
+    "免許取消し",
+    "停止",
+    "業務停止",
+    "医業停止",
+    "歯科医業停止",
+    "抹消",
+    "消除",
+    "無効",
+];
 /// Japan has about 800,000 such licences.
 const FILE_BYTES_MAX: usize = 256 * 1024 * 1024;
 const LINES_MAX: usize = 4_000_000;

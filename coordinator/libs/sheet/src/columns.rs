@@ -56,10 +56,10 @@ pub const SERIAL_NUMBER: Column = Column {
     plain: &["serial_number", "serial", "serial no.", "シリアル番号", "シリアルナンバー", "固有番号"],
     vague: &[
         "number",
+        "番号",
         "registration_number",
         "licence_number",
         "license_number",
-        "番号",
         "登録番号",
         "資格番号",
         "免許番号",
@@ -71,6 +71,22 @@ pub const SERIAL_NUMBER: Column = Column {
     ],
     is_required: true,
     is_identifier: true,
+};
+/// The vague names of a number: the first two, which a row counter may have too, and those of a licence's number.
+const NUMBER_NAMES: (&[&str], &[&str]) = SERIAL_NUMBER.vague.split_at(2);
+/// The number of a licence in its register.
+pub const REGISTRATION_NUMBER: Column = Column {
+    plain: &["registration_number", "number", "登録番号", "医籍登録番号"],
+    vague: NUMBER_NAMES.1,
+    is_required: true,
+    is_identifier: false,
+};
+/// The kind of a licence.
+pub const LICENCE: Column = Column {
+    plain: &["licence", "license", "資格", "資格種別", "職種"],
+    vague: &[],
+    is_required: false,
+    is_identifier: false,
 };
 const ORGANIZATION: Column = Column {
     plain: &["organization", "organisation", "organization_name", "o", "組織名(英字)", "組織(英字)"],
@@ -172,8 +188,7 @@ impl Column {
     /// Returns true if a header's cell has any name of this column, except one that a row counter may have.
     pub(crate) fn is_named(&self, cell: &str) -> bool {
         let name = key(cell);
-        !["number", "番号"].contains(&name.as_str())
-            && self.plain.iter().chain(self.vague).any(|word| key(word) == name)
+        !NUMBER_NAMES.0.contains(&name.as_str()) && self.plain.iter().chain(self.vague).any(|word| key(word) == name)
     }
 
     /// Returns the indices of the cells that have a plain name of this column, or else of those that have a vague one.

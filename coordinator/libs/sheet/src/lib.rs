@@ -13,7 +13,10 @@ mod sheet;
 mod table;
 mod text;
 
-pub use columns::{COMMON_NAME as NAME_COLUMN, Column, HOLDER as HOLDER_COLUMN, SERIAL_NUMBER as NUMBER_COLUMN};
+pub use columns::{
+    COMMON_NAME as NAME_COLUMN, Column, HOLDER as HOLDER_COLUMN, LICENCE as LICENCE_COLUMN,
+    REGISTRATION_NUMBER as REGISTRATION_COLUMN, SERIAL_NUMBER as NUMBER_COLUMN,
+};
 pub use error::{Damage, LineFault, ListError, RowFault};
 pub use list::COUNTRY;
 pub use list::{HolderList, ListedHolder, read_holders, read_holders_up_to};

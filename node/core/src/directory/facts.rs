@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_protocol::career::{DuePage, DueQuery, DueRow};
-use warifu_protocol::facts::{Answer, Cards, CrlIssue, Question};
+use warifu_protocol::facts::{Answer, Cards, CrlIssue, NEXT_KEYS_MARK, Question};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::{CredentialChange, CredentialId, Name, Policy, Sha256};
 
@@ -11,8 +11,8 @@ use super::careers::career;
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
-    GenerationReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after,
-    expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents,
+    GenerationReads as _, KeyReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number,
+    crls_after, expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -42,6 +42,7 @@ pub fn answer_all(
             Question::Order(digest) => {
                 let mut progress = inbox_progress(state, *digest)?;
                 progress.is_applied |= state.order_applied(*digest)?;
+                progress.is_applied |= *digest == NEXT_KEYS_MARK && !state.renewed_credentials(None, 1)?.is_empty();
                 if !progress.is_applied {
                     let consents = replacement_consents(state, &cluster, *digest)?;
                     progress.consented_by = consents.iter().map(|consent| consent.node).collect();

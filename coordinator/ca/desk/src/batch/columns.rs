@@ -1,6 +1,6 @@
 //! The columns of the lists that batches read, with the names that people give them.
 
-use warifu_sheet::{Column, HOLDER_COLUMN, NAME_COLUMN, NUMBER_COLUMN};
+use warifu_sheet::{Column, HOLDER_COLUMN, LICENCE_COLUMN, NAME_COLUMN, NUMBER_COLUMN};
 
 const fn identifier(plain: &'static [&'static str], vague: &'static [&'static str]) -> Column {
     Column { plain, vague, is_required: true, is_identifier: true }
@@ -38,7 +38,7 @@ pub(super) const NAME_PART: Column = optional(
     &["surname", "family name", "last name", "given name", "first name", "姓", "氏", "名", "セイ", "メイ"],
     &[],
 );
-pub(super) const LICENCE: Column = optional(&["licence", "license", "資格", "資格種別", "職種"], &[]);
+pub(super) const LICENCE: Column = LICENCE_COLUMN;
 const OTHER_NAME: Column =
     optional(&["name", "加入者名", "加入者氏名", "利用者名", "利用者氏名", "医師名", "医師氏名"], &[]);
 /// The columns that say whom a line means.

@@ -23,7 +23,7 @@ use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _, in
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
-use warifu_protocol::wire::Applied;
+use warifu_protocol::wire::{Applied, Read};
 use warifu_protocol::{
     BootId, Command, Consent, CredentialId, FinishedPlan, InboxCommand, InboxEntry, InboxPage, InboxQuery, LogEntry,
     NodeSigned, Order, PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
@@ -70,7 +70,7 @@ pub(super) enum Facts {
     OfAnotherNonce,
     /// Only the roster is attested, as when the nodes disagree on a question.
     OfRosterOnly,
-    /// Questions are refused as if the nodes were too old for them.
+    /// Questions of version 5 are refused as if the nodes were too old for them.
     TooOldForQuestions,
 }
 
@@ -208,7 +208,7 @@ fn views(store: &MemoryStore) -> Vec<CredentialView> {
 async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Result<Json<FactsAnswer>, StatusCode> {
     let mode = script.lock().facts;
     match mode {
-        Facts::TooOldForQuestions if !query.questions.is_empty() => return Err(StatusCode::NOT_FOUND),
+        Facts::TooOldForQuestions if Read::Facts(query.clone()).since() > 4 => return Err(StatusCode::NOT_FOUND),
         Facts::Relayed | Facts::TooOldForQuestions => {}
         Facts::OfRosterOnly => query.questions.clear(),
         Facts::Unknown => return Err(StatusCode::NOT_FOUND),

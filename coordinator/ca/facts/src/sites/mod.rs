@@ -15,7 +15,7 @@ use warifu_api::{ApiClient, ApiError, FactsAnswer, ProblemCode};
 use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
-use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
+use warifu_protocol::facts::{Answer, FactQuery, NEXT_KEYS_MARK, QUESTIONS_MAX, Question, TallyError};
 use warifu_protocol::generation::WaitingKeys;
 use warifu_protocol::recovery_light::RecoveryLight;
 use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256, UnixMillis};
@@ -233,7 +233,8 @@ impl Sites {
         Ok(Some(all))
     }
 
-    /// As [`Self::ask`], for questions of version 5. It is also `None` if a legacy cluster answers only older ones.
+    /// As [`Self::ask`], for questions of version 5. It is also `None` if a legacy cluster answers only older ones, and
+    /// signs that it has no next keys.
     pub(crate) async fn ask_since_5(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
         self.recall_chain()?;
         let mut all = Vec::with_capacity(questions.len());
@@ -242,14 +243,20 @@ impl Sites {
             match self.ask_patiently(&trust, part).await {
                 Ok(answers) => all.extend(answers),
                 Err(failures) if failures.iter().any(|(_, failure)| failure.may_be_outdated()) => {
-                    self.ask_part(&[]).await?;
-                    let is_upgraded = self.trust().is_some_and(|newest| newest.is_strict());
+                    let is_upgraded =
+                        self.has_next_keys().await? || self.trust().is_some_and(|newest| newest.is_strict());
                     return if is_upgraded { Err(self.error(failures)) } else { Ok(None) };
                 }
                 Err(failures) => return Err(self.error(failures)),
             }
         }
         Ok(Some(all))
+    }
+
+    /// Returns true if t nodes sign that some credential has a next or a former key. Nodes of version 4 can answer this.
+    pub async fn has_next_keys(&self) -> Result<bool, FactsError> {
+        let answers = self.ask_part(&[Question::Order(NEXT_KEYS_MARK)]).await?;
+        Ok(matches!(answers.as_deref(), Some([Answer::Order(mark)]) if mark.is_applied))
     }
 
     async fn ask_patiently(

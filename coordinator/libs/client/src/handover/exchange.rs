@@ -179,6 +179,18 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn only_the_answers_of_an_older_cluster_mean_that_it_has_no_handovers() {
+        use ProblemCode::{Busy, FactsUnsupported, LogVersionUnused, NotFound, WrongRole};
+
+        let is_too_old = |code| {
+            let problem = warifu_api::Problem::of(400, code, warifu_protocol::Fault::Cluster, "refused");
+            matches!(failure(ApiError::Problem(Box::new(problem))), TerminalError::HandoverUnsupported)
+        };
+        assert!([NotFound, WrongRole, FactsUnsupported, LogVersionUnused].into_iter().all(is_too_old));
+        assert!(!is_too_old(Busy));
+    }
+
     type NewDraft = fn(ClusterId, HandoverPlace, UnixMillis) -> HandoverDraft;
 
     /// Returns whether a draft gives a code, after this many nodes have signed that one handover is open.

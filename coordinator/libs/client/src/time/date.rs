@@ -33,14 +33,14 @@ const ERAS: [(&[&str], civil::Date); 5] = [
 impl FromStr for Date {
     type Err = DateError;
 
-    /// Reads a Gregorian date or one by era, in half-width or full-width characters. A date outside its era is refused,
-    /// and so is every form that does not begin with its year.
+    /// Reads a Gregorian date or one by era, in half-width or full-width characters. An era's last year counts to its end,
+    /// as on forms that were printed before the change. Any other date outside its era is refused, and so is
+    /// every form that does not begin with its year.
     fn from_str(text: &str) -> Result<Self, DateError> {
         let text: String = text.chars().map(|character| half_width(character).to_ascii_uppercase()).collect();
         let text = text.trim();
-        // A spreadsheet adds midnight to a cell that is formatted as a time.
-        let midnight = [" 0:00", " 0:00:00", " 00:00", " 00:00:00"];
-        let text = midnight.iter().find_map(|time| text.strip_suffix(time)).unwrap_or(text);
+        // A spreadsheet or a database adds midnight to a value that it keeps as a time.
+        let text = text.rsplit_once([' ', 'T']).filter(|(_, time)| is_midnight(time)).map_or(text, |(day, _)| day);
         let words: Vec<&str> = text.split_whitespace().collect();
         // "4/1 9" is not the 19th.
         if words.windows(2).any(|pair| pair[0].ends_with(char::is_numeric) && pair[1].starts_with(char::is_numeric))
@@ -64,8 +64,13 @@ impl FromStr for Date {
         };
         let small = |number: i16| i8::try_from(number).map_err(|_| DateError);
         let date = civil::Date::new(year, small(month)?, small(day)?).map_err(|_| DateError)?;
-        if date >= first && end.is_none_or(|end| date < end) { Ok(Self(date)) } else { Err(DateError) }
+        if date >= first && end.is_none_or(|end| date.year() <= end.year()) { Ok(Self(date)) } else { Err(DateError) }
     }
+}
+
+fn is_midnight(time: &str) -> bool {
+    let (clock, fraction) = time.split_once('.').unwrap_or((time, "0"));
+    ["0:00", "0:00:00", "00:00", "00:00:00"].contains(&clock) && fraction.bytes().all(|digit| digit == b'0')
 }
 
 /// Splits year, month and day.
@@ -128,17 +133,31 @@ mod tests {
             "ｓ60/04/01",
             "㍼60年4月1日",
             "1985/4/1 0:00",
+            "1985-04-01 00:00:00.000",
+            "1985-04-01T00:00:00",
         ] {
             assert_eq!(read(text).as_deref(), Ok("1985-04-01"), "{text}");
         }
         assert_eq!(read("令和元年5月1日").as_deref(), Ok("2019-05-01"));
+        assert_eq!(read("平成31年5月10日").as_deref(), Ok("2019-05-10"));
         assert_eq!(read("S64.1.7").as_deref(), Ok("1989-01-07"));
     }
 
     #[test]
     fn nothing_is_guessed() {
-        for text in ["", "4/1/1985", "85/4/1", "31138", "1985-02-30", "1985-04", "S64.1.8", "R1.4.30", "H0.1.1", "####"]
-        {
+        for text in [
+            "",
+            "4/1/1985",
+            "85/4/1",
+            "31138",
+            "1985-02-30",
+            "1985-04",
+            "S65.1.1",
+            "R1.4.30",
+            "H0.1.1",
+            "####",
+            "1985-04-01 15:00:00.000",
+        ] {
             assert_eq!(read(text), Err(DateError), "{text}");
         }
     }
