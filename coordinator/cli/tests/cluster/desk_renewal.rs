@@ -91,6 +91,7 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     let desk = Desk { run: &run };
     let operator = Browser::of(&run, 0).await?;
     let security = Browser::of(&run, 2).await?;
+    another_licence_must_be_asked_for(&desk, &operator)?;
     desk.ends(0, &words("credential next-key --origin imported --dry-run"))?.out_has("2 planned")?;
     desk.ends(1, &words("credential csr doctor --next"))?.err_has("next key")?;
     ensure_contains!(security.post("/batches/next-keys", "origin=imported&size=rsa-3072")?, "rsa-2048 → rsa-3072");
@@ -140,5 +141,17 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     until("the key in use is refreshed", async || Ok(show()?["credential"]["epoch"] != epoch)).await?;
     desk.ends(0, &words("credential csr doctor --out again.csr"))?;
     ensure!(fs::read_to_string(desk.path("again.csr"))? == request);
+    Ok(())
+}
+
+fn another_licence_must_be_asked_for(desk: &Desk<'_>, operator: &Browser) -> anyhow::Result<()> {
+    desk.ends(0, &words("credential csr other --out role.req"))?;
+    let certify = "trial-ca certify --dir cluster/trial-hpki --csr role.req --role Pharmacist --chain --out role.pem";
+    desk.ends(0, &words(certify))?;
+    let install = "credential install other --certificate role.pem --intermediate cluster/trial-hpki/ca.crt --out role.json";
+    desk.ends(1, &words(install))?.err_has("from Dentist to Pharmacist")?;
+    desk.ends(0, &words(&format!("{install} --change-licence")))?.err_has("CHANGES the licence")?;
+    let review = operator.upload("/batches/certificates", &fs::read_to_string(desk.path("role.pem"))?)?;
+    ensure_contains!(review, "「歯科医師」から「薬剤師」に変わります。認証局に再発行");
     Ok(())
 }

@@ -110,7 +110,13 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
         unknown.out,
         unknown.err
     );
-    let signed = terminal.json(&[sign_to("signed.xml").as_slice(), &["--roster", "roster.json"]].concat())?;
+    let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    let follows = async || Ok(client.roster_head().await?.revision == client.roster().await?.len() as u64);
+    until("the coordinator follows the roster", follows).await?;
+    let before = terminal.session()?.to_string();
+    ensure_eq!(terminal.json(&sign_to("proved.xml"))?["seq"], 1, "the nodes prove the roster to an open session");
+    std::fs::write(run.directory.path().join("session.json"), before)?;
+    let signed = terminal.json(&[sign_to("signed.xml").as_slice(), &["--api", &url, "--roster", "roster.json"]].concat())?;
     ensure!(signed["seq"] == 1, "the number is not lost: {signed}");
     ensure_eq!(terminal.json(&sign_to("again.xml"))?["seq"], 2, "the session knows the CA from then on");
     terminal.json(&["logout", "--session", "session.json"])?;
@@ -120,11 +126,12 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     ensure_eq!(terminal.json(&sign_to("later.xml"))?["seq"], 1, "the session knows the CA from its login");
     terminal.json(&["logout", "--session", "session.json"])?;
 
-    let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
-    let follows = async || Ok(client.roster_head().await?.revision == client.roster().await?.len() as u64);
-    until("the coordinator follows the roster", follows).await?;
     ensure_eq!(terminal.log_in(&doctor, &[])?["max_signatures"], 77, "an honest coordinator makes the file needless");
     terminal.json(&sign_to("fetched.xml"))?;
+
+    let mut handover = terminal.command(&["handover", "--facility", LocalCluster::CLINIC, "--terminal-key"]);
+    let refused = Ended::of(handover.arg(&doctor.terminal_file).arg("--card").arg(&doctor.card_file))?;
+    ensure!(refused.err.contains("My Number Card"), "an HPKI card is refused before its PIN: {}", refused.err);
     Ok(())
 }
 

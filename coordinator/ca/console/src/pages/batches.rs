@@ -192,6 +192,7 @@ pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup 
                 }
             }
             @if kind.key == "enrol" { (key_fields(page, cluster)) }
+            @if kind.key == "certificates" { p { (licence_field(page)) } }
             @if kind.key == "next-keys" { (keys::condition_fields(page)) (keys::size_field(page)) }
             @if ["suspend", "revoke"].contains(&kind.key) {
                 label.field { (page.t("理由（CSV に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
@@ -240,6 +241,16 @@ pub(super) fn start_enrolment(app: &Arc<App>, tab: Tab, list: List, form: &Submi
     app.start(tab, Kind::of("enrol")?.title(), move |job| enrol(own, list, size, dealer, job))
 }
 
+pub(super) fn licence_field(page: &Page) -> Markup {
+    html! { label { input type="checkbox" name="change-licence"; " " (page.t("資格の変更を認める", "Allow a change of licence")) } }
+}
+
+/// Reads a form with certificates and a [`licence_field`].
+pub(super) fn installation(form: &Submission) -> Result<BatchRequest, Failure> {
+    let change_licence = !form.text("change-licence").is_empty();
+    Ok(BatchRequest::Certificates { files: inputs(form)?, intermediates: Vec::new(), change_licence })
+}
+
 async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Submission) -> Reply {
     let (kind, own) = (Kind::of(&key)?, Arc::clone(&app));
     let list = || {
@@ -269,7 +280,7 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
             BatchRequest::NextKeys { holders, size: keys::size(&form)? }
         }
         "cancel-next-keys" => BatchRequest::CancelNextKeys(Holders::List(list()?)),
-        "certificates" => BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() },
+        "certificates" => installation(&form)?,
         "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
         "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: note(&form, "reason")? },
         "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: note(&form, "reason")? },

@@ -12,7 +12,7 @@ use warifu_desk::renewal::{KeySummary, RenewalFault};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
 
-use super::batches::{inputs, note, prepare, prepare_for};
+use super::batches::{installation, licence_field, note, prepare, prepare_for};
 use super::jobs::download;
 use super::{keys, person, runbooks};
 use crate::app::App;
@@ -49,7 +49,7 @@ async fn act(
             return batch("credential-revoked", BatchRequest::Revoke { holders, reason: note(&form, "reason")? });
         }
         "certificate" => {
-            let request = BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() };
+            let request = installation(&form)?;
             return prepare_for(&app, Tab::Holders, words::kind("certificate-installed"), request, Some(credential));
         }
         "csr" => {
@@ -101,6 +101,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             form.actions method="post" action=(to("certificate")) enctype="multipart/form-data" {
                 (page.token())
                 label.field.wide { (page.t("2. 認証局が発行した証明書", "2. The certificate that the CA issued")) input type="file" name="files" required; }
+                (licence_field(page))
                 button.secondary { (page.t("内容を確認", "Review")) }
             }
         }

@@ -16,6 +16,7 @@ use warifu_report::japan_time;
 use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::input::Input;
+use super::licences::InstalledRoles;
 use super::line::Line;
 use super::reason::{Mention, Reason};
 use super::selection::signed_keys;
@@ -33,6 +34,7 @@ pub(super) async fn plan(
     sites: &Sites,
     files: &[Input],
     intermediates: &[Blob],
+    change_licence: bool,
 ) -> Result<(), BatchError> {
     let mut authorities: Vec<Certificate> =
         intermediates.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()).collect();
@@ -67,6 +69,11 @@ pub(super) async fn plan(
     });
     let renewing = Vec::from_iter(renewing);
     let other_keys = signed_keys(sites, &renewing).await?;
+    let hashes = found.iter().zip(&ids).filter_map(|((_, one), id)| id.and(one.as_ref().ok()).map(Certificate::hash));
+    let replaced = Vec::from_iter(rows.iter().zip(hashes).filter_map(|(rows, new)| {
+        rows.last().filter(|row| row.certificate.is_some_and(|old| old != new)).map(|row| row.credential)
+    }));
+    let installed = InstalledRoles::fetch(sites, &replaced).await;
     let mut rows = rows.into_iter();
     let mut first: BTreeMap<CredentialId, (Mention, CertificateHash)> = BTreeMap::new();
     for ((mut line, certificate), id) in found.into_iter().zip(ids) {
@@ -89,6 +96,11 @@ pub(super) async fn plan(
                 changes
             };
             let Some(order) = &changes.order else { return Ok(changes) };
+            match installed.change(&row, &certificate) {
+                Some(note) if change_licence => line.warn(&note),
+                Some(note) => return Err(Reason::Licence { refusal: note.refusal() }),
+                None => {}
+            }
             for note in KeyNote::of_order(&order.0.body.command, &other_keys) {
                 if note.is_warning() || note == KeyNote::NotBackedUp {
                     line.warn(&note);

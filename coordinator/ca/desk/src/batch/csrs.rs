@@ -29,6 +29,9 @@ use crate::renewal::KeyNote;
 const KEYS_DEADLINE: Duration = Duration::from_secs(60);
 const KEYS_PAUSE: Duration = Duration::from_millis(500);
 
+/// Stores a file, or gives the reason why it cannot.
+type Save<'a> = &'a (dyn Fn(Input) -> Result<(), String> + Sync);
+
 /// Decides which holders need a CSR. `existing` has the files that an earlier run may have written.
 pub async fn plan_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> Result<Vec<Line>, BatchError> {
     let (selected, _) = holders.select(sites, Source::Facts, ONLY_HOLDER).await?;
@@ -93,12 +96,10 @@ fn plan_file(line: &mut Line, existing: &BTreeMap<String, &Input>, is_wanted: im
 pub async fn fetch_csrs(
     sites: &Sites,
     mut lines: Vec<Line>,
-    save: &(dyn Fn(Input) -> Result<(), String> + Sync),
+    save: Save<'_>,
     progress: &dyn Progress,
 ) -> Result<Report, BatchError> {
-    let planned = lines.iter().filter(|line| line.status == Status::Planned);
-    let credentials: Vec<CredentialId> = planned.filter_map(|line| line.credential).collect();
-    let (rows, waiting) = await_keys(sites, credentials).await?;
+    let (rows, waiting) = await_keys(sites, planned(&lines)).await?;
     let checked = sites.check_origins(&rows).await?;
     let (mut keys, mut calls) = (BTreeMap::from_iter(rows.iter().map(|row| row.credential).zip(checked)), Vec::new());
     for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
@@ -115,12 +116,10 @@ pub async fn fetch_csrs(
 pub async fn fetch_next_csrs(
     sites: &Sites,
     mut lines: Vec<Line>,
-    save: &(dyn Fn(Input) -> Result<(), String> + Sync),
+    save: Save<'_>,
     progress: &dyn Progress,
 ) -> Result<Report, BatchError> {
-    let planned = lines.iter().filter(|line| line.status == Status::Planned);
-    let credentials: Vec<CredentialId> = planned.filter_map(|line| line.credential).collect();
-    let mut rows = signed_keys(sites, &credentials).await?;
+    let mut rows = signed_keys(sites, &planned(&lines)).await?;
     let mut calls = Vec::new();
     for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
         line.status = Status::NotSent;
@@ -134,6 +133,10 @@ pub async fn fetch_next_csrs(
     Ok(save_all(lines, calls, save, progress).await)
 }
 
+fn planned(lines: &[Line]) -> Vec<CredentialId> {
+    lines.iter().filter(|line| line.status == Status::Planned).filter_map(|line| line.credential).collect()
+}
+
 async fn fetch_next(sites: &Sites, place: usize, row: Fact<KeysRow>) -> (usize, Result<String, FactsError>) {
     (place, sites.next_csr(&row).await.map(|answer| answer.pem))
 }
@@ -142,7 +145,7 @@ async fn fetch_next(sites: &Sites, place: usize, row: Fact<KeysRow>) -> (usize, 
 async fn save_all(
     mut lines: Vec<Line>,
     calls: Vec<impl Future<Output = (usize, Result<String, FactsError>)>>,
-    save: &(dyn Fn(Input) -> Result<(), String> + Sync),
+    save: Save<'_>,
     progress: &dyn Progress,
 ) -> Report {
     let mut counter = Counter::start(progress, text!("CSR に署名しました", "CSRs signed"), calls.len());

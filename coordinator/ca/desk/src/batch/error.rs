@@ -7,6 +7,7 @@ use warifu_client::files::FileError;
 use warifu_pages::Explain;
 use warifu_sheet::ListError;
 
+use super::licences::LicenceNote;
 use super::reason::Reason;
 use crate::directory::DirectoryError;
 use crate::facts::FactsError;
@@ -24,6 +25,11 @@ pub enum BatchError {
         #[source]
         source: ListError,
     },
+    #[error(
+        "the column `holder` (加入者ID) is missing in `{name}`, whose line {line} has {found}: add it, with identifiers \
+         such as physician-123456"
+    )]
+    NoHolderColumn { name: String, line: usize, found: String },
     #[error("`{name}` contains no {what}")]
     Empty { name: String, what: String },
     #[error("line {line} of the list is invalid: {reason}")]
@@ -36,6 +42,8 @@ pub enum BatchError {
         "keys are replaced only with all approvals in one run, so that no destruction is approved without its new key"
     )]
     ApprovalsApart,
+    #[error("{}", .0.refusal().en)]
+    Licence(LicenceNote),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -56,6 +64,10 @@ impl Explain for BatchError {
             Self::Order(error) => error.japanese(),
             Self::Api(error) => error.japanese(),
             Self::List { name, source } => format!("「{name}」を読めません。{}", source.japanese()),
+            Self::NoHolderColumn { name, line, found } => format!(
+                "「{name}」の {line} 行目の見出し（{found}）に「加入者ID」の列がありません。\
+                 physician-123456 のような ID の列を追加してください。"
+            ),
             Self::Empty { name, .. } => format!("「{name}」には、処理できる内容がありません。"),
             Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()),
             Self::TooLong { max } => format!("{max} 行を超えています。ファイルを分けてください。"),
@@ -63,6 +75,7 @@ impl Explain for BatchError {
                 format!("新しい鍵を生成できないおそれがあるため、鍵を交換しません。{}", note.japanese())
             }
             Self::ApprovalsApart => "鍵の交換は、すべての承認をそろえて一度に実行してください。".to_owned(),
+            Self::Licence(note) => note.refusal().ja,
             Self::File(error) => error.japanese(),
             Self::Connection(error) => error.japanese(),
         }
@@ -80,8 +93,10 @@ impl BatchError {
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),
             Self::ApprovalsApart => ErrorKind::Usage,
-            Self::File(_)
+            Self::Licence(LicenceNote::Unknown) => ErrorKind::Unknown,
+            Self::Licence(LicenceNote::Changes { .. }) | Self::File(_)
             | Self::List { .. }
+            | Self::NoHolderColumn { .. }
             | Self::Empty { .. }
             | Self::Name { .. }
             | Self::TooLong { .. }

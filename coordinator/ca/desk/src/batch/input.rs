@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files;
-use warifu_sheet::{Column, Sheet, SheetRow, read_sheet_with, to_csv};
+use warifu_sheet::{ListError, NAME_COLUMN, NUMBER_COLUMN, Column, Sheet, SheetRow, read_sheet_with, to_csv};
 
-use super::columns::PERSON;
+use super::columns::{HOLDER, PERSON};
 use super::error::BatchError;
 use super::line::Line;
 
@@ -74,6 +74,16 @@ impl List {
             Err(source) => Err(BatchError::List { name, source }),
             Ok(sheet) if sheet.rows.is_empty() => Err(BatchError::Empty { name, what: "rows".to_owned() }),
             Ok(sheet) => Ok(sheet),
+        }
+    }
+
+    /// Refuses a list that has a header after all, which describes people and lacks their identifiers.
+    pub(super) fn check_no_header(&self) -> Result<(), BatchError> {
+        match self.sheet([&HOLDER, &NUMBER_COLUMN, &NAME_COLUMN]) {
+            Err(BatchError::List { name, source: ListError::ColumnMissing { line, found, .. } }) => {
+                Err(BatchError::NoHolderColumn { name, line, found })
+            }
+            _ => Ok(()),
         }
     }
 

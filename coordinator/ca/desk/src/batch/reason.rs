@@ -87,6 +87,7 @@ messages! {
         SecondCertificate { earlier: Mention } =>
             "{earlier}に、この加入者の別の証明書があります。どちらかを削除してください。",
             "{earlier} has another certificate for this holder: remove one";
+        Licence { refusal: Text } => "{refusal}", "{refusal}";
         EndsSooner { ends: String } =>
             "登録済みの証明書のほうが長く（{ends} まで）有効です。このファイルを除くか、個別に登録してください。",
             "the installed certificate is valid for longer, until {ends} JST: remove the file, or install it separately";

@@ -11,7 +11,6 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::generation::QUEUE_KEYS_MAX;
-use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, ObjectVersion, OrderCommand, OrderId};
 use warifu_threshold::Suite;
@@ -27,6 +26,7 @@ use super::run::Batch;
 use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
 use crate::facts::{Claim, Provenance, Sites};
 use crate::generation::QueueNote;
+use crate::inbox::{Inbox, Scope};
 use crate::orders::{Attachment, OrderError, OrderFile, Pace};
 use crate::{Desk, Plan, Progress, StopWait};
 
@@ -50,8 +50,13 @@ pub(super) async fn plan(
     let found = sites.look_up(&Vec::from_iter(destroyed.iter().map(|row| Lookup::Holder(row.holder.clone())))).await?;
     let mut same_holder = BTreeMap::from_iter(destroyed.iter().map(|row| row.credential).zip(found));
     let asked = Vec::from_iter(rows.iter().chain(taken.values()).map(|row| row.credential));
-    let keys = sites.keys(&asked).await?.unwrap_or_default();
-    let keys_of = |credential: CredentialId| keys.get(&credential).map(|row| &**row);
+    let keys = sites.keys(&asked).await?;
+    let queued = match &keys {
+        Some(keys) => keys.iter().filter_map(|(credential, row)| Some((*credential, row.queued_bits?))).collect(),
+        None if size.is_some() => ordered_bits(draft.desk).await?,
+        None => BTreeMap::new(),
+    };
+    let keys = keys.unwrap_or_default();
     let mut planned = 0;
     for Selected { mut line, row, is_by_holder, .. } in selected {
         let Some(row) = row else {
@@ -63,10 +68,10 @@ pub(super) async fn plan(
         let current = holders_rows.iter().find(|row| row.state != CredentialState::Destroyed);
         match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
             (CredentialState::Generating, ..) => {
-                skip_at_size(&mut line, &row, keys_of(row.credential), size, &Reason::KeyQueued)
+                skip_at_size(&mut line, &row, &queued, size, &Reason::KeyQueued)
             }
             _ if let Some(new) = current.filter(|new| new.credential == successor(row.credential)) => {
-                skip_at_size(&mut line, new, keys_of(new.credential), size, &Reason::HasNewCredential);
+                skip_at_size(&mut line, new, &queued, size, &Reason::HasNewCredential);
             }
             // That key may be dealt too, so the line is not done.
             _ if current.is_some() => line.refuse(&Reason::HasNewCredential),
@@ -84,10 +89,10 @@ pub(super) async fn plan(
             }
             (_, _, Some(Err(error))) => line.refuse(&error),
             (_, _, Some(Ok(Provenance::Generated(_)))) => {
-                skip_at_size(&mut line, &row, None, size, &Reason::AlreadyGenerated)
+                skip_at_size(&mut line, &row, &queued, size, &Reason::AlreadyGenerated)
             }
             // The destruction would take the next key too.
-            _ if let Some(next) = keys_of(row.credential).and_then(|row| row.keys.next) => {
+            _ if let Some(next) = keys.get(&row.credential).and_then(|row| row.keys.next) => {
                 line.refuse(&Reason::OtherNextKey { bits: next.bits.into() });
             }
             (_, Some(Suite::Rsa(old)), Some(Ok(Provenance::OnceWhole))) => {
@@ -102,9 +107,27 @@ pub(super) async fn plan(
     check_queue(sites, planned).await
 }
 
+/// The sizes of first keys that are not generated yet.
+type QueuedBits = BTreeMap<CredentialId, u16>;
+
+/// Reads the sizes from the applied orders that the inbox still has, since nodes of version 4 do not show them.
+async fn ordered_bits(desk: &Desk) -> Result<QueuedBits, OrderError> {
+    let items = Inbox::of(desk)?.list(Scope::All).await?;
+    let orders = Vec::from_iter(items.into_iter().filter_map(|item| item.order).filter(is_new_key));
+    let claims = Vec::from_iter(orders.iter().map(|order| Claim::Applied(order.0.body.digest())));
+    let applied = desk.sites()?.check(&claims).await?.unwrap_or_default();
+    let mut sizes = QueuedBits::new();
+    for (order, is_applied) in orders.iter().zip(applied) {
+        if is_applied && let OrderCommand::GenerateRsaKeys { enrolments, bits } = &order.0.body.command {
+            sizes.extend(enrolments.iter().map(|one| (one.credential, *bits)));
+        }
+    }
+    Ok(sizes)
+}
+
 /// Calls a line done only if its holder's new key is known to have the size that was asked for.
-fn skip_at_size(line: &mut Line, row: &HolderRow, keys: Option<&KeysRow>, size: Option<KeySize>, reason: &Reason) {
-    let queued = keys.and_then(|keys| keys.queued_bits).map(|bits| format!("rsa-{bits}"));
+fn skip_at_size(line: &mut Line, row: &HolderRow, queued: &QueuedBits, size: Option<KeySize>, reason: &Reason) {
+    let queued = queued.get(&row.credential).map(|bits| format!("rsa-{bits}"));
     match (size, row.suite.clone().or(queued)) {
         (Some(size), Some(suite)) if suite != Suite::Rsa(size).to_string() => line.refuse(&Reason::OtherSize { suite }),
         (Some(_), None) => (line.status, line.detail) = (Status::Unknown, Reason::SizeUnknown.text()),

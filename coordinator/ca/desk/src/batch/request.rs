@@ -20,8 +20,9 @@ use crate::{Desk, Plan, Progress};
 /// The changes that a batch is asked for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum BatchRequest {
-    /// Installs certificates. The files may also contain the certificates of intermediate CAs.
-    Certificates { files: Vec<Input>, intermediates: Vec<Blob> },
+    /// Installs certificates. The files may also contain the certificates of intermediate CAs. Another licence than the
+    /// installed one is invalid without `change_licence`.
+    Certificates { files: Vec<Input>, intermediates: Vec<Blob>, change_licence: bool },
     /// Binds the cards of collected order files.
     Bindings { files: Vec<Input> },
     /// Suspends credentials. A list's column `reason` takes precedence over `reason`.
@@ -63,8 +64,8 @@ impl Desk {
             BatchRequest::Certificates { files, .. } | BatchRequest::Bindings { files } if files.len() > LINES_MAX => {
                 return Err(BatchError::TooLong { max: LINES_MAX });
             }
-            BatchRequest::Certificates { files, intermediates } => {
-                certificates::plan(&mut draft, sites, &files, &intermediates).await?;
+            BatchRequest::Certificates { files, intermediates, change_licence } => {
+                certificates::plan(&mut draft, sites, &files, &intermediates, change_licence).await?;
             }
             BatchRequest::Bindings { files } => bindings::plan(&mut draft, sites, &files).await?,
             BatchRequest::Suspend { holders, reason } => {

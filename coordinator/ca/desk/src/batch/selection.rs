@@ -91,6 +91,9 @@ impl Holders {
                     columns[0] = &CREDENTIAL;
                     sheet = Some(list.sheet(columns)?).filter(|sheet| sheet.has_header).unwrap_or(sheet);
                 }
+                if !sheet.has_header {
+                    list.check_no_header()?;
+                }
                 reading = Some(sheet.reading);
                 for (place, row) in sheet.rows.into_iter().enumerate() {
                     let mut line = list.line(&row);

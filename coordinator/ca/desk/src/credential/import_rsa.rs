@@ -147,7 +147,7 @@ async fn survey(
     let client = desk.connection.client()?;
     let _activity = Activity::start(progress, &text!("公開鍵を読み込んでいます", "reading the cluster's public keys"));
     let current = desk.refreshed().await.ok();
-    keys.update(&client, current.as_ref().map(|desk| desk.cluster.revision())).await?;
+    keys.update(desk.sites()?, current.as_ref().map(|desk| desk.cluster.revision())).await?;
     Ok((client, current))
 }
 

@@ -22,6 +22,8 @@ use warifu_protocol::{CredentialId, Origin, Sha256};
 
 use super::enrol::{each_credential, lacks_directory, rsa_key_of};
 use crate::directory::{DirectoryError, Lookup, Search, find, find_all, find_keys, look_up};
+use super::error::CredentialError;
+use crate::facts::Sites;
 use crate::progress::Progress;
 use crate::rsa_keys::KeyToImport;
 
@@ -100,12 +102,14 @@ impl KnownKeys {
 
     /// Learns the keys that the cluster has gained. It lists nobody if they were all expected, and the roster is known to
     /// have the same revision.
-    pub(crate) async fn update(&mut self, client: &ApiClient, revision: Option<u64>) -> Result<(), DirectoryError> {
+    pub(crate) async fn update(&mut self, sites: &Sites, revision: Option<u64>) -> Result<(), CredentialError> {
+ let client = sites.client();
         let (covered, rsa) = (self.covered.take(), Search { suite: Some("rsa".to_owned()), ..Search::default() });
         // The count comes second, so that a key that arrives meanwhile cannot stand in for an unknown one.
         let counts = async { Ok((self.take_arrivals(client).await?, count(client, &rsa).await?)) };
         let (arrived, total) = match counts.await {
-            Err(error) if lacks_directory(&error) => return Ok(each_credential(client, |view| self.add(&view)).await?),
+            // A listing has no former keys.
+Err(error) if lacks_directory(&error) && !sites.has_next_keys().await? => return Ok(each_credential(client, |view| self.add(&view)).await?),
             counts => counts?,
         };
         if covered.is_some_and(|(then, count)| Some(then) == revision && count + arrived == total) {
@@ -115,7 +119,7 @@ impl KnownKeys {
         let rows = find_all(client, &rsa, usize::MAX).await?.holders;
         let present: BTreeMap<KeyId, CredentialId> =
             rows.iter().filter_map(|row| Some((*row.key?.as_bytes(), row.credential))).collect();
-        let former = former_imports(client, rows.len()).await?;
+        let former = former_imports(sites, rows.len()).await?;
         self.keys.retain(|key, _| present.contains_key(key) || former.contains_key(key));
         for (key, modulus) in former {
             let primes = self.expected.remove(&key);
@@ -130,7 +134,7 @@ impl KnownKeys {
             }
         }
         if unknown.iter().any(|(key, _)| !self.keys.contains_key(*key)) {
-            return Err(DirectoryError::Unexpected);
+            return Err(DirectoryError::Unexpected.into());
         }
         self.covered = revision.zip(Some(rows.len() as u64));
         Ok(())
@@ -206,13 +210,14 @@ impl KnownKeys {
 
 /// Returns the moduli of imported keys that their holders have switched from. They stay public, so they still reveal a key
 /// that shares a prime with them. The number of `credentials` bounds the pages.
-async fn former_imports(client: &ApiClient, credentials: usize) -> Result<BTreeMap<KeyId, Vec<u8>>, DirectoryError> {
+async fn former_imports(sites: &Sites, credentials: usize) -> Result<BTreeMap<KeyId, Vec<u8>>, CredentialError> {
     let filter = KeyFilter { has_former: true, ..KeyFilter::default() };
     let mut moduli = BTreeMap::new();
     let mut after = None;
-    for number in 0..=credentials {
-        let page = match find_keys(client, &Search::default(), &filter, after, KEY_ROWS_MAX).await {
-            Err(error) if number == 0 && is_too_old(&error) => return Ok(moduli),
+    for _ in 0..=credentials {
+        let page = match find_keys(sites.client(), &Search::default(), &filter, after, KEY_ROWS_MAX).await {
+            // Older nodes fail like an outage does.
+            Err(error) if lacks_directory(&error) && !sites.has_next_keys().await? => return Ok(moduli),
             page => page?,
         };
         for former in page.rows.iter().flat_map(|row| &row.keys.former) {
@@ -227,12 +232,7 @@ async fn former_imports(client: &ApiClient, credentials: usize) -> Result<BTreeM
             return Ok(moduli);
         }
     }
-    Err(DirectoryError::Unexpected)
-}
-
-/// Returns true if the cluster knows no former keys.
-fn is_too_old(error: &DirectoryError) -> bool {
-    lacks_directory(error) && !matches!(error, DirectoryError::Indexing)
+    Err(DirectoryError::Unexpected.into())
 }
 
 async fn count(client: &ApiClient, search: &Search) -> Result<u64, DirectoryError> {

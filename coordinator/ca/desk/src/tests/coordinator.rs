@@ -132,7 +132,8 @@ impl Coordinator {
             Json(RosterConsentsAnswer { consents: script.lock().consents.clone(), next: None })
         };
         let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
-            let Script { store, pretended, has_directory, is_indexing, .. } = &mut *script.lock();
+            let Script { store, pretended, has_directory, is_indexing, facts, .. } = &mut *script.lock();
+if *facts == Facts::TooOldForQuestions && matches!(query, DirectoryQuery::Keys { .. }) { return Err(StatusCode::NOT_FOUND); }
             let store = pretended.as_mut().unwrap_or(store);
             if !matches!(query, DirectoryQuery::LookUp(_)) && std::mem::take(is_indexing) {
                 return Ok(Json(Some(DirectoryAnswer::Indexing)));

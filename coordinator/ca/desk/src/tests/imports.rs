@@ -117,7 +117,7 @@ async fn the_same_count_under_another_roster_is_not_the_same_keys() {
     let mut known = crate::credential::KnownKeys::default();
     for (office, revision, number) in [(&before, 1, 2), (&after, 2, 3)] {
         office.coordinator.script.lock().store = office.world.store.clone();
-        known.update(&office.desk.connection.client().expect("a client"), Some(revision)).await.expect("updated");
+        known.update(office.desk.sites().expect("a client"), Some(revision)).await.expect("updated");
         assert!(known.moduli().iter().any(|modulus| modulus == key(number).modulus.as_bytes()));
     }
 
@@ -126,7 +126,7 @@ async fn the_same_count_under_another_roster_is_not_the_same_keys() {
     record.key.as_mut().expect("a key").group_key = [7; 32];
     after.world.put_credential(holder(4).credential, &record);
     after.coordinator.script.lock().store = after.world.store.clone();
-    assert!(known.update(&after.desk.connection.client().expect("a client"), Some(2)).await.is_err());
+    assert!(known.update(after.desk.sites().expect("a client"), Some(2)).await.is_err());
 }
 
 #[tokio::test]

@@ -9,22 +9,22 @@ use warifu_client::clock::now;
 use warifu_client::files::{MODE_SECRET, replace};
 use warifu_client::keys::OfficerKey;
 use warifu_core::registry::{KeyReads as _, backups};
-use warifu_pki::{CertificateKey, assemble_csr, render_csr};
+use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::key_directory::{OriginKind, RSA_2048_ENDS};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle, NextKeyOrder};
-use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Genesis, OrderCommand, Origin, UnixMillis};
+use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Genesis, InboxCommand, Posting, OrderCommand, Origin, UnixMillis};
 use warifu_testkit::{
     Ca, DAY, MockTls, World, founded_store, identity, set_validity, trial_key, trial_key_der, trial_key_pair,
 };
 use warifu_threshold::rsa::KeySize::{self, Rsa2048, Rsa3072, Rsa4096};
 
-use super::coordinator::{Coordinator, desk};
+use super::coordinator::{Coordinator, Facts, desk};
 use super::origins::{holder, holders};
 use super::results::{approved, operator_key};
 use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
 use crate::batch::{
-    BatchRequest, Holders, Input, Line, await_ordered_keys, fetch_next_csrs, plan_csrs, plan_next_csrs,
+    BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs, plan_next_csrs,
 };
 use crate::credential::{ClusterCheck, ImportedFile, KnownKeys, Standing, examine, standings};
 use crate::directory::Tabular as _;
@@ -58,8 +58,12 @@ fn next_keys(numbers: &[u8], size: Option<KeySize>) -> BatchRequest {
 }
 
 fn install(certificate: &Blob) -> BatchRequest {
+    install_with(certificate, false)
+}
+
+fn install_with(certificate: &Blob, change_licence: bool) -> BatchRequest {
     let files = vec![Input { name: "issued.der".to_owned(), bytes: certificate.0.clone() }];
-    BatchRequest::Certificates { files, intermediates: Vec::new() }
+    BatchRequest::Certificates { files, intermediates: Vec::new(), change_licence }
 }
 
 /// Compares each line's status, and a part of its detail.
@@ -448,7 +452,7 @@ async fn an_import_knows_a_former_key() {
     office.back_up();
     office.order(switch_to(1, 3, office.certificate(1, 3)));
     let mut known = KnownKeys::default();
-    known.update(office.sites().client(), Some(1)).await.expect("updated");
+    known.update(office.sites(), Some(1)).await.expect("updated");
     assert_eq!(known.moduli(), [trial_key(1).public_key().modulus()]);
 
     let directory = tempfile::tempdir().expect("a directory");
@@ -474,4 +478,82 @@ async fn a_cancellation_that_comes_after_the_switch_is_not_done() {
     let mut office = Office::open();
     office.switch(1, 3);
     assert_lines(&office.run(BatchRequest::CancelNextKeys(holders(&[1]))).await, &[(Invalid, "in use since")]);
+}
+
+fn replace_first(size: KeySize) -> BatchRequest {
+    BatchRequest::ReplaceKeys { holders: holders(&[1]), size: Some(size), also_destroyed: false }
+}
+
+#[tokio::test]
+async fn the_word_that_the_nodes_are_too_old_hides_no_next_or_former_key() {
+    let mut office = Office::open();
+    office.coordinator.script.lock().facts = Facts::TooOldForQuestions;
+    assert_lines(&office.plan(replace_first(Rsa2048)).await, &[(Planned, "")]);
+    KnownKeys::default().update(office.sites(), Some(1)).await.expect("there are no former keys");
+    office.generate(1, 3);
+    assert!(office.desk.plan_batch(replace_first(Rsa2048), &Silent).await.is_err());
+    assert!(office.sites().keys_of(id(1)).await.is_err(), "a renewal would fall back to the present key");
+
+    office.order(switch_to(1, 3, office.certificate(1, 3)));
+    let mut known = KnownKeys::default();
+    for has_directory in [false, true] {
+        office.coordinator.script.lock().has_directory = has_directory;
+        assert!(known.update(office.sites(), Some(1)).await.is_err());
+    }
+    office.coordinator.script.lock().facts = Facts::Relayed;
+    known.update(office.sites(), Some(1)).await.expect("updated");
+    assert_eq!(known.moduli(), [trial_key(1).public_key().modulus()]);
+}
+
+#[tokio::test]
+async fn older_nodes_show_the_size_of_a_queued_key_by_its_applied_order() {
+    let mut office = Office::open();
+    office.coordinator.script.lock().facts = Facts::TooOldForQuestions;
+    let orders = [2048, 3072].map(|bits| office.world.generation_order(vec![holder(3)], bits));
+    for order in orders.clone() {
+        let batch = order.body.digest();
+        let by = office.operator.sign_posting(batch, batch).expect("signs");
+        office.change(|world| world.must(Command::Inbox(InboxCommand::Post(vec![Posting { order, batch, by }]))));
+    }
+    office.change(|world| world.must(Command::Order(orders[0].clone())));
+    for (size, expected) in [(Rsa2048, (AlreadyDone, "")), (Rsa3072, (Invalid, "rsa-2048"))] {
+        let request = BatchRequest::ReplaceKeys { holders: holders(&[3]), size: Some(size), also_destroyed: false };
+        assert_lines(&office.plan(request).await, &[expected]);
+    }
+}
+
+#[tokio::test]
+async fn another_licence_is_installed_only_when_asked_for() {
+    let mut office = Office::open();
+    office.generate(2, 3);
+    for (number, key) in [(1, 1), (2, 3)] {
+        let pair = trial_key_pair(key + 1);
+        let other = office.ca.certify(70 + key as u64, pair.der_bytes(), &holder(number).subject, "Pharmacist", |_| {});
+        assert_lines(&office.run(install(&other)).await, &[(Invalid, "from Medical Doctor to Pharmacist: have the CA")]);
+        let parsed = Certificate::parse(other.as_slice()).expect("a certificate");
+        assert!(matches!(office.desk.licence_change(id(number), &parsed).await, Some(LicenceNote::Changes { .. })));
+
+        // The coordinator shows the new certificate as the installed one.
+        let mut record = office.world.credential(id(number));
+        record.certificate.as_mut().expect("installed").der = other.clone();
+        let true_record = office.world.credential(id(number));
+        office.change(|world| world.put_credential(id(number), &record));
+        assert_lines(&office.run(install(&other)).await, &[(Invalid, "NOT COMPARED")]);
+        office.change(|world| world.put_credential(id(number), &true_record));
+
+        assert_lines(&office.run(install_with(&other, true)).await, &[(Done, "CHANGES the licence")]);
+        assert_lines(&office.run(install(&other)).await, &[(AlreadyDone, "")]);
+    }
+}
+
+#[tokio::test]
+async fn a_list_of_people_without_identifiers_is_told_its_missing_column() {
+    let office = Office::open();
+    let revoke = |text: &str| {
+        let input = Input { name: "list.csv".to_owned(), bytes: text.into() };
+        BatchRequest::Revoke { holders: Holders::List(List { input, as_written: false }), reason: None }
+    };
+    let planned = office.desk.plan_batch(revoke("資格,登録番号,氏名,理由\n医師,1,髙橋 花子,退職\n"), &Silent).await;
+    assert!(planned.is_err_and(|error| error.to_string().contains("(加入者ID) is missing")));
+    assert_lines(&office.plan(revoke("dr-1,退職\n")).await, &[(Planned, "")]);
 }

@@ -7,7 +7,7 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, fetch_next_csrs, plan_csrs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, LicenceNote, fetch_csrs, fetch_next_csrs, plan_csrs,
     plan_next_csrs, read_inputs,
 };
 use warifu_desk::credential::CredentialError;
@@ -38,6 +38,9 @@ pub(crate) struct InstallArgs {
     /// Intermediate CA certificate between the certificate and a pinned CA (repeatable)
     #[arg(long = "intermediate", value_name = "FILE")]
     intermediates: Vec<PathBuf>,
+    /// Accept a certificate that names another licence (hcRole) than the installed one
+    #[arg(long)]
+    change_licence: bool,
     #[command(flatten)]
     batch: BatchArgs,
     #[command(flatten)]
@@ -67,9 +70,6 @@ pub(crate) struct StopCredentialsArgs {
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct ReplaceKeyArgs {
-    /// One or more credential IDs or holder IDs
-    #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
-    credentials: Vec<CredentialRef>,
     /// Type of the new keys: rsa-2048 or rsa-3072 [default: that of each old key]
     #[arg(long)]
     suite: Option<Suite>,
@@ -77,11 +77,28 @@ pub(crate) struct ReplaceKeyArgs {
     #[arg(long)]
     also_destroyed: bool,
     #[command(flatten)]
+    holders: HolderBatchArgs,
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct HolderBatchArgs {
+    /// One or more credential IDs or holder IDs
+    #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
+    credentials: Vec<CredentialRef>,
+    #[command(flatten)]
     list: ListArgs,
     #[command(flatten)]
     batch: BatchArgs,
     #[command(flatten)]
     order: OrderArgs,
+}
+
+impl HolderBatchArgs {
+    /// Runs a batch for the named or listed holders.
+    pub(super) async fn run(&self, request: impl FnOnce(Holders) -> BatchRequest, console: Console) -> Result<(), CommandError> {
+        let holders = self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List);
+        self.batch.run(request(holders), &self.order, console).await
+    }
 }
 
 /// Reads `--suite` for keys that the sites generate.
@@ -95,21 +112,20 @@ pub(super) fn rsa_size(suite: Option<Suite>) -> Result<Option<KeySize>, CommandE
 
 pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Result<(), CommandError> {
     let size = rsa_size(args.suite)?;
-    let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
     console
         .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
     console.warn("prefer `warifu credential next-key`, with which she signs throughout");
     console.warn("afterwards, have the CA revoke the old certificates: until then, a copy of an old key still signs");
-    args.batch
-        .run(BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, &args.order, console)
+args.holders.run(|holders| BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, console)
         .await
 }
 
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {
     let intermediates = read_authorities(&args.intermediates)?;
+    let change_licence = args.change_licence;
     let (Some(credential), Some(certificate)) = (&args.credential, &args.certificate) else {
         let files = read_inputs(&args.from, CERTIFICATE_EXTENSIONS)?;
-        return args.batch.run(BatchRequest::Certificates { files, intermediates }, &args.order, console).await;
+        return args.batch.run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console).await;
     };
     let name = certificate.display().to_string();
     let certificate = files::read_holders_certificate(certificate)?;
@@ -128,11 +144,18 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
         // A batch lets a switch wait for its backup, and knows one that was made before.
         if matches!(command, OrderCommand::SwitchKey { .. }) || row.holder.certificate == Some(certificate.hash()) {
             let files = vec![Input { name, bytes: certificate.der().to_vec() }];
-            return args.batch.run(BatchRequest::Certificates { files, intermediates }, &args.order, console).await;
+            return args.batch.run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console).await;
         }
         if row.keys.next.is_some() {
             console.warn(KeyNote::KeepsPresentKey.to_string());
         }
+    }
+    match desk.licence_change(credential, &certificate).await {
+        None => {}
+        Some(note) if change_licence => console.warn(note.to_string()),
+        // Such an order can be written without a coordinator.
+        Some(note @ LicenceNote::Unknown) if args.order.object_version.is_some() => console.warn(note.to_string()),
+        Some(note) => return Err(BatchError::Licence(note).into()),
     }
     let command = OrderCommand::InstallCertificate { credential, certificate: certificate.der().into(), intermediates };
     args.order.run(&desk, args.order.request(command), console).await

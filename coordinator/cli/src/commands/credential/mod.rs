@@ -74,7 +74,7 @@ pub(crate) enum CredentialCommand {
     #[command(after_help = "Needs two security officers.\n\n\
         Example:\n  \
         warifu credential cancel-next-key dr-1 --approve-with so-1.key so-2.key")]
-    CancelNextKey(Box<next_key::CancelArgs>),
+    CancelNextKey(Box<batches::HolderBatchArgs>),
     /// List the certificates of former keys that the CA must still revoke
     #[command(after_help = "These keys were imported or dealt, or their holders were suspended at the switch. A \
         certificate leaves the list when a loaded CRL revokes it, or when it ends.\n\n\

@@ -8,7 +8,7 @@ use warifu_desk::renewal::{KeyNote, OwedRevocation};
 use warifu_protocol::UnixMillis;
 use warifu_threshold::Suite;
 
-use super::batches::rsa_size;
+use super::batches::{HolderBatchArgs, rsa_size};
 use super::find::{KeyOrigin, SUITES};
 use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, RowsArgs, start_time};
 use crate::console::Console;
@@ -36,19 +36,6 @@ pub(crate) struct NextKeyArgs {
     /// Wait for the keys, and verify their proofs of origin
     #[arg(long, requires = "approve_with", conflicts_with_all = ["inbox", "dry_run", "skip_invalid"])]
     wait: bool,
-    #[command(flatten)]
-    list: ListArgs,
-    #[command(flatten)]
-    batch: BatchArgs,
-    #[command(flatten)]
-    order: OrderArgs,
-}
-
-#[derive(clap::Args, Debug)]
-pub(crate) struct CancelArgs {
-    /// One or more credential IDs or holder IDs
-    #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
-    credentials: Vec<CredentialRef>,
     #[command(flatten)]
     list: ListArgs,
     #[command(flatten)]
@@ -86,9 +73,8 @@ pub(super) async fn order(args: &NextKeyArgs, console: Console) -> Result<(), Co
     Ok(())
 }
 
-pub(super) async fn cancel(args: &CancelArgs, console: Console) -> Result<(), CommandError> {
-    let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
-    args.batch.run(BatchRequest::CancelNextKeys(holders), &args.order, console).await
+pub(super) async fn cancel(args: &HolderBatchArgs, console: Console) -> Result<(), CommandError> {
+    args.run(BatchRequest::CancelNextKeys, console).await
 }
 
 pub(super) async fn revocations(

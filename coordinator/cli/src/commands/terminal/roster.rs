@@ -6,7 +6,7 @@ use warifu_api::ApiClient;
 use warifu_client::cluster::user_state_directory;
 use warifu_client::error::chain;
 use warifu_client::terminal::{FollowFailure, FollowedRoster};
-use warifu_protocol::{ClusterRecord, Genesis};
+use warifu_protocol::{ClusterRecord, Genesis, RosterChain, Sha256};
 
 use crate::console::Console;
 use crate::error::CommandError;
@@ -43,6 +43,31 @@ pub(super) async fn proved(
     let fresh = FollowedRoster::open(genesis, file, None)?;
     catch_up(&fresh, client, console).await;
     let served = fresh.chain();
-    let is_proved = served.cluster().revision() > fresh.configured().revision();
-    Ok((is_proved && served.goes_through(remembered)).then(|| served.cluster().clone()))
+    Ok(is_proved(&served, fresh.configured(), remembered).then(|| served.cluster().clone()))
+}
+
+/// The configured roster needs no node's word, so only a longer chain shows that they have answered.
+fn is_proved(served: &RosterChain, configured: &ClusterRecord, remembered: Sha256) -> bool {
+    served.cluster().revision() > configured.revision() && served.goes_through(remembered)
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::OrderCommand;
+    use warifu_testkit::World;
+
+    use super::*;
+
+    #[test]
+    fn only_a_fetched_chain_through_the_remembered_one_replaces_the_cas_of_a_session() {
+        let mut world = World::founded();
+        let founded = RosterChain::founded(&world.genesis);
+        let [one, other] = [(); 2].map(|()| {
+            let order = world.order(OrderCommand::UpdateAnchors { anchors: founded.cluster().anchors.clone() });
+            RosterChain::verify(&world.genesis, vec![order], &[]).expect("a chain")
+        });
+        assert!(is_proved(&one, founded.cluster(), founded.hash()));
+        assert!(!is_proved(&founded, founded.cluster(), founded.hash()), "the roster is withheld");
+        assert!(!is_proved(&one, founded.cluster(), other.hash()), "it lacks a remembered order");
+    }
 }
