@@ -335,7 +335,7 @@ class Week:
         self.sit("auditor", "Audit")
         browser.fill("Kind", "Revoke")
         browser.go("Search")
-        browser.expect("approved by operator-1", "with proofs from 5 logs")
+        browser.expect("operator-1", "operator-2", "with proofs from 5 logs")
         self.album.add("audit-search")
         # Several nodes may propose one stop, and the logs also have the repeats that were refused.
         assert browser.save("Save as CSV", "audit.csv").read_text().count("approved by operator-1") == REVOKED

@@ -7,6 +7,7 @@ use warifu_client::keys::OfficerKey;
 use warifu_desk::directory::{self, HolderRow, Lookup};
 use warifu_desk::inbox::{Caveat, Inbox, Item, Submission};
 use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review, awaits_backup};
+use warifu_desk::person::Retirement;
 use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
 use warifu_protocol::description::{Description, NoSources};
@@ -39,7 +40,10 @@ impl Offer {
         let is_final = |order: &OrderFile| {
             matches!(order.0.body.command, OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. })
         };
-        self.is_dangerous |= orders.iter().any(is_final);
+        if orders.iter().any(is_final) {
+            self.is_dangerous = true;
+            self = self.details(|page| banner(Tone::Info, &page.say(&Retirement::notice())));
+        }
         let mut lookup = HolderLookup::ask(desk, orders, &[]).await?;
         if let Some(error) = lookup.take_failure() {
             let text = text!(

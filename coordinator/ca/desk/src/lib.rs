@@ -37,6 +37,7 @@ pub mod genesis;
 pub mod inbox;
 pub mod new_ca;
 pub mod orders;
+pub mod person;
 mod progress;
 pub mod receipts;
 mod remedy;

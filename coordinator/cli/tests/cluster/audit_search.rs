@@ -81,6 +81,23 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     evidence_and_counts_are_served(&run).await?;
     a_call_is_answered_once(&mut run).await?;
 
+    let second = run.cluster.officers.files[3].display().to_string();
+    let approval = ["--approve-with", &security, &second, "--passphrase-file", &passphrase, "--yes"];
+    Desk { run: &run }.ends(0, &[&["credential", "destroy", "sato", "--no-wait"][..], &approval].concat())?;
+    let person = warifu_testkit::eventually(async || {
+        let person = Desk { run: &run }.json(&["credential", "show", "sato"])?["person"].take();
+        ensure_eq!(person["retirement"]["stage"], "awaits-ca");
+        anyhow::Ok(person)
+    })
+    .await?;
+    let serial = person["credentials"][0]["certificates"][0]["serial"].as_str().context("no serial")?;
+    for known_by in ["1", "SUM", serial] {
+        let found = search(&run, 0, &security, &format!("--holder {known_by} --kind signature --json"))?;
+        ensure_eq!(signatures(&found, &[])?.len(), 2, "a retired holder is found");
+    }
+    search(&run, 2, &security, "--holder SU")?.err_has("several holders")?;
+    search(&run, 3, &security, "--holder 987654")?.err_has("may be missing")?;
+
     let data = |number| run.cluster.node_directory(node(number)).join("data");
     let mut archives = ["audit", "search", "--document", "signed.xml", "--json"].map(str::to_owned).to_vec();
     for number in [1, 2] {

@@ -1,4 +1,4 @@
-//! The audit logs: the grant that opens them, the search, and the signatures that other pages show.
+//! The audit logs: the grant that opens them, the search, and the parts that other pages show.
 
 use std::sync::Arc;
 
@@ -7,12 +7,13 @@ use axum::extract::State;
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_desk::Silent;
-use warifu_desk::audit::{Auditor, EventRow, SearchResult};
+use warifu_desk::audit::{Act, Auditor, SearchResult};
 use warifu_pages::{Language, text};
 use warifu_protocol::audit_query::Filter;
-use warifu_protocol::{CredentialId, OfficerRole};
+use warifu_protocol::{Name, OfficerRole, Threshold};
 use warifu_report::plot::{self, Buckets, Series, TimePlot};
 
+use super::acts;
 use super::jobs::download;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
@@ -21,7 +22,7 @@ use crate::jobs::{Done, Download};
 use crate::offers::Offer;
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, Tone, badge, banner, empty, english, input, plain, select, subtabs, table, time};
+use crate::widgets::{Paging, Tone, banner, empty, english, input, select, subtabs, time};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -102,21 +103,24 @@ pub(super) async fn plot(app: &App, page: &Page) -> Markup {
     }
 }
 
-/// Renders a holder's latest signatures of the last week.
-pub(super) async fn signatures_of(app: &App, page: &Page, credential: CredentialId) -> Markup {
+/// Renders a holder's latest acts of the last week.
+pub(super) async fn trail_of(app: &App, page: &Page, holder: &Name) -> Markup {
     let auditor = match reader(app, page) {
         Ok(auditor) => auditor,
         Err(missing) => return missing,
     };
-    let (from, kinds) = (Some(page.now.minus(7 * DAY_MILLIS)), vec!["signature".to_owned()]);
-    let filter = Filter { from, kinds, credential: Some(credential), ..Filter::default() };
+    let filter =
+        Filter { from: Some(page.now.minus(7 * DAY_MILLIS)), holder: Some(holder.clone()), ..Filter::default() };
     match auditor.search(&filter, EVENTS_MAX, &Silent).await {
         Err(error) => page.failure(&error.into()),
         Ok(found) => html! {
             (gaps(page, &found))
-            @if found.rows.is_empty() { (empty(page.t("この 7 日間に署名はありません。", "There were none in the last 7 days."))) }
-            @else { (events(page, found.rows.iter().rev().take(RECENT_SIGNATURES))) }
-            p { a href={ "/audit?kind=signature&credential=" (credential) } { (page.t("すべての署名を検索", "Search all signatures")) } }
+            @if found.rows.is_empty() { (empty(page.t("この 7 日間の記録はありません。", "Nothing was recorded in the last 7 days."))) }
+            @else { (acts::view(page, Act::all(&found.rows, auditor.cluster().threshold).iter().rev().take(RECENT_ACTS))) }
+            p {
+                a href={ "/audit?holder=" (holder) } { (page.t("すべての記録を検索", "Search the whole trail")) } " · "
+                a href={ "/audit?kind=signature&holder=" (holder) } { (page.t("すべての署名を検索", "Search all signatures")) }
+            }
         },
     }
 }
@@ -128,7 +132,10 @@ async fn search(State(app): State<Arc<App>>, page: Page) -> Reply {
     };
     let is_export = page.query.text("format") == "csv";
     let found = async {
-        let filter = filter(&page.query)?;
+        let mut filter = filter(&page.query)?;
+        if !page.query.text("holder").is_empty() {
+            filter.holder = Some(auditor.holder_meant(page.query.text("holder")).await?);
+        }
         // Every site records a query, so opening the page makes none.
         if filter == Filter::default() && page.query.text("go").is_empty() {
             return Ok(None);
@@ -139,7 +146,7 @@ async fn search(State(app): State<Arc<App>>, page: Page) -> Reply {
         Ok(Some(found)) if is_export && found.cut_at.is_none() => {
             download(Download { name: "audit.csv".to_owned(), bytes: found.to_csv().into() })
         }
-        found => show(&page, &view(&page, &found)),
+        found => show(&page, &view(&page, &found, auditor.cluster().threshold)),
     })
 }
 
@@ -148,7 +155,6 @@ fn filter(query: &Fields) -> Result<Filter, Failure> {
         from: query.start("from")?,
         to: query.end("to")?,
         kinds: query.optional::<String>("kind")?.into_iter().collect(),
-        holder: query.optional("holder")?,
         credential: query.optional("credential")?,
         facility: query.optional("facility")?,
         document_id: query.optional("document")?,
@@ -165,12 +171,12 @@ pub(super) fn show(page: &Page, content: &Markup) -> axum::response::Response {
     page.show(Tab::Audit, page.t("監査", "Audit"), &html! { (subtabs(tabs)) (content) })
 }
 
-pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>) -> Markup {
+pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>, threshold: Threshold) -> Markup {
     let query = &page.query;
     let kinds = words::kinds().map(|(kind, title)| ((*kind).to_owned(), title.get(page.language)));
     html! {
         form.card.actions.grid role="search" action="/audit" {
-            (input(page.t("加入者の ID", "Holder's identifier"), "text", "holder", query))
+            (input(page.t("加入者（ID、氏名、番号）", "Holder (ID, name or number)"), "text", "holder", query))
             (input(page.t("施設", "Facility"), "text", "facility", query))
             (input(page.t("文書 ID", "Document id"), "text", "document", query))
             @if !query.text("credential").is_empty() { (input(page.t("クレデンシャル", "Credential"), "text", "credential", query)) }
@@ -183,14 +189,15 @@ pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>) -
             Err(failure) => { (page.failure(failure)) }
             Ok(None) => { (empty(page.t("条件を入力して検索してください。", "Choose what to search for."))) }
             Ok(Some(found)) => {
-                @let (total, logs, paging) = (found.rows.len(), found.coverage.heard.len(), Paging::of(query, found.rows.len()));
+                @let all = Act::all(&found.rows, threshold);
+                @let (total, logs, paging) = (all.len(), found.coverage.heard.len(), Paging::of(query, all.len()));
                 (gaps(page, found))
                 div.actions.apart {
                     p #total role="status" { (page.t(format!("{total} 件（{logs} 拠点のログで検証済み）"), format!("{total} found, with proofs from {logs} logs"))) }
                     @if total > 0 { a href=(page.link("format", "csv")) { (page.t("CSV で保存", "Save as CSV")) } }
                 }
                 @if total == 0 { (empty(page.t("該当する記録はありません。", "No event matches."))) }
-                @else { (events(page, paging.rows(&found.rows))) (paging.links(page.language, &page.path, query)) }
+                @else { (acts::view(page, paging.rows(&all))) (paging.links(page.language, &page.path, query)) }
             }
         }
     }
@@ -214,30 +221,6 @@ fn gaps(page: &Page, found: &SearchResult) -> Markup {
     }
 }
 
-fn events<'a>(page: &Page, rows: impl Iterator<Item = &'a EventRow>) -> Markup {
-    let rows = rows.map(|row| {
-        let labels = &row.labels;
-        vec![
-            time(row.at),
-            html! { span.words { (page.say(&words::kind(&row.kind))) } @if let Some(code) = &row.refusal { " " (badge(Tone::Bad, code)) } },
-            html! {
-                @if let (Some(credential), Some(holder)) = (labels.credential, &labels.holder) { a.whole href={ "/holders/" (credential) } { (holder) } }
-                @if let Some(name) = &labels.name { div.quiet { (plain(name)) } }
-            },
-            html! { @if let Some(facility) = &labels.facility { span.whole { (facility) } } },
-            html! { div.name { (english(page.language, [&row.detail])) } @if let Some(id) = &row.document_id { div.quiet { (plain(&id.to_string())) } } },
-            html! { span.whole { (row.sites()) } },
-        ]
-    });
-    table(
-        &page.t(
-            ["日時", "種類", "加入者", "施設", "内容", "記録した拠点"],
-            ["Time", "Kind", "Holder", "Facility", "Details", "Sites"],
-        ),
-        rows,
-    )
-}
-
 pub(super) const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// The periods of the plot: name in the query, length, and name in each language.
 const SPANS: [(&str, u64, &str, &str); 3] = [
@@ -249,4 +232,4 @@ const SPANS: [(&str, u64, &str, &str); 3] = [
 const EVENTS_MAX: usize = 1_000;
 /// Events of one file. With more, the page is shown with its warning instead.
 const EXPORTED_MAX: usize = 100_000;
-const RECENT_SIGNATURES: usize = 10;
+const RECENT_ACTS: usize = 20;

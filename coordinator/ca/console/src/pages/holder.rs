@@ -1,4 +1,4 @@
-//! One holder's page.
+//! One person's page. The address of any of her credentials leads to it.
 
 use std::sync::Arc;
 
@@ -9,12 +9,14 @@ use maud::{Markup, html};
 use warifu_api::{CredentialEvent, CredentialView, Open};
 use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
 use warifu_desk::generation::OriginNote;
+use warifu_desk::person::PersonRecord;
 use warifu_desk::renewal::KeySummary;
 use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
 
-use super::{audit, holder_actions};
+use super::{audit, holder_actions, holder_record};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::page::{Page, Tab};
@@ -34,59 +36,90 @@ pub(super) struct Holder {
     pub(super) validity: Vec<CardStatus>,
     pub(super) history: Vec<CredentialEvent>,
     pub(super) sessions: Vec<OpenSession>,
-    pub(super) signatures: Markup,
+    /// Absent if the sites have not signed for it.
+    pub(super) record: Option<PersonRecord>,
+    pub(super) trail: Markup,
 }
 
 async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<String>) -> Reply {
     let reference: CredentialRef = holder.parse().map_err(|_| Failure::not_found())?;
-    let row = reference.row(&app.client).await?;
+    let named = reference.row(&app.client).await?;
+    let (record, trail) =
+        tokio::join!(PersonRecord::ask(&app.sites, &named.holder), audit::trail_of(&app, &page, &named.holder));
+    let careers = record.as_ref().map(|record| record.credentials.as_slice()).unwrap_or_default();
+    let row = match careers.last() {
+        Some(latest) if named.state == CredentialState::Destroyed => latest.keys.holder.clone(),
+        Some(_) | None => named,
+    };
     let (client, id) = (&app.client, row.credential);
-    let (keys, validity, credential, history, sessions, signatures) = tokio::join!(
+    let (keys, validity, credential, latest, sessions) = tokio::join!(
         KeySummary::ask(&app.sites, id),
         app.sites.cards_to_show(id),
         client.credential(id),
         client.history(id),
-        client.open_sessions(id),
-        audit::signatures_of(&app, &page, id)
+        client.open_sessions(id)
     );
-    let credential = credential?;
+    let (credential, mut history) = (credential?, Vec::new());
+    for earlier in careers {
+        if earlier.keys.holder.credential != id {
+            history.extend(client.history(earlier.keys.holder.credential).await?);
+        }
+    }
+    history.extend(latest?);
     let origin = OriginNote::of(&credential, || Ok::<_, Failure>(app.sites.clone())).await?;
-    let holder = Holder { row, credential, origin, keys, validity, history: history?, sessions: sessions?, signatures };
+    let holder = Holder { row, credential, origin, keys, validity, history, sessions: sessions?, record, trail };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
-pub(super) fn view(
-    page: &Page,
-    Holder { row, credential, origin, keys, validity, history, sessions, signatures }: &Holder,
-) -> Markup {
+pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
+    let Holder { row, credential, keys, history, sessions, record, trail, .. } = holder;
     html! {
+        div #retirement { (holder_record::owed(page, record.as_ref())) }
+        (outdated_name(page, holder))
         @if let Some(at) = credential.destroy_at {
             (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で廃棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
         }
         div.columns {
-            section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, row, credential, origin.as_ref())) }
+            section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, holder)) }
             @if page.officer.role != OfficerRole::Auditor {
                 section.card { h2 { (page.t("操作", "Actions")) } (holder_actions::view(page, row, keys)) }
             }
         }
-        (super::keys::summary(page, keys))
+        @if let Some(record) = record { (holder_record::former_names(page, record)) (holder_record::certificates(page, record)) }
+        @if record.is_some() || !keys.notes.is_empty() { h2 #keys { (page.t("鍵", "Keys")) } }
+        (words::key_notes(page.language, &keys.notes))
+        @if let Some(record) = record { (holder_record::keys(page, record, keys)) }
         h2 #cards { (page.t("カード", "Cards")) }
-        (cards(page, row, credential, validity))
+        (cards(page, holder))
         h2 { (page.t("セッション", "Open sessions")) }
         (open_sessions(page, sessions))
-        h2 { (page.t("最近の署名", "Recent signatures")) }
-        (signatures)
+        h2 { (page.t("最近の監査記録", "Recent audit trail")) }
+        (trail)
         h2 { (page.t("履歴", "History")) }
         (events(page, history))
     }
 }
 
-fn summary(page: &Page, row: &HolderRow, view: &CredentialView, note: Option<&OriginNote>) -> Markup {
+/// Warns that signatures still carry the name from before a change.
+fn outdated_name(page: &Page, Holder { row, credential, .. }: &Holder) -> Markup {
+    let certificate = credential.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok());
+    let certified = certificate.as_ref().and_then(|certificate| certificate.subject().common_name());
+    let has_ended = matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed);
+    let Some(name) = certified.filter(|name| *name != row.subject.common_name() && !has_ended) else { return html! {} };
+    let text = page.t(
+        format!("証明書の氏名は、まだ {name} です。証明書を更新するまで、署名にはこの氏名が付きます。"),
+        format!("The certificate still names {name}. Signatures carry that name until the certificate is renewed."),
+    );
+    banner(Tone::Warning, &plain(&text))
+}
+
+fn summary(page: &Page, Holder { row, credential: view, origin: note, record, .. }: &Holder) -> Markup {
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => html! { (page.t("未登録", "None")) },
         Some(Err(error)) => badge(Tone::Bad, page.t("証明書を読めません", &error.to_string())),
         Some(Ok(certificate)) => html! {
             (day(certificate.not_before())) " – " (day(certificate.not_after()))
+            div.quiet { (page.t("シリアル番号 ", "serial number ")) code { (hex::encode(certificate.serial().as_bytes())) } }
             div.quiet { (plain(&words::licences(page.language, &certificate))) }
             div.quiet { (plain(&certificate.issuer().to_string())) }
         },
@@ -101,8 +134,13 @@ fn summary(page: &Page, row: &HolderRow, view: &CredentialView, note: Option<&Or
         }
         unknown => unknown.to_string(),
     };
-    let origin = note.map_or(origin, |note| note.localize(page.language));
-    let name = html! { (row.subject.common_name()) @if let Some(kana) = &row.kana { div.quiet { (plain(kana)) } } };
+    let origin = note.as_ref().map_or(origin, |note| note.localize(page.language));
+    // The heading has the name in the certificate, which officers may have changed since.
+    let recorded = record.as_ref().and_then(|record| record.credentials.last()?.recorded_kanji.as_deref());
+    let name = html! {
+        @if let Some(kanji) = recorded.filter(|kanji| *kanji != row.name()) { div { (plain(kanji)) } }
+        (row.subject.common_name()) @if let Some(kana) = &row.kana { div.quiet { (plain(kana)) } }
+    };
     facts([
         (page.t("状態", "State"), words::state_badge(page.language, row.state)),
         (page.t("氏名", "Name"), name),
@@ -118,8 +156,9 @@ fn summary(page: &Page, row: &HolderRow, view: &CredentialView, note: Option<&Or
     ])
 }
 
-fn cards(page: &Page, row: &HolderRow, view: &CredentialView, validity: &[CardStatus]) -> Markup {
-    if view.authenticators.is_empty() && view.pending.is_empty() {
+fn cards(page: &Page, Holder { row, credential: view, validity, record, .. }: &Holder) -> Markup {
+    let ended = record.as_ref().map(|record| holder_record::ended_cards(page, record)).unwrap_or_default();
+    if view.authenticators.is_empty() && view.pending.is_empty() && ended.is_empty() {
         return empty(page.t("ひも付けられたカードはありません。", "No card is bound."));
     }
     let kind = |kind: &Open<AuthenticatorKind>| match kind {
@@ -158,7 +197,10 @@ fn cards(page: &Page, row: &HolderRow, view: &CredentialView, validity: &[CardSt
             button("suspend-card", card.card, page.t("取り消す", "Cancel")),
         ]
     });
-    table(&page.t(["種類", "証明書", "状態", "操作"], ["Kind", "Certificate", "State", "Action"]), bound.chain(pending))
+    table(
+        &page.t(["種類", "証明書", "状態", "操作"], ["Kind", "Certificate", "State", "Action"]),
+        bound.chain(pending).chain(ended),
+    )
 }
 
 fn open_sessions(page: &Page, sessions: &[OpenSession]) -> Markup {
@@ -178,14 +220,16 @@ fn open_sessions(page: &Page, sessions: &[OpenSession]) -> Markup {
 }
 
 fn events(page: &Page, history: &[CredentialEvent]) -> Markup {
-    let latest_first: Vec<&CredentialEvent> = history.iter().rev().collect();
-    let paging = Paging::of(&page.query, history.len());
-    let rows = paging.rows(&latest_first).map(|event| {
-        let what = match &event.change {
+    let acts = Vec::from_iter(
+        history.chunk_by(|one, next| (one.index, one.at, one.order) == (next.index, next.at, next.order)).rev(),
+    );
+    let paging = Paging::of(&page.query, acts.len());
+    let rows = paging.rows(&acts).map(|act| {
+        let changes = act.iter().map(|event| match &event.change {
             Open::Known(known) => change(page, known),
             unknown => plain(&format!("{unknown:?}")),
-        };
-        vec![time(event.at), what, html! { (joined(&event.officers)) }]
+        });
+        vec![time(act[0].at), html! { @for what in changes { div { (what) } } }, html! { (joined(&act[0].officers)) }]
     });
     html! {
         (table(&page.t(["日時", "内容", "承認者"], ["Time", "Event", "Approved by"]), rows))

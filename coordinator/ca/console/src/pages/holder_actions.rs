@@ -8,6 +8,7 @@ use axum::routing::post;
 use maud::{Markup, html};
 use warifu_desk::batch::{BatchRequest, Holders};
 use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_desk::person::Retirement;
 use warifu_desk::renewal::{KeySummary, RenewalFault};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
@@ -65,6 +66,7 @@ async fn act(
             return Ok(download(Download { name: format!("{}.csr", row.holder.holder), bytes }));
         }
         "rename" => return person::rename(&app, credential, &form).await,
+        "destroy" => OrderCommand::Destroy { credential },
         "resume" => OrderCommand::Resume { credential },
         "note" => OrderCommand::Annotate { credential, note: form.text("note").parse()? },
         "suspend-card" => OrderCommand::SuspendBinding { credential, card: form.required("card")? },
@@ -106,10 +108,11 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             }
         }
     };
+    let is_asked = |action: &str| page.query.text("do") == action;
     let reason = page.t("理由（履歴に残ります）", "Reason (kept in the history)");
     html! {
         @if is_alive && !row.cards.is_empty() {
-            details {
+            details open[is_asked("lost-card")] {
                 summary { (page.t("カードを紛失した", "Lost card")) }
                 p { (page.t("カードを停止すると、そのセッションも終了します。ほかのカードは引き続き使えます。", "Suspending a card ends its sessions. The holder's other cards keep working.")) }
                 div.actions.spaced {
@@ -122,7 +125,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             }
         }
         @if is_alive && row.suspended_by_order {
-            details {
+            details open[is_asked("resume")] {
                 summary { (page.t("再開する", "Resume")) }
                 form method="post" action=(to("resume")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
             }
@@ -130,7 +133,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             details { summary { (page.t("一時停止する", "Suspend")) } (with_text("suspend", "reason", reason, false)) }
         }
         @if is_alive {
-            details {
+            details open[is_asked("rename")] {
                 summary { (page.t("氏名を変更する", "Rename")) }
                 form.actions method="post" action=(to("rename")) {
                     (page.token()) (person::names(page, Some(row))) button.secondary { (page.t("内容を確認", "Review")) }
@@ -138,14 +141,14 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             }
             @if let Some(next) = summary.next {
                 @if next.generated.is_some() {
-                    details { summary { (page.t("次の鍵に切り替える", "Switch to the next key")) } (certify("next-csr")) }
+                    details open[is_asked("switch")] { summary { (page.t("次の鍵に切り替える", "Switch to the next key")) } (certify("next-csr")) }
                 }
                 details {
                     summary { (page.t("次の鍵を取り消す", "Cancel the next key")) }
                     form method="post" action=(to("cancel-next-key")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
                 }
             } @else if summary.is_known && row.certificate.is_some() {
-                details {
+                details open[is_asked("next-key")] {
                     summary { (page.t("次の鍵で更新する", "Renew with a next key")) }
                     p { (page.t("次の鍵の証明書を登録するまでは、現在の鍵で署名します。鍵が漏えいした場合は、先に一時停止してください。", "The present key signs until the next key's certificate is installed. If it has leaked, suspend the holder first.")) }
                     form.actions method="post" action=(to("next-key")) {
@@ -153,7 +156,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
                     }
                 }
             }
-            details {
+            details open[is_asked("certificate")] {
                 summary {
                     @if row.certificate.is_some() { (page.t("現在の鍵のまま証明書を更新する", "Renew the certificate of the present key")) }
                     @else { (page.t("証明書を登録する", "Install a certificate")) }
@@ -162,7 +165,16 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             }
         }
         @if is_alive || row.state == CredentialState::Generating {
-            details { summary { (page.t("永久停止する", "Revoke")) } (with_text("revoke", "reason", reason, false)) }
+            details open[is_asked("retire")] {
+                summary { (page.t("利用を終了する（永久停止）", "Revoke and retire")) }
+                p { (page.say(&Retirement::notice())) }
+                (with_text("revoke", "reason", reason, false))
+            }
+        } @else if row.state == CredentialState::Revoked {
+            details open[is_asked("destroy")] {
+                summary { (page.t("鍵を廃棄する", "Destroy the key")) }
+                form method="post" action=(to("destroy")) { (page.token()) button.secondary.danger { (page.t("内容を確認", "Review")) } }
+            }
         }
         details { summary { (page.t("メモを追加する", "Add a note")) } (with_text("note", "note", page.t("メモ", "Note"), true)) }
     }

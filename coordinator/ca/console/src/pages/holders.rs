@@ -75,7 +75,7 @@ pub(super) fn view(page: &Page, found: &Result<HolderPage, Failure>) -> Markup {
     html! {
         form.card.actions role="search" action="/holders" {
             label.field.wide {
-                (page.t("氏名、ID、登録番号", "Name, identifier or number"))
+                (page.t("氏名（旧姓も）、ID、登録番号、シリアル番号", "Name, identifier or number, present or former"))
                 input type="search" name="q" placeholder="髙橋 / たかはし / Takahashi" value=(query.text("q")) autofocus[query.text("after").is_empty()];
             }
             (select(page.t("状態", "State"), "state", query, [any].into_iter().chain(states)))

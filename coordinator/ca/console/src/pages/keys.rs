@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use warifu_desk::batch::Holders;
-use warifu_desk::renewal::{CountNote, KeySummary};
+use warifu_desk::renewal::CountNote;
 use warifu_pages::{Explain as _, text};
 use warifu_protocol::key_directory::{KeyFilter, NextKeyStage, OriginKind};
 use warifu_threshold::rsa::KeySize;
@@ -10,8 +10,7 @@ use warifu_threshold::rsa::KeySize;
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::page::Page;
-use crate::widgets::{Tone, banner, input, select, table};
-use crate::words;
+use crate::widgets::{Tone, banner, input, select};
 
 const SUITES: [(&str, &str); 5] = [
     ("rsa", "RSA"),
@@ -25,18 +24,6 @@ const ORIGINS: [(&str, OriginKind); 3] =
     [("generated", OriginKind::Generated), ("imported", OriginKind::Imported), ("dealt", OriginKind::Dealt)];
 const STAGES: [(&str, NextKeyStage); 3] =
     [("absent", NextKeyStage::Absent), ("queued", NextKeyStage::Queued), ("generated", NextKeyStage::Generated)];
-
-/// Renders a holder's next and former keys.
-pub(super) fn summary(page: &Page, keys: &KeySummary) -> Markup {
-    let rows = keys.former.iter().rev().map(|former| Vec::from(former.lines().map(|line| page.say(&line))));
-    html! {
-        @if !keys.notes.is_empty() || !keys.former.is_empty() { h2 #keys { (page.t("鍵の更新", "Changes of key")) } }
-        (words::key_notes(page.language, &keys.notes))
-        @if !keys.former.is_empty() {
-            (table(&page.t(["以前の鍵", "証明書", "シェア"], ["Former key", "Certificate", "Shares"]), rows))
-        }
-    }
-}
 
 /// Renders the numbers of keys, with links to the work that they call for.
 pub(super) fn counts(page: &Page, notes: &[CountNote]) -> Markup {

@@ -1,5 +1,6 @@
 //! The pages. A handler reads plain data from the desk, and a view turns that data into markup.
 
+mod acts;
 mod application;
 mod applications;
 mod audit;
@@ -8,6 +9,7 @@ mod batches;
 mod evidence;
 mod holder;
 mod holder_actions;
+mod holder_record;
 mod holders;
 mod inbox;
 mod jobs;

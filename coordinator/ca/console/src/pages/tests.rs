@@ -2,6 +2,8 @@
 //!
 //! If `WARIFU_CONSOLE_PAGES` names a directory, the pages are written there for `.ci/trials/browser` to photograph.
 
+mod person_page;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -18,6 +20,7 @@ use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Per
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
+use warifu_desk::person::PersonRecord;
 use warifu_desk::renewal::{CountNote, KeyNote, KeySummary};
 use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
@@ -200,6 +203,7 @@ fn holder_of(rows: usize) -> Holder {
         }
     };
     Holder {
+        record: PersonRecord::of(vec![person_page::career(row.clone())], NOW),
         validity: Vec::new(),
         keys: KeySummary { is_known: true, ..KeySummary::default() },
         origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
@@ -207,7 +211,7 @@ fn holder_of(rows: usize) -> Holder {
         credential,
         history: (0..rows.max(1)).map(event).collect(),
         sessions: Vec::new(),
-        signatures: html! {},
+        trail: html! {},
     }
 }
 
@@ -390,7 +394,7 @@ fn views(page: &Page, cluster: &ClusterRecord, rows: usize) -> Vec<(&'static str
         ("pending", Tab::Lists, lists::view(page, "pending", &pending, None)),
         ("applications", Tab::Applications, applications::list_view(page, "", &all(rows, dossier), None)),
         ("application", Tab::Applications, application::view(page, &dossier(rows.min(2)))),
-        ("audit", Tab::Audit, audit::view(page, &Ok(Some(events(rows))))),
+        ("audit", Tab::Audit, audit::view(page, &Ok(Some(events(rows))), cluster.threshold)),
     ]
 }
 

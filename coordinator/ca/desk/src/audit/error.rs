@@ -46,6 +46,8 @@ pub enum AuditError {
     #[error("the start of the period must be before its end")]
     EmptyPeriod,
     #[error(transparent)]
+    Holder(#[from] HolderFault),
+    #[error(transparent)]
     Index(#[from] IndexError),
     #[error(transparent)]
     Key(#[from] LocalKeyError),
@@ -53,6 +55,21 @@ pub enum AuditError {
     Card(#[from] CardError),
     #[error(transparent)]
     Api(#[from] ApiError),
+}
+
+warifu_pages::messages! {
+    /// The holder of a search cannot be told.
+    pub enum HolderFault {
+        Nobody { text: String } =>
+            "「{text}」に該当する加入者はいません。入力を確認してください。",
+            "no holder matches `{text}`; check the spelling";
+        Several { text: String, holders: String } =>
+            "「{text}」には複数の加入者が該当します。ID で指定してください：{holders}",
+            "several holders match `{text}`; pass the identifier of one of {holders}";
+        NoRegistry { text: String } =>
+            "「{text}」が誰かを、拠点に確認できません。加入者の ID で指定してください。",
+            "the registry cannot be asked who `{text}` is; pass the holder's identifier";
+    }
 }
 
 impl warifu_pages::Explain for AuditError {
@@ -80,6 +97,7 @@ impl warifu_pages::Explain for AuditError {
             Self::EmptyPeriod => "終了日は、開始日以降にしてください。".to_owned(),
             Self::Card(_) => "カードを使用できません。カードと暗証番号を確認してください。".to_owned(),
             Self::ServedRoster(error) => error.japanese(),
+            Self::Holder(error) => error.japanese(),
             Self::Key(error) => error.japanese(),
             Self::Api(error) => error.japanese(),
         }
@@ -94,8 +112,9 @@ impl AuditError {
             Self::Api(error) | Self::ServedRoster(FactsError::Api(error)) => ErrorKind::of_api(error),
             Self::ServedRoster(FactsError::Unsigned { kind: ErrorKind::Unknown, .. })
             | Self::NobodyHeard(_)
+            | Self::Holder(HolderFault::NoRegistry { .. })
             | Self::CoordinatorOutdated => ErrorKind::Unknown,
-            Self::NeedsCluster | Self::EmptyPeriod => ErrorKind::Usage,
+            Self::NeedsCluster | Self::EmptyPeriod | Self::Holder(_) => ErrorKind::Usage,
             _ => ErrorKind::Refused,
         }
     }

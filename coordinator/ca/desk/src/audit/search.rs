@@ -10,7 +10,7 @@ use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Loo
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
     AuditEvent, CallRefusal, CertificateHash, CredentialChange, CredentialEvent, DocumentDigest, DocumentId, LogId,
-    Refusal, Request, RequestHash, Sha256, UnixMillis,
+    NodeId, Refusal, Request, RequestHash, Sha256, UnixMillis,
 };
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
@@ -140,8 +140,15 @@ impl Auditor {
             let Ok(Some(AuditReply::View(Some(View::History(events))))) = history else { continue };
             for event in events.iter().filter(|event| from <= Some(event.at) && to.is_none_or(|to| event.at < to)) {
                 let CredentialChange::CertificateListed { certificate } = event.change else { continue };
-                let (credential, holder, name) =
-                    (Some(row.credential), Some(row.holder.clone()), Some(row.subject.common_name().to_owned()));
+                let then = events.iter().find_map(|later| match &later.change {
+                    CredentialChange::Renamed { from, .. } if later.index > event.index => Some(from),
+                    _ => None,
+                });
+                let (credential, holder, name) = (
+                    Some(row.credential),
+                    Some(row.holder.clone()),
+                    Some(then.unwrap_or(&row.subject).common_name().to_owned()),
+                );
                 let effect = if is_of_former_key(&events, event, certificate) {
                     "of a former key, which suspended nothing"
                 } else {
@@ -163,7 +170,7 @@ impl Auditor {
     }
 
     /// Looks holders up in the registry. It finds none in copies, or for a holder's own card.
-    pub async fn holders(&self, key: Lookup) -> Vec<HolderRow> {
+    pub(super) async fn holders(&self, key: Lookup) -> Vec<HolderRow> {
         if !self.is_officers() {
             return Vec::new();
         }
@@ -268,10 +275,14 @@ impl SearchResult {
 impl EventRow {
     /// Lists the nodes that recorded the event.
     #[must_use]
+    pub fn nodes(&self) -> BTreeSet<NodeId> {
+        self.sources.iter().map(|source| source.log.node).collect()
+    }
+
+    /// Formats [`Self::nodes`].
+    #[must_use]
     pub fn sites(&self) -> String {
-        let mut nodes: Vec<_> = self.sources.iter().map(|source| source.log.node).collect();
-        nodes.dedup();
-        joined(nodes, " ")
+        joined(self.nodes(), " ")
     }
 
     /// Merges the entries of one event, the earliest first.

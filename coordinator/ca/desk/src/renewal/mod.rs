@@ -8,6 +8,6 @@ mod summary;
 
 pub use counts::{CountNote, counts_to_show};
 pub use installation::{RenewalFault, installation};
-pub use notes::KeyNote;
+pub use notes::{KeyNote, suite_name};
 pub use revocations::OwedRevocation;
 pub use summary::{FormerSummary, KeySummary};

@@ -146,7 +146,8 @@ impl KeyNote {
 }
 
 /// Names the suite of an RSA key of this length, or else of an Ed25519 key.
-pub(super) fn suite_name(bits: Option<u16>) -> String {
+#[must_use]
+pub fn suite_name(bits: Option<u16>) -> String {
     bits.map_or_else(|| "ed25519".to_owned(), |bits| format!("rsa-{bits}"))
 }
 

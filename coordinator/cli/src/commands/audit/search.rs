@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
-use warifu_desk::audit::{Auditor, EventRow, SearchResult};
-use warifu_desk::directory::{CredentialRef, Lookup};
+use warifu_desk::audit::{EventRow, SearchResult, may_be_number};
+use warifu_desk::directory::CredentialRef;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, XmlDocument, canonical_digest, to_utf8};
 use warifu_protocol::audit_query::{Filter, Gap, KIND_CERTIFICATE_LISTED, is_kind};
 use warifu_protocol::{CredentialId, DocumentDigest, DocumentId, Name, OrderId, SessionId, UnixMillis};
@@ -36,9 +36,9 @@ const ROWS_MAX: u32 = 200_000;
 #[command(group(clap::ArgGroup::new("asker").required(true).multiple(true).args(["officer", "archive", "card", "pkcs11_module"])))]
 #[command(group(clap::ArgGroup::new("own").args(["card", "pkcs11_module"]).conflicts_with_all(["officer", "archive"])))]
 pub(crate) struct SearchArgs {
-    /// Only events of this holder ID or registration number, with any credential that the holder has or had
+    /// Only events of this holder: her ID, or a registration number, name or certificate's serial number that she has or had
     #[arg(long, value_name = "HOLDER")]
-    holder: Option<Name>,
+    holder: Option<String>,
     /// Only events of this credential, or of this holder ID's current credential
     #[arg(long)]
     credential: Option<CredentialRef>,
@@ -110,14 +110,17 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
     } else {
         args.source.open_with_key(console).await?
     };
-    let has_registry = key.is_some() && auditor.is_live() && (filter.holder.is_some() || credential.is_some());
+    let has_registry = key.is_some() && auditor.is_live() && (args.holder.is_some() || credential.is_some());
     if !has_registry && filter.kinds.iter().any(|kind| kind == KIND_CERTIFICATE_LISTED) {
         return Err(CommandError::Usage(format!(
             "`{KIND_CERTIFICATE_LISTED}` needs the cluster, --officer and --holder; a report lists all of them"
         )));
     }
-    if let Some(holder) = &mut filter.holder {
-        *holder = by_number(&auditor, holder).await?;
+    if let Some(text) = &args.holder {
+        let holder = filter.holder.insert(auditor.holder_meant(text).await?);
+        if holder.as_str() != text.as_str() {
+            console.hint(format!("`{text}` is holder {holder}"));
+        }
     }
     let mut header_lines = 0;
     let write = |part: &SearchResult| {
@@ -143,14 +146,20 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
         !result.coverage.heard.is_empty()
             && !result.coverage.heard.iter().flat_map(|log| &log.gaps).any(Gap::hides_signatures)
     };
-    let complete =
-        result.cut_at.is_none() && (result.coverage.sees_every_signature || (!auditor.is_live() && are_copies_whole()));
+    let is_unresolved = filter.holder.as_ref().is_some_and(may_be_number)
+        && result.unknown.iter().any(|name| name.starts_with("holder "));
+    let complete = !is_unresolved
+        && result.cut_at.is_none()
+        && (result.coverage.sees_every_signature || (!auditor.is_live() && are_copies_whole()));
     if !args.csv {
         console.data(&Output { complete, result: &result }, || text(&result));
     }
     result.warnings().iter().for_each(|warning| console.warn(warning));
     if result.cut_at.is_some() {
         console.hint("raise --limit, or pass that time as --from");
+    }
+    if is_unresolved {
+        console.hint("no holder was found for that number, so her events may be missing; pass her holder ID");
     }
     Ok(if complete { Exit::Done } else { Exit::Unknown })
 }
@@ -171,7 +180,6 @@ impl SearchArgs {
             from: self.from,
             to: self.to,
             kinds: self.kind.iter().map(Name::to_string).collect(),
-            holder: self.holder.clone(),
             credential,
             facility: self.facility.clone(),
             session: self.session,
@@ -181,23 +189,6 @@ impl SearchArgs {
             ..Filter::default()
         })
     }
-}
-
-/// Returns the holder with this registration number, unless it is a holder's identifier.
-async fn by_number(auditor: &Auditor, name: &Name) -> Result<Name, CommandError> {
-    if !name.as_str().bytes().all(|byte| byte.is_ascii_digit())
-        || !auditor.holders(Lookup::Holder(name.clone())).await.is_empty()
-    {
-        return Ok(name.clone());
-    }
-    let mut holders = std::collections::BTreeSet::from_iter(
-        auditor.holders(Lookup::SerialNumber(name.to_string())).await.into_iter().map(|row| row.holder),
-    );
-    if holders.len() > 1 {
-        let all = Vec::from_iter(holders.iter().map(Name::as_str)).join(", ");
-        return Err(CommandError::Usage(format!("several holders have the number {name}; pass one of {all}")));
-    }
-    Ok(holders.pop_first().unwrap_or_else(|| name.clone()))
 }
 
 fn text(result: &SearchResult) -> String {

@@ -19,6 +19,7 @@ use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command
 use warifu_desk::directory::{CredentialRef, ending_cards, pending_bindings};
 use warifu_desk::generation::OriginNote;
 use warifu_desk::orders::OrderFile;
+use warifu_desk::person::PersonRecord;
 use warifu_desk::renewal::KeySummary;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand, UnixMillis};
@@ -491,11 +492,14 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                     Some(Ok(sites)) => sites.cards_to_show(credential.credential).await,
                     Some(Err(_)) | None => Vec::new(),
                 };
-            let keys = match trust.sites(&connection) {
-                Ok(sites) => KeySummary::ask(&sites, credential.credential).await,
-                Err(_) => KeySummary::default(),
+            let (keys, person) = match trust.sites(&connection) {
+                Ok(sites) => tokio::join!(
+                    KeySummary::ask(&sites, credential.credential),
+                    PersonRecord::ask(&sites, &credential.holder)
+                ),
+                Err(_) => (KeySummary::default(), None),
             };
-            let details = view::Details { credential, history, origin, keys };
+            let details = view::Details { credential, history, origin, keys, person };
             console.data(&details, || view::details(&details, &cards));
             Ok(())
         }

@@ -5,6 +5,7 @@ use warifu_api::{CredentialEvent, CredentialView, Open, PendingView};
 use warifu_client::clock::now;
 use warifu_desk::directory::{CardState, CardStatus};
 use warifu_desk::generation::OriginNote;
+use warifu_desk::person::PersonRecord;
 use warifu_desk::renewal::KeySummary;
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
@@ -44,6 +45,8 @@ pub(super) struct Details {
     #[serde(rename = "origin_proved", serialize_with = "as_proved", skip_serializing_if = "has_no_proof")]
     pub(super) origin: Option<OriginNote>,
     pub(super) keys: KeySummary,
+    /// All credentials of the holder; absent if the sites have not signed for them.
+    pub(super) person: Option<PersonRecord>,
 }
 
 const fn has_no_proof(note: &Option<OriginNote>) -> bool {
@@ -60,10 +63,36 @@ pub(super) fn details(details: &Details, cards: &[CardStatus]) -> String {
         [event.at.to_string(), event.index.to_string(), describe_change(&event.change), names(&event.officers), order]
     });
     format!(
-        "{}\n\n{}",
+        "{}\n\n{}\n\n{}",
         summary(&details.credential, details.origin.as_ref(), &details.keys, cards),
+        person(details),
         table(["time", "log index", "event", "approved by", "order"], rows)
     )
+}
+
+/// Describes what the holder has had with any of her credentials.
+fn person(details: &Details) -> String {
+    let Some(person) = &details.person else {
+        return "The holder's former names, certificates and cards are unknown: the sites have not signed for them."
+            .to_owned();
+    };
+    let mut rows = Vec::from_iter(person.retirement.map(|retirement| ("retirement", retirement.text().en)));
+    rows.extend(person.former_names().iter().map(|one| ("former name", format!("{}, until {}", one.name, one.until))));
+    for (one, state) in person.certificates(now()) {
+        rows.push(("certificate", format!("serial {}: {state}", one.serial)));
+        rows.push((
+            "",
+            format!("{} ({}) by {}, until {}", one.subject, one.roles.join(", "), one.issuer, one.not_after),
+        ));
+    }
+    for career in person.credentials.iter().rev() {
+        let row = &career.keys.holder;
+        rows.push(("credential", format!("{} ({})", row.credential, row.state)));
+        let unrecorded = career.unrecorded_certificates.iter();
+        rows.extend(unrecorded.map(|hash| ("certificate", format!("{hash}: only the CA has its serial number"))));
+        rows.extend(career.ended_cards.iter().map(|one| ("former card", format!("{}, until {}", one.card, one.until))));
+    }
+    table(["all that the holder has had", ""], rows.into_iter().map(|(name, value)| [name.to_owned(), value]))
 }
 
 fn describe_change(change: &Open<CredentialChange>) -> String {
@@ -154,7 +183,14 @@ fn summary(view: &CredentialView, origin: Option<&OriginNote>, keys: &KeySummary
         Some(Err(error)) => format!("UNREADABLE: {error}"),
         Some(Ok(certificate)) => {
             let roles = certificate.hc_roles().unwrap_or_default().join(", ");
-            format!("{} by {}, {} until {}", certificate.hash(), certificate.issuer(), roles, certificate.not_after())
+            let serial = hex::encode(certificate.serial().as_bytes());
+            format!(
+                "{} by {}, {} until {}, serial {serial}",
+                certificate.hash(),
+                certificate.issuer(),
+                roles,
+                certificate.not_after()
+            )
         }
     };
     let mut rows = vec![

@@ -1,0 +1,106 @@
+//! A person's page and her audit trail.
+
+use warifu_desk::directory::HolderRow;
+use warifu_desk::person::PersonRecord;
+use warifu_pages::Language;
+use warifu_protocol::career::{Career, CertificateRow, CrlListing, EndedCard, FormerName, NameKind};
+use warifu_protocol::key_directory::KeysRow;
+use warifu_protocol::renewal::CredentialKeys;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{Origin, Threshold};
+use warifu_testkit::{NOW, World, name};
+
+use super::{HOUR, Holder, audit, events, holder, holder_of, id, japanese_text, page, row};
+
+pub(super) fn career(holder: HolderRow) -> Career {
+    let ended_at = matches!(holder.state, CredentialState::Revoked | CredentialState::Destroyed).then_some(NOW);
+    let (keys, text) = (CredentialKeys::first(holder.credential), holder.name().to_owned());
+    let certificate = CertificateRow {
+        hash: holder.certificate.expect("a certificate"),
+        key: holder.credential,
+        issuer: text.clone(),
+        serial: format!("5e{}", holder.subject.serial_number()),
+        subject: text.clone(),
+        kanji: Some(text.clone()),
+        roles: vec!["Dentist".to_owned()],
+        not_before: NOW,
+        not_after: NOW.plus(HOUR),
+        listing: CrlListing::Unlisted,
+        revocation_due_since: ended_at,
+    };
+    Career {
+        keys: KeysRow { holder, origin: Origin::Generated, keys, queued_bits: None, is_next_backed_up: None },
+        recorded_kanji: None,
+        former_names: vec![FormerName { kind: NameKind::Kanji, name: format!("山田 {text}"), until: NOW }],
+        certificates: vec![certificate],
+        unrecorded_certificates: Vec::new(),
+        cards: Vec::new(),
+        ended_cards: vec![EndedCard { card: id(7), kind: None, until: NOW }],
+        enrolled_at: Some(NOW),
+        ended_at,
+        destroy_at: None,
+    }
+}
+
+fn shown(credentials: Vec<Career>) -> String {
+    let person = Holder { record: PersonRecord::of(credentials, NOW), ..holder_of(0) };
+    holder::view(&page(Language::Japanese, ""), &person).0
+}
+
+#[test]
+fn a_retirement_is_complete_only_when_no_certificate_is_left() {
+    type Edit = fn(&mut Career);
+    let cases: [(CrlListing, Edit, &str); 6] = [
+        (CrlListing::Unlisted, |_| {}, "利用終了は未完了"),
+        (CrlListing::Held, |_| {}, "利用終了は未完了"),
+        (
+            CrlListing::Unlisted,
+            |her| her.certificates[0].revocation_due_since = Some(NOW.minus(200 * HOUR)),
+            "期限超過",
+        ),
+        (CrlListing::Revoked, |her| her.unrecorded_certificates.push(id(1)), "完了は未確認"),
+        (CrlListing::Revoked, |_| {}, "利用終了は完了"),
+        (CrlListing::Unlisted, |her| her.certificates[0].not_after = NOW.minus(1), "利用終了は完了"),
+    ];
+    for (listing, edit, expected) in cases {
+        let mut retired = career(row(4));
+        retired.certificates[0].listing = listing;
+        edit(&mut retired);
+        assert!(japanese_text(&shown(vec![retired])).contains(expected), "{expected}");
+    }
+    assert!(shown(Vec::new()).contains("失効の状況は未確認"));
+}
+
+#[test]
+fn a_persons_page_has_what_her_earlier_credentials_had() {
+    let text = shown(vec![career(row(4)), career(row(3))]);
+    for part in ["5e100004", "5e100003", ">100004<", "山田", "歯科医師", "ひも付け解除済み", "以前の鍵の証明書を失効"]
+    {
+        assert!(text.contains(part), "{part}");
+    }
+}
+
+#[test]
+fn a_persons_page_warns_while_the_certificate_has_her_former_name() {
+    let (world, [her, _]) = World::certified();
+    let mut person = holder_of(0);
+    person.credential.certificate = world.credential(her.credential).certificate.map(|certificate| certificate.der);
+    let warns =
+        |person: &Holder| holder::view(&page(Language::English, ""), person).0.contains("still names Hanako Iryo");
+    assert!(warns(&person));
+    person.row.subject = her.subject;
+    assert!(!warns(&person));
+}
+
+#[test]
+fn a_trail_shows_officers_and_refused_logins_in_japanese() {
+    let mut found = events(3);
+    for (row, kind) in found.rows.iter_mut().zip(["credential-suspended", "stop-held", "call-refused"]) {
+        (row.kind, row.refusal) = (kind.to_owned(), None);
+    }
+    found.rows[0].labels.officers = vec![name("operator-2")];
+    "session-opened: card-revoked".clone_into(&mut found.rows[2].detail);
+    let text = japanese_text(&audit::view(&page(Language::Japanese, ""), &Ok(Some(found)), Threshold(3)).0);
+    assert!(["operator-2", "ログインの拒否", "このカードは失効"].iter().all(|part| text.contains(part)), "{text}");
+    assert!(!text.contains("stop-held"), "{text}");
+}

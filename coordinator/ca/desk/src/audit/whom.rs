@@ -1,0 +1,78 @@
+//! The holder whom a search means. The logs know only identifiers, so the registry resolves everything else.
+
+use std::collections::BTreeMap;
+
+use warifu_pki::folding::half_width;
+use warifu_protocol::Name;
+use warifu_protocol::audit_query::{AuditCall, AuditReply};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderPage, Lookup, SEARCH_BYTES_MAX, Search};
+use warifu_protocol::wire::{Read, View};
+
+use super::auditor::Auditor;
+use super::error::{AuditError, HolderFault};
+
+/// Credentials that an error lists: more than one person has.
+const CANDIDATES_MAX: u16 = 20;
+/// The registry finds keys and cards by so many digits. Fewer could be part of somebody else's number.
+const HASH_DIGITS_MIN: usize = 12;
+
+/// Returns true if an identifier that no log has may be a number, a serial number or a hash of somebody who is in them.
+#[must_use]
+pub fn may_be_number(holder: &Name) -> bool {
+    holder.as_str().bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+impl Auditor {
+    /// Finds the one holder who has or had this identifier, number, name, certificate, key or card. A text that could be
+    /// an identifier is returned as such if the registry has nobody else for it.
+    pub async fn holder_meant(&self, text: &str) -> Result<Name, AuditError> {
+        let text: String = text.trim().chars().map(half_width).collect();
+        let id = text.parse::<Name>().ok();
+        if let Some(id) = &id
+            && (!may_be_number(id) || !self.holders(Lookup::Holder(id.clone())).await.is_empty())
+        {
+            return Ok(id.clone());
+        }
+        for words in searches(&text) {
+            let Some(page) = self.matches(words).await? else {
+                return id.ok_or_else(|| HolderFault::NoRegistry { text }.into());
+            };
+            let mut found = BTreeMap::from_iter(page.holders.iter().map(|row| (&row.holder, row.name())));
+            if found.len() > 1 || page.next.is_some() {
+                let all = found.iter().map(|(holder, name)| format!("{holder} ({name})"));
+                let holders = Vec::from_iter(all.chain(page.next.iter().map(|_| "…".to_owned()))).join(", ");
+                return Err(HolderFault::Several { text, holders }.into());
+            }
+            if let Some((holder, _)) = found.pop_first() {
+                return Ok(holder.clone());
+            }
+        }
+        id.ok_or_else(|| HolderFault::Nobody { text }.into())
+    }
+
+    /// Searches credentials of every state. Returns `None` if the registry cannot be asked.
+    async fn matches(&self, text: String) -> Result<Option<HolderPage>, AuditError> {
+        if !self.is_officers() {
+            return Ok(None);
+        }
+        let search = Search { text, ..Search::default() };
+        let query = DirectoryQuery::Search { search, after: None, limit: CANDIDATES_MAX };
+        Ok(match self.agreed(&AuditCall::State(Read::Directory(query))).await? {
+            Some(AuditReply::View(Some(View::Directory(DirectoryAnswer::Holders(page))))) => Some(page),
+            _ => None,
+        })
+    }
+}
+
+/// Returns the searches to try in turn. Bare digits would match parts of longer numbers, and these forms match only whole
+/// registration numbers and serial numbers.
+fn searches(text: &str) -> Vec<String> {
+    let is_short = text.len() < HASH_DIGITS_MIN;
+    if !text.chars().any(char::is_alphanumeric) || text.len() > SEARCH_BYTES_MAX {
+        Vec::new()
+    } else if is_short && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
+        vec![format!("第{text}号"), format!("0x{text}")]
+    } else {
+        vec![text.to_owned()]
+    }
+}

@@ -1,0 +1,7 @@
+//! One person across her credentials: all that she has and has had, and how far her retirement is.
+
+mod record;
+mod retirement;
+
+pub use record::{CertificateState, PersonRecord};
+pub use retirement::Retirement;

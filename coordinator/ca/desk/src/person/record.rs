@@ -1,0 +1,93 @@
+//! The credentials of one holder, as the sites have signed them.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::timeout;
+use warifu_client::clock::now;
+use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, NameKind};
+use warifu_protocol::{Name, UnixMillis};
+
+use super::retirement::Retirement;
+use crate::facts::{Fact, Sites};
+
+/// After this time the rest of a page is shown without the record.
+const RECORD_DEADLINE: Duration = Duration::from_secs(5);
+
+/// All credentials of one holder's identifier.
+#[derive(Clone, Debug, Serialize)]
+pub struct PersonRecord {
+    /// The oldest first.
+    pub credentials: Vec<Career>,
+    /// Absent while she has a credential that has not ended.
+    pub retirement: Option<Retirement>,
+}
+
+warifu_pages::messages! {
+    /// What has become of a certificate. No state says that it is valid, because a CRL may be stale.
+    pub enum CertificateState {
+        Revoked => "失効済み", "revoked";
+        Expired => "期限切れ", "expired";
+        Owed => "認証局での失効が必要", "THE CA MUST REVOKE IT";
+        Held => "認証局が保留中", "on hold at the CA";
+        Installed => "登録中", "installed";
+        Replaced => "更新済み", "replaced";
+    }
+}
+
+impl PersonRecord {
+    /// Returns `None` if the sites are away or too old, so that the record is unknown.
+    pub async fn ask(sites: &Sites, holder: &Name) -> Option<Self> {
+        let found = timeout(RECORD_DEADLINE, sites.person(holder)).await.ok()?.ok()??;
+        Self::of(found.into_iter().map(Fact::into_inner).collect(), now())
+    }
+
+    /// Returns `None` without a credential.
+    #[must_use]
+    pub fn of(credentials: Vec<Career>, now: UnixMillis) -> Option<Self> {
+        (!credentials.is_empty()).then(|| Self { retirement: Retirement::of(&credentials, now), credentials })
+    }
+
+    /// Lists her certificates, the latest first.
+    #[must_use]
+    pub fn certificates(&self, now: UnixMillis) -> Vec<(&CertificateRow, CertificateState)> {
+        let is_installed = |hash| self.credentials.iter().any(|career| career.keys.holder.certificate == Some(hash));
+        let state = |certificate: &CertificateRow| match certificate.listing {
+            CrlListing::Revoked => CertificateState::Revoked,
+            _ if certificate.not_after < now => CertificateState::Expired,
+            _ if certificate.is_revocation_owed(now) => CertificateState::Owed,
+            CrlListing::Held => CertificateState::Held,
+            CrlListing::Unlisted if is_installed(certificate.hash) => CertificateState::Installed,
+            CrlListing::Unlisted => CertificateState::Replaced,
+        };
+        self.credentials.iter().flat_map(|career| &career.certificates).rev().map(|one| (one, state(one))).collect()
+    }
+
+    /// Lists the names and numbers that she no longer has, the oldest first. Some end with a credential.
+    #[must_use]
+    pub fn former_names(&self) -> Vec<FormerName> {
+        let mut all = Vec::new();
+        for (place, career) in self.credentials.iter().enumerate() {
+            all.extend_from_slice(&career.former_names);
+            let Some(next) = self.credentials.get(place + 1) else { break };
+            let until = career.ended_at.or(next.enrolled_at).unwrap_or_default();
+            for (kind, name) in names(career) {
+                let goes_on = names(next).any(|other| other == (kind, name))
+                    || next.former_names.iter().any(|other| other.name == name);
+                all.extend((!goes_on).then(|| FormerName { kind, name: name.to_owned(), until }));
+            }
+        }
+        all
+    }
+}
+
+fn names(career: &Career) -> impl Iterator<Item = (NameKind, &str)> {
+    let row = &career.keys.holder;
+    let all = [
+        (NameKind::Kanji, row.kanji.as_deref()),
+        (NameKind::Kana, row.kana.as_deref()),
+        (NameKind::Latin, Some(row.subject.common_name())),
+        (NameKind::Number, Some(row.subject.serial_number())),
+    ];
+    all.into_iter().filter_map(|(kind, name)| Some((kind, name?)))
+}
