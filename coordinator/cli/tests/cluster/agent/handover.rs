@@ -3,14 +3,15 @@
 use std::fs;
 
 use warifu_api::ProblemCode;
-use warifu_client::card::{Card as _, CardAlgorithm};
+use warifu_client::card::{Card as _, CardAlgorithm, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::handover::{HandoverCode, HandoverDraft, HandoverPlace, HandoverRequest, read_handovers};
+use warifu_client::keys::TerminalKey;
 use warifu_desk::credential::bind_command;
 use warifu_protocol::facts::{FactQuery, Question};
 use warifu_protocol::{AuthenticatorKind, OrderCommand, PublicKey, RosterChain};
 use warifu_trial::card::new_trial_my_number_card;
-use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+use warifu_trial::pki::{RevocationReason, Revoked, Validity, list_times};
 
 use super::hospital::{CLINIC, Hospital, contents, wrong_pin};
 use super::web::{Browser, Page};
@@ -18,10 +19,12 @@ use super::*;
 use crate::cluster::commands::Ended;
 use crate::cluster::token::warifu;
 
+const REMINDER: &str = "make sure that you have a handover code";
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<()> {
     let run = crate::cluster::running_under(patient()).await?;
-    let doctor = run.holder("dr-1", "Medical Doctor").await?;
+    let doctor = holder_whose_card_ends_soon(&run).await?;
     let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
     platforms_stay_within_their_facilities(&run, &doctor).await?;
     let typed = at_the_command_line(&run, &doctor).await?;
@@ -54,6 +57,25 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
     ensure_contains!(written, "a card signed a handover statement");
     ensure!([typed, shown, code].iter().all(|code| !written.contains(code.reveal().as_str())), "a code is on disk");
     Ok(())
+}
+
+async fn holder_whose_card_ends_soon(run: &Running) -> anyhow::Result<Holder> {
+    let credential = run.certified("dr-1", "Medical Doctor").await?;
+    let algorithm = CardAlgorithm::EcdsaP384Sha384;
+    let directory = run.directory.path().join("dr-1");
+    let terminal = TerminalKey::load(&run.clinic)?;
+    let holder =
+        Holder::equip(&run.cluster, &directory, credential, CLINIC, LocalCluster::CLIENT_CLINIC, algorithm, terminal)?;
+    let usual = Certificate::parse(&holder.card()?.certificate()?)?;
+    fs::remove_file(&holder.card_file)?;
+    let spki = SoftwareCard::create(&holder.card_file, AuthenticatorKind::MyNumberCard, algorithm, &holder.pin()?)?;
+    let validity = Validity { not_before: usual.not_before(), not_after: now().plus(30 * warifu_testkit::DAY) };
+    SoftwareCard::set_certificate(
+        &holder.card_file,
+        &run.cluster.jpki.issue_card_certificate(&spki, usual.serial(), validity)?,
+    )?;
+    run.cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
+    Ok(holder)
 }
 
 async fn platforms_stay_within_their_facilities(run: &Running, doctor: &Holder) -> anyhow::Result<()> {
@@ -93,6 +115,8 @@ async fn at_an_agent(run: &Running, doctor: &Holder, mut browser: Browser) -> an
     let (status, session) = agent.log_in("dr-1")?;
     ensure!(status == 200 && session["card_ends"].is_null(), "{session}");
     browser.get(&format!("http://{}/", agent.address))?.must_say("href=\"/handover")?;
+    let reminding = ["/", "/login?holder=dr-1"].map(|path| format!("http://{}{path}", agent.address));
+    reminding.iter().try_for_each(|url| browser.get(url)?.must_say(REMINDER))?;
 
     let form = browser.get(&url)?;
     form.must_say("本人が取り消しました")?;
@@ -106,6 +130,9 @@ async fn at_an_agent(run: &Running, doctor: &Holder, mut browser: Browser) -> an
     let reloaded = browser.submit(&form, &pin)?;
     ensure!(code_on(&reloaded).is_err(), "the code is shown twice");
     reloaded.must_say("まで有効です")?;
+    for url in &reminding {
+        ensure!(!browser.get(url)?.body.contains(REMINDER), "{url} reminds her though she has a code");
+    }
     ensure_eq!(holding(run, doctor).await?, Some(code.public()));
     Ok(code)
 }
@@ -125,6 +152,7 @@ fn through_a_gateway(hospital: &Hospital, run: &Running, doctor: &Holder) -> any
     };
     let mut request = ending(run, doctor)?;
     post(&request)?.must_say("login-needed")?;
+    ensure!(!hospital.pin_page("dr-1")?.1.body.contains(REMINDER), "the code from the agent counts here too");
     hospital.log_in("dr-1", doctor)?;
     request.card_signature.0[0] ^= 1;
     post(&request)?.must_say("the card has not signed this statement")?;
