@@ -31,6 +31,7 @@ use crate::commands::status;
 use crate::commands::terminal::{self, TerminalCommand};
 use crate::commands::trial_ca::{self, TrialCaCommand};
 use crate::commands::verify::{self, VerifyArgs};
+use crate::commands::work::{self, WorkArgs};
 use crate::connection_file;
 use crate::console::{Console, output_error};
 use crate::error::{CommandError, Exit};
@@ -67,6 +68,8 @@ enum Command {
     Setup(Box<crate::commands::setup::SetupArgs>),
     /// Work as an officer in a browser: search, approve and run batches
     Console(Box<ConsoleArgs>),
+    /// List what is owed to whom, by whom and by when
+    Work(Box<WorkArgs>),
     /// Create, sign and check the genesis file that founds a cluster
     Genesis(Group<GenesisCommand>),
     /// Manage officer keys, and approve and submit orders
@@ -235,6 +238,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             #[cfg(feature = "embedded")]
             Command::Setup(args) => crate::commands::setup::run(*args).await?,
             Command::Console(args) => console::run(*args, Console::new(false)).await?,
+            Command::Work(args) => return Box::pin(work::run(*args)).await,
             Command::Genesis(group) => genesis::run(group.command, Console::new(group.json))?,
             Command::Officer(group) => officer::run(group.command, Console::new(group.json)).await?,
             Command::Credential(group) => credential::run(group.command, Console::new(group.json)).await?,

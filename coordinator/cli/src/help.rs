@@ -5,7 +5,10 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Commands for a trial", &["quickstart", "sandbox", "trial-ca"]),
     ("Commands for holders, clinics and pharmacies", &["apply", "card", "terminal", "gateway", "verify"]),
-    ("Commands for the CA's desk", &["console", "officer", "credential", "registrar", "facility", "session", "crl"]),
+    (
+        "Commands for the CA's desk",
+        &["console", "work", "officer", "credential", "registrar", "facility", "session", "crl"],
+    ),
     (
         "Commands for security officers and site administrators",
         &["setup", "genesis", "status", "roster", "policy", "anchors", "recover"],

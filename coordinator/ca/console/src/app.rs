@@ -1,18 +1,19 @@
 //! The state that handlers share.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::response::{IntoResponse as _, Redirect, Response};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use warifu_api::ApiClient;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
 use warifu_desk::applications::Registrar;
 use warifu_desk::audit::Auditor;
 use warifu_desk::facts::Sites;
-use warifu_desk::inbox::{Inbox, Item, Scope};
+use warifu_desk::inbox::Inbox;
+use warifu_desk::work::{Extent, WorkList};
 use warifu_pages::Text;
 use warifu_protocol::OfficerEntry;
 
@@ -39,6 +40,7 @@ pub(crate) struct App {
     /// The officer's grant to read the audit logs, once she has signed one.
     grant: Mutex<Option<Arc<Auditor>>>,
     waiting: AtomicUsize,
+    pub(crate) recount: Notify,
 }
 
 impl App {
@@ -56,6 +58,7 @@ impl App {
             desk: Mutex::new(config.desk),
             grant: Mutex::default(),
             waiting: AtomicUsize::new(0),
+            recount: Notify::new(),
         })
     }
 
@@ -84,22 +87,25 @@ impl App {
         Ok(self.inbox().await?.desk().clone())
     }
 
-    /// Returns the number of batches that waited for this officer when the inbox was last read.
+    /// Returns the number of rows that waited for this officer when the work list was last read.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)
     }
 
-    /// Counts the batches that wait for this officer among all open items.
-    pub(crate) fn count_waiting(&self, items: &[Item]) -> usize {
-        let batches: BTreeSet<_> =
-            items.iter().filter(|item| item.waits_for(&self.officer)).map(|item| item.batch).collect();
-        self.waiting.store(batches.len(), Ordering::Relaxed);
-        batches.len()
+    /// Reads the work list, and counts this officer's rows if it has every topic.
+    pub(crate) async fn work(&self, extent: Extent) -> WorkList {
+        let registrar = self.registrar.as_ref().map(|registrar| &registrar.client);
+        let list = WorkList::read(&self.known_desk(), registrar, extent).await;
+        if extent == Extent::First {
+            self.waiting.store(list.count_for(&self.officer.id), Ordering::Relaxed);
+        }
+        list
     }
 
-    /// Reads the inbox and counts again.
-    pub(crate) async fn recount_waiting(&self) -> Result<usize, Failure> {
-        Ok(self.count_waiting(&self.inbox().await?.list(Scope::Open).await?))
+    /// Hides the number until it is counted again. A job's result must not wait for that.
+    pub(crate) fn outdate_waiting(&self) {
+        self.waiting.store(0, Ordering::Relaxed);
+        self.recount.notify_one();
     }
 
     /// Returns the auditor while its grant lasts.

@@ -21,7 +21,7 @@ pub(crate) struct Page {
     /// The path and the query that show this page again.
     pub(crate) path: String,
     pub(crate) query: Fields,
-    /// Entries of the inbox that wait for this officer, as last counted.
+    /// Rows of the work list that wait for this officer, as last counted.
     pub(crate) waiting: usize,
     /// True if the cluster is too old to sign facts.
     pub(crate) is_unverified: bool,
@@ -34,6 +34,7 @@ pub(crate) type View = Box<dyn Fn(&Page) -> Markup + Send + Sync>;
 /// An entry of the navigation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Tab {
+    Work,
     Overview,
     Inbox,
     Applications,
@@ -47,7 +48,8 @@ pub(crate) enum Tab {
 impl Tab {
     /// Each tab with its path, its names, and its icon as an SVG path on a grid of 24.
     const ALL: &[(Self, &str, &str, &str, &str)] = &[
-        (Self::Overview, "/", "概況", "Overview", "M3 12h4l3-8 4 16 3-8h4"),
+        (Self::Work, "/", "作業一覧", "Work list", "M3 7l2 2 4-4M3 17l2 2 4-4M13 7h8M13 17h8"),
+        (Self::Overview, "/overview", "概況", "Overview", "M3 12h4l3-8 4 16 3-8h4"),
         (Self::Inbox, "/inbox", "承認箱", "Inbox", "M3 13l3-8h12l3 8v6H3zM3 13h5l1 3h6l1-3h5"),
         (Self::Applications, "/applications", "申請", "Applications", "M6 3h9l4 4v14H6zM9 12h7M9 16h7"),
         (Self::Holders, "/holders", "加入者", "Holders", "M12 4a4 4 0 100 8 4 4 0 000-8zM4 20c1-6 15-6 16 0"),
@@ -95,7 +97,7 @@ impl Page {
     pub(crate) fn show_failure(&self, failure: &Failure, is_of_form: bool) -> Response {
         let (back, label) = match is_of_form {
             true => (self.link("lang", ""), self.t("戻る", "Go back")),
-            false => ("/".to_owned(), self.t("概況へ", "Go to the overview")),
+            false => ("/".to_owned(), self.t("作業一覧へ", "Back to the work list")),
         };
         let content = html! {
             (self.failure(failure))
@@ -121,7 +123,7 @@ impl Page {
                         a href=(path) aria-current=[(Some(this) == tab).then_some("page")] {
                             svg viewBox="0 0 24 24" aria-hidden="true" { path d=(icon) {} }
                             (self.t(japanese, english))
-                            @if this == Tab::Inbox && self.waiting > 0 { span.count { (self.waiting) } }
+                            @if this == Tab::Work && self.waiting > 0 { span.count { (self.waiting) } }
                         }
                     }
                 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use warifu_desk::work::Extent;
 use warifu_protocol::OfficerEntry;
 
 use crate::access::Access;
@@ -68,13 +69,14 @@ fn spawn(config: ConsoleConfig, listener: TcpListener, address: SocketAddr) -> R
     });
     tasks.spawn(async move {
         loop {
-            tokio::time::sleep(RECOUNT_PAUSE).await;
-            // The overview reports a cluster that cannot be read.
-            let _ = counting.recount_waiting().await;
+            let _ = tokio::time::timeout(RECOUNT_PAUSE, counting.recount.notified()).await;
+            // This keeps the known roster current. The pages report a cluster that cannot be read.
+            let _ = counting.desk().await;
+            counting.work(Extent::First).await;
         }
     });
     Ok(Serving { app, _tasks: tasks })
 }
 
-/// The age that the inbox's number in the navigation can reach.
+/// The age that the work list's number in the navigation can reach.
 const RECOUNT_PAUSE: Duration = Duration::from_secs(60);

@@ -46,6 +46,7 @@ pub mod roster;
 pub mod rsa_keys;
 #[cfg(test)]
 mod tests;
+pub mod work;
 
 pub use orders::{Desk, Outcome, Plan, Request, StopWait};
 pub use progress::{Progress, Silent};

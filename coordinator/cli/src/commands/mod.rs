@@ -29,3 +29,4 @@ pub(crate) mod status;
 pub(crate) mod terminal;
 pub(crate) mod trial_ca;
 pub(crate) mod verify;
+pub(crate) mod work;

@@ -128,11 +128,13 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     ensure_eq!(show()?["origin_proved"], json!(true));
     let owed = desk.json(&words("credential revocations"))?;
     let serial = owed[0]["serial"].as_str().context("a serial number")?;
-    for path in [page.as_str(), "/lists/revocations"] {
+    for path in [page.as_str(), "/", "/revocations.csv"] {
         ensure!(operator.get(path)?.contains(serial), "{path}");
     }
+    desk.ends(0, &words("work --json"))?.out_has(serial)?;
+    desk.ends(2, &words("work --for nobody"))?.err_has("no officer")?;
     eventually(async || {
-        ensure_contains!(operator.get("/")?, "/lists/revocations");
+        ensure_contains!(operator.get("/overview")?, "/?topic=revocation");
         desk.ends(0, &["status"])?.out_has("2 × rsa-2048 (1 imported or dealt)")
     })
     .await?;
@@ -148,7 +150,8 @@ fn another_licence_must_be_asked_for(desk: &Desk<'_>, operator: &Browser) -> any
     desk.ends(0, &words("credential csr other --out role.req"))?;
     let certify = "trial-ca certify --dir cluster/trial-hpki --csr role.req --role Pharmacist --chain --out role.pem";
     desk.ends(0, &words(certify))?;
-    let install = "credential install other --certificate role.pem --intermediate cluster/trial-hpki/ca.crt --out role.json";
+    let install =
+        "credential install other --certificate role.pem --intermediate cluster/trial-hpki/ca.crt --out role.json";
     desk.ends(1, &words(install))?.err_has("from Dentist to Pharmacist")?;
     desk.ends(0, &words(&format!("{install} --change-licence")))?.err_has("CHANGES the licence")?;
     let review = operator.upload("/batches/certificates", &fs::read_to_string(desk.path("role.pem"))?)?;

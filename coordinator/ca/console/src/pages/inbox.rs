@@ -86,7 +86,6 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let changes = page.query.optional("changes")?.unwrap_or(RECENT_CHANGES).max(RECENT_CHANGES);
     let (items, is_whole) = inbox.list_recent(if page.query.text("q").is_empty() { changes } else { u64::MAX }).await?;
     let earlier = (!is_whole).then(|| changes.saturating_mul(EARLIER_FACTOR));
-    let page = Page { waiting: app.count_waiting(&items), ..page };
     let mut batches = batches(items);
     if !page.query.text("q").is_empty() {
         let named = BTreeSet::from_iter(batches.iter().flatten().flat_map(Item::credentials));

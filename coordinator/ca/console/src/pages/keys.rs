@@ -32,7 +32,7 @@ pub(super) fn counts(page: &Page, notes: &[CountNote]) -> Markup {
         let linked = |to: &str| html! { (text) " · " a href=(to) { (page.t("一覧を見る", "Show them")) } };
         match note {
             CountNote::Past2030 { .. } => banner(Tone::Warning, &linked("/holders?past-2030=on")),
-            CountNote::Revocations { .. } => banner(Tone::Warning, &linked("/lists/revocations")),
+            CountNote::Revocations { .. } => banner(Tone::Warning, &linked("/?topic=revocation")),
             CountNote::Suites { .. } | CountNote::Next { .. } => html! { p { (text) } },
         }
     };

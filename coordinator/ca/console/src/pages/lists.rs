@@ -11,7 +11,6 @@ use warifu_desk::batch::BatchRequest;
 use warifu_desk::directory::{
     self, CARD_NOTICE_MILLIS, CardRow, FacilityRow, Listing, PendingRow, Person, SessionRow, Tabular, TerminalRow,
 };
-use warifu_desk::renewal::{KeyNote, OwedRevocation};
 use warifu_protocol::{Blob, OrderCommand};
 
 use super::batches::prepare;
@@ -43,7 +42,6 @@ async fn list(State(app): State<Arc<App>>, page: Page, Path(list): Path<String>)
         "facilities" => respond(&app, &page, &list, Listing::facilities()).await,
         "terminals" => respond(&app, &page, &list, Listing::terminals(None)).await,
         "cards" => respond(&app, &page, &list, Listing::ending_cards(page.now.plus(CARD_NOTICE_MILLIS))).await,
-        "revocations" => respond(&app, &page, &list, OwedRevocation::listing()).await,
         "pending" => respond(&app, &page, &list, Listing::pending_bindings()).await,
         _ => Err(Failure::not_found()),
     }
@@ -96,7 +94,6 @@ pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T], next: Option<
     query.set("page", "");
     html! {
         (subtabs(tabs))
-        @if list == "revocations" && !rows.is_empty() { (words::key_notes(page.language, &[KeyNote::OwesRevocation])) }
         form.actions.spaced.narrow role="search" {
             (input(page.t("名前や ID で絞り込む", "Filter by name or identifier"), "search", "q", &page.query))
             button.secondary { (page.t("絞り込む", "Filter")) }
@@ -212,23 +209,6 @@ impl Listed for CardRow {
     }
 }
 
-impl Listed for OwedRevocation {
-    fn headings(page: &Page) -> Vec<&'static str> {
-        page.t(["加入者", "証明書", "期限", "切り替え", "原因"], ["Holder", "Certificate", "Ends", "Switched", "Cause"])
-            .into()
-    }
-
-    fn row(&self, page: &Page) -> Vec<Markup> {
-        vec![
-            person(&self.person),
-            named(Some(&self.serial), plain(&self.issuer)),
-            day(self.ends),
-            time(self.switched_at),
-            page.say(&self.cause()),
-        ]
-    }
-}
-
 fn person(Person { credential, holder, common_name, kanji }: &Person) -> Markup {
     html! { a href={ "/holders/" (credential) } { (plain(kanji.as_ref().unwrap_or(common_name))) } div.quiet { (holder) } }
 }
@@ -247,11 +227,10 @@ fn in_use(page: &Page) -> Markup {
 /// Calls for one part of a list, each over 1,000 records. Where few records give a row, the part then stays short.
 const PAGES_READ_MAX: usize = 8;
 
-const LISTS: [(&str, &str, &str); 6] = [
+const LISTS: [(&str, &str, &str); 5] = [
     ("sessions", "セッション", "Open sessions"),
     ("facilities", "施設", "Facilities"),
     ("terminals", "端末", "Terminals"),
     ("pending", "発効待ちのカード", "Pending cards"),
     ("cards", "更新が必要なカード", "Cards to renew"),
-    ("revocations", "失効が必要な証明書", "Certificates to revoke"),
 ];

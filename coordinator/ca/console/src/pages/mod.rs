@@ -25,6 +25,7 @@ mod router;
 mod runbooks;
 #[cfg(test)]
 mod tests;
+mod work;
 
 pub(crate) use router::router;
 

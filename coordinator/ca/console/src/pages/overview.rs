@@ -1,12 +1,13 @@
 //! The cluster at a glance.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
-use warifu_api::{ApiError, StatusAnswer, SuiteReport};
+use warifu_api::{StatusAnswer, SuiteReport};
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::QueueNote;
 use warifu_desk::renewal::{CountNote, counts_to_show};
@@ -23,7 +24,7 @@ use crate::page::{Page, Tab};
 use crate::widgets::{Tone, badge, banner, empty, english, plain, short, table, time};
 
 pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/", get(overview))
+    Router::new().route("/overview", get(overview))
 }
 
 /// What the overview shows.
@@ -32,44 +33,91 @@ pub(super) struct Overview {
     pub(super) status: StatusAnswer,
     /// These reads need f + 1 nodes, so they can fail when the status is most wanted.
     pub(super) crls: Result<Vec<CrlAge>, Failure>,
-    pub(super) waiting: Option<usize>,
     pub(super) generation: Vec<QueueNote>,
     pub(super) keys: Vec<CountNote>,
     pub(super) signatures: Markup,
 }
 
+/// The time that the work list waits for the cluster's health.
+const ALERTS_DEADLINE: Duration = Duration::from_secs(10);
+
+/// The cluster's status, and what this machine has verified of it.
+pub(super) struct Health {
+    pub(super) status: StatusAnswer,
+    pub(super) roster: Assessment,
+    pub(super) rule: Option<ConsentRule>,
+}
+
+async fn health(app: &App) -> Result<Health, Failure> {
+    let (status, rule) = tokio::join!(app.client.status(), app.client.consent_rule());
+    let mut status = status.map_err(|error| no_status().because(&error))?;
+    let roster = app.sites.assess(status.cluster).await;
+    if roster.is_retired {
+        status.reasons.push("a recovery has retired these nodes".to_owned());
+    }
+    Ok(Health { status, roster, rule: rule.ok().flatten() })
+}
+
+fn no_status() -> Failure {
+    Failure::input(text!(
+        "コーディネーターから状態を取得できません。運用担当者に連絡してください。",
+        "No coordinator reports the cluster's status.",
+    ))
+}
+
+fn no_status_view(page: &Page, failure: &Failure) -> Markup {
+    html! { (page.failure(failure)) p { (runbooks::link(page, "coordinator-down")) } }
+}
+
 async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
-    let assessed = async {
-        let status = app.client.status().await?;
-        Ok::<_, ApiError>((app.sites.assess(status.cluster).await, status))
-    };
-    let (status, rule, crls, waiting, generation, keys, signatures) = tokio::join!(
-        assessed,
-        app.client.consent_rule(),
+    let (health, crls, desk, generation, keys, signatures) = tokio::join!(
+        health(&app),
         app.client.crls(),
-        app.recount_waiting(),
+        app.desk(),
         app.client.generation(),
         counts_to_show(&app.client),
         audit::plot(&app, &page)
     );
-    let (cluster, page) = (app.known_desk().cluster, Page { waiting: app.waiting(), ..page });
-    let content = match status {
-        Ok((roster, status)) => {
+    let cluster = desk.unwrap_or_else(|_| app.known_desk()).cluster;
+    let content = match health {
+        Ok(Health { status, roster, rule }) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
             let generation = QueueNote::of_cluster(&status, generation.ok().flatten().as_ref(), roster.waiting_keys);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
-            let overview = Overview { cluster, status, crls, waiting: waiting.ok(), generation, keys, signatures };
-            html! { (roster_view(&page, &roster, rule.ok().flatten().as_ref())) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
+            let overview = Overview { cluster, status, crls, generation, keys, signatures };
+            html! { (roster_view(&page, &roster, rule.as_ref())) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
         }
-        Err(error) => {
-            let text = text!(
-                "コーディネーターから状態を取得できません。運用担当者に連絡してください。",
-                "No coordinator reports the cluster's status.",
-            );
-            html! { (page.failure(&Failure::input(text).because(&error))) p { (runbooks::link(&page, "coordinator-down")) } }
-        }
+        Err(failure) => no_status_view(&page, &failure),
     };
     Ok(page.show(Tab::Overview, page.t("概況", "Overview"), &content))
+}
+
+/// Renders the cluster's warnings in short, for the first page.
+pub(super) async fn alerts(app: &App, page: &Page) -> Markup {
+    match tokio::time::timeout(ALERTS_DEADLINE, health(app)).await.unwrap_or_else(|_| Err(no_status())) {
+        Ok(health) => alerts_view(page, &app.known_desk().cluster, &health),
+        Err(failure) => no_status_view(page, &failure),
+    }
+}
+
+pub(super) fn alerts_view(page: &Page, cluster: &ClusterRecord, Health { status, roster, rule }: &Health) -> Markup {
+    let mut urgent = problems(cluster, status, &[], page.now);
+    urgent.retain(|problem| problem.tone <= Tone::Warning);
+    let is_sound = roster.is_strict == Some(true)
+        && roster.refusal.is_none()
+        && roster.unchecked.is_none()
+        && roster.warnings.is_empty();
+    let is_recoverable = roster.recovery.is_green(page.now) || roster.recovery.state == Recoverable::Trial;
+    html! {
+        @if !is_sound { (roster_view(page, roster, rule.as_ref())) }
+        @if !is_recoverable { (recovery_view(page, &roster.recovery)) }
+        @if let Some(worst) = urgent.first() {
+            (banner(worst.tone, &html! {
+                @for one in &urgent { (page.say(&one.text)) " · " }
+                a href="/overview" { (page.t("概況を見る", "See the overview")) }
+            }))
+        }
+    }
 }
 
 /// Shows the kind of cluster, and what is wrong with its roster.
@@ -77,6 +125,10 @@ pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&Consen
     let refused = text!(
         "コーディネーターが示す構成情報を信頼できません。セキュリティ責任者に報告してください。",
         "The coordinator's roster is refused. Report that to the security officers.",
+    );
+    let unknown_rule = text!(
+        "ストアの交換に拠点の同意が必要かどうかは、未確認です。不要なら、セキュリティ責任者 2 名だけで、すべての鍵を入手できます。",
+        "It is unknown whether replacing a store needs consent. If not, two security officers can collect every key.",
     );
     let line = roster.line(rule);
     let warning =
@@ -91,6 +143,13 @@ pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&Consen
             p { (badge(Tone::Good, line.get(page.language))) }
         } @else {
             (warning(&line))
+        }
+        @if roster.is_strict.is_none() && rule.is_none() { (warning(&unknown_rule)) }
+        @if roster.unchecked.is_some() {
+            (banner(Tone::Warning, &html! {
+                (page.t("現在の構成情報は未確認です。", "The current roster was not checked."))
+                (english(page.language, roster.unchecked.iter()))
+            }))
         }
         @for text in &roster.warnings { (warning(text)) }
     }
@@ -107,10 +166,7 @@ pub(super) fn recovery_view(page: &Page, light: &RecoveryLight) -> Markup {
     banner(tone, &html! { @for line in &lines { div { (page.say(line)) } } (runbooks::link(page, "restore")) })
 }
 
-pub(super) fn view(
-    page: &Page,
-    Overview { cluster, status, crls, waiting, generation, keys, signatures }: &Overview,
-) -> Markup {
+pub(super) fn view(page: &Page, Overview { cluster, status, crls, generation, keys, signatures }: &Overview) -> Markup {
     let problems = problems(cluster, status, crls.as_deref().unwrap_or_default(), page.now);
     let (urgent, advice): (Vec<_>, Vec<_>) = problems.iter().partition(|problem| problem.tone <= Tone::Warning);
     let (ready, nodes, needed) = (status.signers_ready, status.nodes.len(), status.threshold);
@@ -126,12 +182,6 @@ pub(super) fn view(
         div.tiles {
             (tile(page.t("署名", "Signing"), tone, signing, &html! { (sites) }))
             @for suite in status.suites.iter().flatten() { (suite_tile(page, suite)) }
-            (tile(
-                page.t("あなたの承認待ち", "Waiting for you"),
-                if waiting.is_some_and(|count| count > 0) { Tone::Info } else { Tone::Neutral },
-                &waiting.map_or_else(|| "?".to_owned(), |count| count.to_string()),
-                &html! { a href="/inbox" { (page.t("承認箱を開く", "Open the inbox")) } },
-            ))
         }
         @for one in urgent { (problem(page, one)) }
         @for note in generation.iter().filter(|note| note.is_warning()) {

@@ -85,8 +85,7 @@ async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submiss
     let (work, own) = (stage.work.take().ok_or_else(Failure::gone)?, Arc::clone(app));
     let job = app.jobs.start(offer.tab, offer.title.clone(), move |job| async move {
         let outcome = work(key, job).await;
-        // The result stands even if the inbox cannot be read.
-        let _ = own.recount_waiting().await;
+        own.outdate_waiting();
         outcome
     });
     stage.job = Some(job?.path());

@@ -15,7 +15,7 @@ use warifu_pages::{Language, negotiate_language};
 
 use super::{
     applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
-    person, report, review, runbooks,
+    person, report, review, runbooks, work,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
@@ -26,6 +26,7 @@ use crate::submission::Submission;
 
 pub(crate) fn router(app: Arc<App>) -> Router {
     Router::new()
+        .merge(work::routes())
         .merge(overview::routes())
         .merge(runbooks::routes())
         .merge(inbox::routes())

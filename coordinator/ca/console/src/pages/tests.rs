@@ -4,6 +4,8 @@
 
 mod person_page;
 
+mod work;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -157,7 +159,6 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
         cluster: cluster.clone(),
         status,
         crls,
-        waiting: Some(rows),
         keys: vec![CountNote::Past2030 { count: rows }, CountNote::Revocations { count: rows }],
         generation: vec![
             QueueNote::Counts { generated: rows, queued: rows },
@@ -383,6 +384,7 @@ fn views(page: &Page, cluster: &ClusterRecord, rows: usize) -> Vec<(&'static str
         order: id(number),
     });
     vec![
+        ("work", Tab::Work, super::work::view(page, &work::list_of(page, rows))),
         ("overview", Tab::Overview, overview::view(page, &overview_of(cluster, rows))),
         ("holders", Tab::Holders, holders::view(page, &Ok(found))),
         ("holder", Tab::Holders, holder::view(page, &holder_of(rows))),

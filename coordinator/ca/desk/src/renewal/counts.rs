@@ -24,8 +24,8 @@ messages! {
             "RSA-2048 の証明書 {count} 枚が、CRYPTREC が署名の期限とする 2030 年末より後まで有効です。",
             "{count} RSA-2048 certificate(s) run past 2030, when CRYPTREC ends such signatures";
         Revocations { count: usize } =>
-            "加入者 {count} 名の以前の鍵の証明書を、認証局で失効させる必要があります。",
-            "the CA must still revoke the certificate of a former key of {count} holder(s)";
+            "加入者 {count} 名の、使用を終えた鍵の証明書を、認証局で失効させる必要があります。",
+            "the CA must still revoke the certificate of an ended key of {count} holder(s)";
     }
 }
 

@@ -9,5 +9,5 @@ mod summary;
 pub use counts::{CountNote, counts_to_show};
 pub use installation::{RenewalFault, installation};
 pub use notes::{KeyNote, suite_name};
-pub use revocations::OwedRevocation;
+pub use revocations::{KeyEnd, OwedRevocation};
 pub use summary::{FormerSummary, KeySummary};

@@ -1,17 +1,17 @@
-//! The CA's work list: the certificates of former keys that may exist outside the cluster.
+//! The certificates of ended keys that the CA has still to revoke.
 
 use serde::Serialize;
 use warifu_client::clock::now;
-use warifu_pages::{Text, text};
-use warifu_pki::Certificate;
-use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Person, Search};
-use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyFilter, KeysRow};
-use warifu_protocol::renewal::FormerKey;
-use warifu_protocol::{CertificateHash, Origin, UnixMillis};
+use warifu_pages::{Explain as _, Text, messages, text};
+use warifu_protocol::career::{Career, CertificateRow, Duty};
+use warifu_protocol::directory::{HolderRow, Person};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CertificateHash, UnixMillis};
+use warifu_report::facts::REVOCATION_MILLIS_MAX;
 use warifu_report::japan_time;
 
-use super::notes::origin_name;
-use crate::directory::{Listing, Tabular};
+use crate::directory::Tabular;
+use crate::facts::{FactsError, Sites};
 
 /// A certificate that the CA has still to revoke.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -22,52 +22,53 @@ pub struct OwedRevocation {
     /// The certificate's serial number, in hexadecimal digits.
     pub serial: String,
     pub ends: UnixMillis,
-    pub switched_at: UnixMillis,
-    pub origin: Origin,
+    pub due: UnixMillis,
+    pub cause: KeyEnd,
+}
+
+messages! {
+    /// The way in which a certificate's key ended.
+    #[derive(Serialize)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum KeyEnd {
+        Switched => "以前の鍵", "former key";
+        Revoked => "永久停止した鍵", "revoked key";
+        Destroyed => "廃棄した鍵", "destroyed key";
+    }
 }
 
 impl OwedRevocation {
-    /// The list of all of them, the oldest switch first.
-    #[must_use]
-    pub fn listing() -> Listing<Self> {
-        Listing::new(
-            |after| {
-                let filter = KeyFilter { owes_revocation: true, ..KeyFilter::default() };
-                DirectoryQuery::Keys { search: Search::default(), filter, after, limit: KEY_ROWS_MAX }
-            },
-            |answer| {
-                let DirectoryAnswer::Keys(page) = answer else { return None };
-                Some((page.rows.iter().flat_map(Self::all_of).collect(), page.next))
-            },
-            |one: &Self, other: &Self| one.switched_at.cmp(&other.switched_at),
-        )
+    /// Lists all of them, the most urgent first. The result is `None` if the sites sign no such list.
+    pub async fn all(sites: &Sites) -> Result<Option<Vec<Self>>, FactsError> {
+        let now = now();
+        let Some(rows) = sites.all_due(Duty::Revocation, now, now).await? else { return Ok(None) };
+        let mut all = Vec::from_iter(rows.iter().flat_map(|row| Self::of(&row.career, now)));
+        all.sort_by_key(|one| one.due);
+        Ok(Some(all))
     }
 
-    fn all_of(row: &KeysRow) -> Vec<Self> {
-        let HolderRow { credential, holder, subject, kanji, .. } = row.holder.clone();
+    pub(crate) fn of(career: &Career, now: UnixMillis) -> Vec<Self> {
+        let HolderRow { credential, holder, subject, kanji, state, .. } = career.keys.holder.clone();
         let person = Person { credential, holder, common_name: subject.common_name().to_owned(), kanji };
-        let owed = |former: &FormerKey| {
-            let (issuer, serial) = issuer_and_serial(former);
-            Self {
-                person: person.clone(),
-                certificate: former.certificate_hash,
-                issuer,
-                serial,
-                ends: former.not_after,
-                switched_at: former.switched_at,
-                origin: former.origin.clone(),
-            }
+        let owed = |certificate: &CertificateRow| Self {
+            person: person.clone(),
+            certificate: certificate.hash,
+            issuer: certificate.issuer.clone(),
+            serial: certificate.serial.clone(),
+            ends: certificate.not_after,
+            due: certificate.revocation_due_since.unwrap_or_default().plus(REVOCATION_MILLIS_MAX),
+            cause: match state {
+                _ if certificate.key != career.keys.keys.in_use => KeyEnd::Switched,
+                CredentialState::Destroyed => KeyEnd::Destroyed,
+                _ => KeyEnd::Revoked,
+            },
         };
-        row.keys.former.iter().filter(|former| former.is_revocation_owed(now())).map(owed).collect()
+        career.owed_revocations(now).map(owed).collect()
     }
 
-    /// Says why the certificate may not simply expire.
-    #[must_use]
-    pub fn cause(&self) -> Text {
-        match &self.origin {
-            Origin::Generated => text!("一時停止中の切り替え", "switched while suspended"),
-            other => origin_name(other),
-        }
+    pub(crate) fn text(&self) -> Text {
+        let (serial, Text { ja, en }) = (&self.serial, self.cause.text());
+        text!("シリアル番号 {serial}（{ja}）", "serial number {serial} ({en})")
     }
 }
 
@@ -79,12 +80,16 @@ impl Tabular for OwedRevocation {
         "issuer",
         "certificate_serial",
         "ends_jst",
-        "switched_jst",
+        "due_jst",
         "cause",
         "revoke_as",
     ];
 
     fn cells(&self) -> Vec<String> {
+        let reason = match self.cause {
+            KeyEnd::Switched => "superseded",
+            KeyEnd::Revoked | KeyEnd::Destroyed => "cessationOfOperation (superseded if she has a new key)",
+        };
         vec![
             self.person.holder.to_string(),
             self.person.kanji.clone().unwrap_or_default(),
@@ -92,16 +97,9 @@ impl Tabular for OwedRevocation {
             self.issuer.clone(),
             self.serial.clone(),
             japan_time(self.ends),
-            japan_time(self.switched_at),
-            self.cause().en,
-            "superseded, unless leaked".to_owned(),
+            japan_time(self.due),
+            self.cause.to_string(),
+            format!("{reason}, unless leaked"),
         ]
-    }
-}
-
-pub(super) fn issuer_and_serial(former: &FormerKey) -> (String, String) {
-    match Certificate::parse(former.certificate.as_slice()) {
-        Ok(certificate) => (certificate.issuer().to_string(), hex::encode(certificate.serial().as_bytes())),
-        Err(_) => ("?".to_owned(), "?".to_owned()),
     }
 }

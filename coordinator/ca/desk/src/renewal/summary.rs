@@ -7,6 +7,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 use warifu_client::clock::now;
 use warifu_pages::{Text, text};
+use warifu_pki::Certificate;
 use warifu_protocol::key_directory::{KeysRow, runs_past_2030};
 use warifu_protocol::renewal::{FormerKey, NextKey};
 use warifu_protocol::wire::CredentialState;
@@ -14,7 +15,6 @@ use warifu_protocol::{CredentialId, NodeId};
 use warifu_report::japan_time;
 
 use super::notes::{KeyNote, origin_name, suite_name};
-use super::revocations::issuer_and_serial;
 use crate::facts::Sites;
 
 /// The time for the keys, and again for their receipts. The summary then says that they are unknown.
@@ -108,7 +108,8 @@ impl FormerSummary {
     }
 
     fn certificate(&self) -> Text {
-        let (_, serial) = issuer_and_serial(&self.key);
+        let serial = Certificate::parse(self.key.certificate.as_slice())
+            .map_or_else(|_| "?".to_owned(), |certificate| hex::encode(certificate.serial().as_bytes()));
         let ends = japan_time(self.key.not_after);
         let Text { ja, en } = match self.key.listed_at {
             Some(_) => text!("失効済み", "revoked"),

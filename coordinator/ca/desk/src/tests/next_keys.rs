@@ -1,5 +1,7 @@
 //! Next keys: their orders, CSRs and switches, and the other workflows after a switch.
 
+mod work;
+
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -13,7 +15,9 @@ use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::key_directory::{OriginKind, RSA_2048_ENDS};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle, NextKeyOrder};
-use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Genesis, InboxCommand, Posting, OrderCommand, Origin, UnixMillis};
+use warifu_protocol::{
+    AnchorKind, Blob, Command, CredentialId, Genesis, InboxCommand, OrderCommand, Origin, Posting, UnixMillis,
+};
 use warifu_testkit::{
     Ca, DAY, MockTls, World, founded_store, identity, set_validity, trial_key, trial_key_der, trial_key_pair,
 };
@@ -24,7 +28,8 @@ use super::origins::{holder, holders};
 use super::results::{approved, operator_key};
 use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
 use crate::batch::{
-    BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs, plan_next_csrs,
+    BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs,
+    plan_next_csrs,
 };
 use crate::credential::{ClusterCheck, ImportedFile, KnownKeys, Standing, examine, standings};
 use crate::directory::Tabular as _;
@@ -225,7 +230,7 @@ impl Office {
     }
 
     async fn owed(&self) -> Vec<OwedRevocation> {
-        OwedRevocation::listing().all(self.sites().client()).await.expect("a list")
+        OwedRevocation::all(self.sites()).await.expect("an answer").expect("a list")
     }
 }
 
@@ -412,9 +417,8 @@ async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
     office.order(OrderCommand::Suspend { credential: id(2) });
     office.switch(2, 5);
     let owed = office.owed().await;
-    let causes =
-        Vec::from_iter(owed.iter().map(|one| format!("{} {}", one.serial.trim_start_matches('0'), one.cause().en)));
-    assert_eq!(causes, ["1 imported", "4 switched while suspended"]);
+    let causes = Vec::from_iter(owed.iter().map(|one| format!("{} {}", one.serial.trim_start_matches('0'), one.cause)));
+    assert_eq!(causes, ["1 former key", "4 former key"]);
     assert!(owed[0].cells().concat().contains("superseded, unless leaked"));
     let counts = CountNote::all_of(&counts_to_show(office.sites().client()).await.expect("counts"));
     assert_eq!(counts[0].to_string(), "keys by size: 2 × rsa-2048 (0 imported or dealt)");
@@ -529,7 +533,10 @@ async fn another_licence_is_installed_only_when_asked_for() {
     for (number, key) in [(1, 1), (2, 3)] {
         let pair = trial_key_pair(key + 1);
         let other = office.ca.certify(70 + key as u64, pair.der_bytes(), &holder(number).subject, "Pharmacist", |_| {});
-        assert_lines(&office.run(install(&other)).await, &[(Invalid, "from Medical Doctor to Pharmacist: have the CA")]);
+        assert_lines(
+            &office.run(install(&other)).await,
+            &[(Invalid, "from Medical Doctor to Pharmacist: have the CA")],
+        );
         let parsed = Certificate::parse(other.as_slice()).expect("a certificate");
         assert!(matches!(office.desk.licence_change(id(number), &parsed).await, Some(LicenceNote::Changes { .. })));
 

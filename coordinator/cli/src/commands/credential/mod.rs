@@ -76,12 +76,14 @@ pub(crate) enum CredentialCommand {
         Example:\n  \
         warifu credential cancel-next-key dr-1 --approve-with so-1.key so-2.key")]
     CancelNextKey(Box<batches::HolderBatchArgs>),
-    /// List the certificates of former keys that the CA must still revoke
-    #[command(after_help = "These keys were imported or dealt, or their holders were suspended at the switch. A \
+    /// List the certificates of ended keys that the CA must still revoke
+    #[command(after_help = "These keys were revoked or destroyed, or a switch that was not routine replaced them. A \
         certificate leaves the list when a loaded CRL revokes it, or when it ends.\n\n\
         Example:\n  \
         warifu credential revocations --csv > revoke.csv")]
     Revocations {
+        #[command(flatten)]
+        trust: TrustArgs,
         #[command(flatten)]
         rows: RowsArgs,
         #[command(flatten)]
@@ -385,7 +387,9 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         }
         CredentialCommand::NextKey(args) => Box::pin(next_key::order(&args, console)).await,
         CredentialCommand::CancelNextKey(args) => Box::pin(next_key::cancel(&args, console)).await,
-        CredentialCommand::Revocations { rows, connection } => next_key::revocations(rows, &connection, console).await,
+        CredentialCommand::Revocations { trust, rows, connection } => {
+            next_key::revocations(rows, &trust, &connection, console).await
+        }
         CredentialCommand::ReplaceKey(args) => batches::replace_key(&args, console).await,
         CredentialCommand::Install(args) => install(&args, console).await,
         CredentialCommand::BindCollected { from, batch, order } => {

@@ -4,13 +4,14 @@ use warifu_client::error::ErrorKind;
 use warifu_desk::batch::{BatchRequest, Holders, Status, await_ordered_keys};
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::generation::QueueNote;
-use warifu_desk::renewal::{KeyNote, OwedRevocation};
+use warifu_desk::orders::OrderError;
+use warifu_desk::renewal::{OwedRevocation, RenewalFault};
 use warifu_protocol::UnixMillis;
 use warifu_threshold::Suite;
 
 use super::batches::{HolderBatchArgs, rsa_size};
 use super::find::{KeyOrigin, SUITES};
-use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, RowsArgs, start_time};
+use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, RowsArgs, TrustArgs, start_time};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -79,10 +80,12 @@ pub(super) async fn cancel(args: &HolderBatchArgs, console: Console) -> Result<(
 
 pub(super) async fn revocations(
     rows: RowsArgs,
+    trust: &TrustArgs,
     connection: &ConnectionArgs,
     console: Console,
 ) -> Result<(), CommandError> {
-    let owed = OwedRevocation::listing().all(&connection.client()?).await?;
-    let advice = if owed.is_empty() { String::new() } else { format!("; for each, {}", KeyNote::OwesRevocation) };
+    let owed = OwedRevocation::all(&trust.sites(connection)?).await?;
+    let owed = owed.ok_or(OrderError::Renewal(RenewalFault::NoRevocations))?;
+    let advice = if owed.is_empty() { "" } else { "; keyCompromise voids a holder's open prescriptions" };
     rows.print_with(&owed, &owed, &format!("{} found{advice}", owed.len()), console)
 }

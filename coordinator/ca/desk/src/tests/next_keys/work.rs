@@ -1,0 +1,69 @@
+//! The work list of a real registry.
+
+use warifu_client::clock::now;
+use warifu_protocol::OrderCommand;
+use warifu_testkit::DAY;
+
+use super::{Office, id, next_keys, switch_to};
+use crate::renewal::OwedRevocation;
+use crate::tests::coordinator::Facts;
+use crate::work::{Extent, Gap, Party, WorkList};
+
+impl Office {
+    async fn work(&self) -> WorkList {
+        WorkList::read(&self.desk, None, Extent::First).await
+    }
+
+    /// Returns what others owe to holder 1.
+    async fn owed_to_first(&self) -> Vec<String> {
+        let WorkList { mut rows, gaps } = self.work().await;
+        assert_eq!(gaps, [Gap::NoRegistrar]);
+        rows.retain(|row| row.by != Party::Holder && row.person.as_ref().is_some_and(|(id, _)| id.as_str() == "dr-1"));
+        rows.iter().map(|row| format!("{}: {}", row.topic.word(), row.by.text().en)).collect()
+    }
+}
+
+#[tokio::test]
+async fn a_change_of_key_is_one_row_that_passes_from_hand_to_hand() {
+    let mut office = Office::open();
+    assert_eq!(office.owed_to_first().await, ["certificate-end: security officer"]);
+    let before = office.coordinator.script.lock().store.clone();
+    office.post(next_keys(&[1], None)).await;
+    assert_eq!(office.owed_to_first().await, ["approval: security officer"]);
+    office.coordinator.script.lock().store = before;
+    office.generate(1, 3);
+    assert_eq!(office.owed_to_first().await, ["next-key: operator"]);
+    office.order(switch_to(1, 3, office.certificate_until(1, 3, now().plus(100 * DAY))));
+    assert_eq!(office.owed_to_first().await, ["revocation: the CA"]);
+}
+
+#[tokio::test]
+async fn the_certificate_of_a_destroyed_key_is_owed_until_a_crl_lists_it() {
+    let mut office = Office::open();
+    office.order(OrderCommand::Revoke { credential: id(1) });
+    assert_eq!(office.owed_to_first().await, ["destruction: security officer", "revocation: the CA"]);
+    office.order(OrderCommand::Destroy { credential: id(1) });
+    assert_eq!(office.owed_to_first().await, ["revocation: the CA"]);
+    let rows = WorkList::read(&office.desk, None, Extent::Whole).await.rows;
+    let row = rows.iter().find(|row| row.by == Party::Ca).expect("a row");
+    assert_eq!(row.details[0].en, "serial number 01 (destroyed key)");
+    assert_eq!([6, 8].map(|days| row.is_overdue(now().plus(days * DAY))), [false, true]);
+    let crl = office.ca.crl(2, now().plus(1000), &[1]);
+    office.change(|world| {
+        world.now = world.now.plus(1000);
+        world.must_load_list(&crl, 2);
+    });
+    assert!(office.owed_to_first().await.is_empty());
+}
+
+#[tokio::test]
+async fn sites_that_sign_no_list_leave_a_gap_and_the_approvals() {
+    let office = Office::open();
+    office.post(next_keys(&[1], None)).await;
+    office.coordinator.script.lock().facts = Facts::TooOldForQuestions;
+    let list = office.work().await;
+    assert_eq!((list.rows.len(), list.gaps), (1, vec![Gap::OldNodes, Gap::NoRegistrar]));
+    assert!(matches!(OwedRevocation::all(office.sites()).await, Ok(None)));
+    office.coordinator.script.lock().facts = Facts::OfAnotherNonce;
+    assert!(matches!(office.work().await.gaps[0], Gap::Sites(_)));
+}

@@ -1,0 +1,176 @@
+//! The rows of open applications.
+
+use warifu_application::{Dossier, Doubt, Leftover, Outlook, Stage, Task};
+use warifu_facts::applications::{Need, carries_out, orders_for};
+use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::career::Duty;
+use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand};
+
+use super::approvals;
+use super::row::{Party, Row, Target};
+use super::topic::Topic;
+use crate::inbox::Item;
+
+/// An open application.
+pub(super) struct Case {
+    pub(super) dossier: Dossier,
+    /// Absent before the decision, and if the sites did not answer.
+    pub(super) need: Option<Need>,
+    /// The class of the order for a first key.
+    pub(super) key_class: CommandClass,
+}
+
+/// The next step of an application.
+struct Turn {
+    owed: Text,
+    detail: Option<Text>,
+    by: Party,
+    is_ready: bool,
+}
+
+impl Turn {
+    /// A step that no sitting takes.
+    const fn waiting(owed: Text, detail: Option<Text>, by: Party) -> Self {
+        Self { owed, detail, by, is_ready: false }
+    }
+}
+
+impl Case {
+    /// Returns true if this open order is one of the application's steps.
+    pub(super) fn owns(&self, item: &Item) -> bool {
+        self.need.is_some()
+            && !matches!(item.state, InboxState::Outdated { .. })
+            && item
+                .command()
+                .is_some_and(|command| carries_out(command, &self.dossier) || self.orders().contains(command))
+    }
+
+    /// Returns the duties that the application will meet.
+    pub(super) fn duties(&self) -> &'static [Duty] {
+        match (self.dossier.standing.stage, self.dossier.task) {
+            (Stage::Withdrawal, Task::New) => &[Duty::FirstCertificate, Duty::NoCard, Duty::Destruction],
+            (Stage::Withdrawal, _) => &[],
+            (Stage::Notice, _) => &[Duty::NoCard, Duty::CardEnd, Duty::Binding],
+            (_, Task::FurtherCard) => &[Duty::NoCard, Duty::CardEnd],
+            _ => &[Duty::FirstCertificate, Duty::CertificateEnd, Duty::NextKey, Duty::Rename, Duty::NoCard],
+        }
+    }
+
+    /// Returns its row, given the open orders that it owns.
+    pub(super) fn row(&self, items: &[&Item], cluster: &ClusterRecord) -> Row {
+        let Dossier { standing, application, holder, .. } = &self.dossier;
+        let Turn { owed, detail, by, is_ready } = match &self.need {
+            Some(need) => self.next_step(need, items, cluster),
+            None if standing.stage == Stage::Review => self.review(cluster),
+            None => Turn::waiting(standing.text(), None, Party::Unknown),
+        };
+        let notice_ends = if let Some(Outlook::From(at)) = standing.outlook { Some(at) } else { None };
+        Row {
+            topic: Topic::Applications,
+            target: Target::Application(standing.id),
+            person: Some((holder.clone(), application.name.to_string())),
+            owed,
+            details: [self.heading()].into_iter().chain(detail).collect(),
+            by,
+            since: Some(standing.received_at),
+            due: items.iter().map(|item| item.not_after).chain(notice_ends).min(),
+            is_ready,
+        }
+    }
+
+    fn heading(&self) -> Text {
+        let dossier = &self.dossier;
+        let (ja, en) = if dossier.doubts.contains(&Doubt::NewName) {
+            ("氏名の変更", "new name")
+        } else if dossier.application.handover.is_some() {
+            ("カードの更新", "renewed card")
+        } else {
+            dossier.task.texts()
+        };
+        // No register confirms the Latin name, so the officer must see it.
+        let (latin, number) = (&dossier.application.latin_name, dossier.receipt_number());
+        text!("{ja}・{latin}・受付番号 {number}", "{en}, {latin}, receipt number {number}")
+    }
+
+    fn review(&self, cluster: &ClusterRecord) -> Turn {
+        let (dossier, by) = (&self.dossier, deciders(cluster));
+        if dossier.has_passed() {
+            return Turn { owed: text!("申請の受理", "Accept the application"), detail: None, by, is_ready: true };
+        }
+        let reason = dossier.problem_text().unwrap_or_else(|| Doubt::all_texts(&dossier.doubts));
+        Turn::waiting(check(), Some(reason), by)
+    }
+
+    fn next_step(&self, need: &Need, items: &[&Item], cluster: &ClusterRecord) -> Turn {
+        let mut classes = Vec::from_iter(self.orders().iter().map(OrderCommand::class));
+        let problem = self.dossier.problem_text();
+        let owed = match need {
+            Need::Blocked(reason) => return Turn::waiting(check(), Some(reason.text()), deciders(cluster)),
+            Need::Withdrawal(left, _) => return self.withdrawal(left, items, cluster),
+            Need::Certificate(_) | Need::NextCertificate(..) => {
+                return Turn::waiting(text!("証明書の発行", "Issue the certificate"), problem, Party::Ca);
+            }
+            Need::Pause(_, pause) => {
+                return Turn::waiting(self.dossier.standing.text(), Some(pause.text()), Party::Nobody);
+            }
+            Need::Generation => text!("鍵の生成", "Generate the key"),
+            Need::Key | Need::NextKey(..) => {
+                classes.push(if matches!(need, Need::Key) { self.key_class } else { CommandClass::NextKey });
+                text!("鍵の承認", "Approve the key")
+            }
+            Need::Rename(..) => text!("新しい氏名の承認", "Approve the new name"),
+            Need::Orders(changes) => match (changes.install, changes.bind) {
+                (true, true) => text!("証明書とカードの承認", "Approve the certificate and the card"),
+                (true, false) => text!("証明書の承認", "Approve the certificate"),
+                (false, true) => text!("カードの承認", "Approve the card"),
+                _ if self.dossier.standing.stage == Stage::Notice => self.dossier.standing.text(),
+                _ => text!("完了の記録", "Record the completion"),
+            },
+        };
+        if !items.is_empty() {
+            let (by, is_ready) = approvals::turn(items, cluster);
+            Turn { owed, detail: approvals::status(items), by, is_ready }
+        } else if classes.is_empty() {
+            Turn::waiting(owed, problem, Party::Nobody)
+        } else {
+            Turn { owed, detail: None, by: Party::approving(cluster, &classes), is_ready: true }
+        }
+    }
+
+    fn withdrawal(&self, left: &[Leftover], items: &[&Item], cluster: &ClusterRecord) -> Turn {
+        let orders = self.orders();
+        let can_act = |officer: &OfficerEntry| {
+            let signs = |order: &OrderCommand| match items.iter().find(|item| item.command() == Some(order)) {
+                Some(item) => item.waits_for(officer),
+                None => cluster.role_approves(officer.role, order.class()),
+            };
+            let declines = |item: &&Item| {
+                item.command().is_some_and(|command| !orders.contains(command)) && item.may_decline(cluster, officer)
+            };
+            orders.iter().any(signs) || items.iter().any(declines)
+        };
+        let owed = text!("却下の後始末", "Finish the refusal");
+        let detail = Some(Leftover::all_texts(left));
+        match (Party::among(cluster, can_act), left) {
+            (Some(by), _) => Turn { owed, detail, by, is_ready: true },
+            (None, []) => Turn::waiting(owed, None, Party::Nobody),
+            (None, [Leftover::Certificate { .. }]) => Turn::waiting(owed, detail, Party::Ca),
+            (None, _) => Turn::waiting(owed, detail, deciders(cluster)),
+        }
+    }
+
+    fn orders(&self) -> Vec<OrderCommand> {
+        let is_first_card = self.dossier.task == Task::New;
+        let orders = self.need.iter().flat_map(|need| orders_for(&self.dossier, need, is_first_card));
+        orders.map(|(command, _)| command).collect()
+    }
+}
+
+fn check() -> Text {
+    text!("申請の確認", "Check the application")
+}
+
+fn deciders(cluster: &ClusterRecord) -> Party {
+    Party::among(cluster, |officer| officer.role != OfficerRole::Auditor && !cluster.only_loads_crls(officer.role))
+        .unwrap_or(Party::Unknown)
+}

@@ -1,0 +1,92 @@
+//! The rows of the inbox's open orders.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use warifu_pages::{Text, glossary, text};
+use warifu_protocol::career::Duty;
+use warifu_protocol::{ClusterRecord, CredentialId, InboxState, Name, OrderCommand};
+
+use super::row::{Party, Row, Target};
+use super::topic::Topic;
+use crate::directory::HolderRow;
+use crate::inbox::Item;
+use crate::orders::awaits_backup;
+
+/// Returns the row of a batch, which has at least one item.
+pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, cluster: &ClusterRecord) -> Row {
+    let mut seen = BTreeSet::new();
+    let kinds = batch.iter().filter(|item| seen.insert(item.kind.as_str())).map(|item| glossary::kind(&item.kind));
+    let (ja, en): (Vec<_>, Vec<_>) = kinds.map(|kind| (kind.ja, kind.en)).unzip();
+    let people = BTreeSet::from_iter(batch.iter().flat_map(|item| item.credentials())).len();
+    let count = (people > 1).then(|| text!("加入者 {people} 名", "{people} holders"));
+    let (by, is_ready) = turn(batch, cluster);
+    Row {
+        topic: Topic::Approvals,
+        target: Target::Batch(batch[0].batch),
+        person: person(batch[0], holders),
+        owed: Text::new(ja.join(" + "), en.join(" + ")),
+        details: count.into_iter().chain(status(batch)).collect(),
+        by,
+        since: Some(batch[0].posted_at),
+        due: batch.iter().map(|item| item.not_after).min(),
+        is_ready,
+    }
+}
+
+fn person(item: &Item, holders: &BTreeMap<CredentialId, HolderRow>) -> Option<(Name, String)> {
+    if let Some(row) = holders.get(item.credentials().first()?) {
+        return Some((row.holder.clone(), row.name().to_owned()));
+    }
+    let enrolment = item.command()?.ordered_keys()?.first()?;
+    Some((enrolment.holder.clone(), enrolment.subject.common_name().to_owned()))
+}
+
+/// Returns those whom open orders wait for, and whether their signatures are all that it takes.
+pub(super) fn turn(items: &[&Item], cluster: &ClusterRecord) -> (Party, bool) {
+    if let Some(signers) = Party::among(cluster, |officer| items.iter().any(|item| item.waits_for(officer))) {
+        return (signers, true);
+    }
+    let party = match items.iter().find(|item| is_stuck(item)) {
+        Some(item) => Party::among(cluster, |officer| item.may_decline(cluster, officer)).unwrap_or(Party::Unknown),
+        None if items.iter().any(|item| item.consents_missing > 0) => Party::Administrators,
+        None if items.iter().all(|item| item.state == InboxState::Submitting || awaits_backup(&item.state)) => {
+            Party::Nobody
+        }
+        None => Party::Unknown,
+    };
+    (party, false)
+}
+
+/// Returns true if an officer must look into the order, because no signature advances it.
+pub(super) fn is_stuck(item: &Item) -> bool {
+    match &item.state {
+        InboxState::Waiting => item.missing.is_empty() && item.consents_missing == 0,
+        InboxState::Submitting | InboxState::Dealing { .. } => false,
+        other => !awaits_backup(other),
+    }
+}
+
+/// Describes the order that is furthest from its end.
+pub(super) fn status(items: &[&Item]) -> Option<Text> {
+    let approvals = |item: &Item| item.missing.iter().map(|rule| usize::from(rule.count)).sum::<usize>();
+    items.iter().max_by_key(|item| (is_stuck(item), approvals(item))).map(|item| item.order_status().text())
+}
+
+/// Returns the duties for which this order is the next step.
+pub(super) fn duties(item: &Item) -> &'static [Duty] {
+    match item.command().filter(|_| !is_stuck(item)) {
+        Some(OrderCommand::InstallCertificate { .. }) => &[Duty::FirstCertificate, Duty::CertificateEnd, Duty::Rename],
+        Some(OrderCommand::GenerateNextKeys { .. } | OrderCommand::SwitchKey { .. }) => {
+            &[Duty::NextKey, Duty::CertificateEnd]
+        }
+        Some(
+            OrderCommand::BindAuthenticator { .. }
+            | OrderCommand::BindWithNotice { .. }
+            | OrderCommand::BindByHandover { .. }
+            | OrderCommand::ResumeBinding { .. },
+        ) => &[Duty::NoCard],
+        Some(OrderCommand::Resume { .. } | OrderCommand::Revoke { .. }) => &[Duty::Suspension],
+        Some(OrderCommand::Destroy { .. }) => &[Duty::Destruction],
+        _ => &[],
+    }
+}

@@ -1,0 +1,91 @@
+//! The rows of the duties for which the sites have signed.
+
+use warifu_pages::{Text, text};
+use warifu_protocol::career::{Career, DueRow, Duty};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
+
+use super::row::{Party, Row, Step, Target};
+use super::topic::Topic;
+use crate::renewal::OwedRevocation;
+
+/// Returns the row of one holder's duty.
+pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterRecord, now: UnixMillis) -> Row {
+    let holder = &career.keys.holder;
+    let (step, owed) = next_step(duty, career);
+    let at = (at.0 > 0).then_some(*at);
+    let mut details = Vec::new();
+    let (since, due) = match duty {
+        Duty::FirstCertificate | Duty::Rename | Duty::Suspension | Duty::NoCard => (at, None),
+        Duty::NextKey => (at, holder.certificate_ends),
+        Duty::Destruction => (career.ended_at, career.destroy_at),
+        Duty::Revocation => {
+            let all = OwedRevocation::of(career, now);
+            details.extend(all.iter().map(OwedRevocation::text));
+            (None, all.iter().map(|one| one.due).min())
+        }
+        Duty::CertificateEnd | Duty::CardEnd | Duty::CardUnknown | Duty::Binding => (None, at),
+    };
+    details.extend(remark(duty, at));
+    let by = match step {
+        Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
+        Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
+        Step::Destruction if career.destroy_at.is_none() => Party::approving(cluster, &[CommandClass::Destroy]),
+        Step::Destruction | Step::Generation | Step::Binding => Party::Nobody,
+        Step::Revocation => Party::Ca,
+        Step::Card | Step::Suspension => Party::Holder,
+    };
+    Row {
+        topic: Topic::Holders(duty),
+        target: Target::Holder(holder.credential, step),
+        person: Some((holder.holder.clone(), holder.name().to_owned())),
+        owed,
+        details,
+        by,
+        since,
+        due,
+        is_ready: false,
+    }
+}
+
+fn next_step(duty: Duty, Career { keys, .. }: &Career) -> (Step, Text) {
+    match duty {
+        Duty::FirstCertificate if keys.holder.state == CredentialState::Generating => {
+            (Step::Generation, text!("鍵の生成", "Generate the key"))
+        }
+        Duty::FirstCertificate => (Step::Certificate, text!("最初の証明書の登録", "Install the first certificate")),
+        Duty::Rename => {
+            (Step::Certificate, text!("新しい氏名の証明書の登録", "Install a certificate with the new name"))
+        }
+        Duty::CertificateEnd | Duty::NextKey => match keys.keys.next.map(|next| next.generated) {
+            None => (Step::NextKey, text!("証明書の更新", "Renew the certificate")),
+            Some(None) => (Step::Generation, text!("次の鍵の生成", "Generate the next key")),
+            Some(Some(_)) => (Step::Switch, text!("次の鍵への切り替え", "Switch to the next key")),
+        },
+        Duty::Revocation => (Step::Revocation, text!("証明書の失効", "Revoke the certificate")),
+        Duty::Destruction => (Step::Destruction, text!("鍵の廃棄", "Destroy the key")),
+        Duty::NoCard => (Step::Card, text!("新しいカードでの申請", "Apply with a new card")),
+        Duty::CardEnd | Duty::CardUnknown => (Step::Card, text!("カードの更新", "Renew the card")),
+        Duty::Binding => (Step::Binding, text!("カードの予告期間中", "Wait for the card's notice period")),
+        Duty::Suspension => (Step::Suspension, text!("再開か利用終了の申し出", "Ask to resume or to retire")),
+    }
+}
+
+fn remark(duty: Duty, at: Option<UnixMillis>) -> Option<Text> {
+    Some(match (duty, at) {
+        (Duty::CertificateEnd, None) => text!(
+            "証明書が CRL に載ったため、署名できません。更新しない場合は、利用を終了してください。",
+            "a CRL lists her certificate, so she cannot sign; retire her if it is not to be renewed"
+        ),
+        (Duty::NoCard, _) => {
+            text!("使えるカードがないため、署名できません。", "she has no usable card, so she cannot sign")
+        }
+        (Duty::CardEnd, None) => text!("カードの 1 枚が失効しています。", "one of her cards is revoked"),
+        (Duty::CardEnd, Some(_)) => text!(
+            "マイナンバーカードは、更新の前に引き継ぎコードを作るよう伝えてください。",
+            "tell her to make a handover code before she renews a My Number Card"
+        ),
+        (Duty::Suspension, _) => text!("担当者が一時停止しました。", "officers have suspended her"),
+        _ => return None,
+    })
+}

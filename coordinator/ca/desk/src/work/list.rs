@@ -1,0 +1,119 @@
+//! The derivation of the list from what was read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use warifu_facts::applications::carries_out;
+use warifu_protocol::career::{DueRow, Duty};
+use warifu_protocol::{ClusterRecord, CredentialId, Name, Sha256, UnixMillis};
+
+use super::applications::Case;
+use super::row::Row;
+use super::topic::Gap;
+use super::{approvals, holders};
+use crate::directory::HolderRow;
+use crate::inbox::Item;
+
+/// What is owed. Only a list without gaps shows that nothing else is.
+#[derive(Clone, Debug, Default)]
+pub struct WorkList {
+    /// The most urgent first.
+    pub rows: Vec<Row>,
+    pub gaps: Vec<Gap>,
+}
+
+/// What was read.
+#[derive(Default)]
+pub(super) struct Sources {
+    pub(super) cases: Vec<Case>,
+    /// The open orders.
+    pub(super) items: Vec<Item>,
+    /// The holders whom those orders name first.
+    pub(super) names: BTreeMap<CredentialId, HolderRow>,
+    pub(super) duties: Vec<(Duty, DueRow)>,
+    pub(super) gaps: Vec<Gap>,
+}
+
+impl WorkList {
+    /// Counts the rows on which this officer can act.
+    #[must_use]
+    pub fn count_for(&self, officer: &Name) -> usize {
+        self.rows.iter().filter(|row| row.is_for(officer)).count()
+    }
+
+    /// One piece of work gets one row: an application stands for its orders, and both stand for the duties that they meet.
+    pub(super) fn derive(sources: Sources, cluster: &ClusterRecord, now: UnixMillis) -> Self {
+        let mut rows = Rows::default();
+        rows.add_applications(&sources, cluster);
+        rows.add_approvals(&sources, cluster);
+        rows.add_duties(&sources, cluster, now);
+        // A row that needs only a signature, or has no deadline, is for today.
+        rows.all.sort_by_key(|row| (row.due.filter(|due| *due < now || !row.is_ready).unwrap_or(now), row.since));
+        Self { rows: rows.all, gaps: sources.gaps }
+    }
+}
+
+#[derive(Default)]
+struct Rows {
+    all: Vec<Row>,
+    /// The orders that an application's row stands for, with its credential.
+    owned: BTreeSet<(Sha256, CredentialId)>,
+    /// The place of the row that stands for a duty.
+    meeting: BTreeMap<(CredentialId, Duty), usize>,
+}
+
+impl Rows {
+    fn add_applications(&mut self, sources: &Sources, cluster: &ClusterRecord) {
+        let mut by_credential = BTreeMap::<CredentialId, Vec<&Item>>::new();
+        for item in &sources.items {
+            for credential in item.credentials() {
+                by_credential.entry(credential).or_default().push(item);
+            }
+        }
+        for case in &sources.cases {
+            let credential = case.dossier.standing.credential;
+            let mut items = by_credential.get(&credential).cloned().unwrap_or_default();
+            items.retain(|item| case.owns(item));
+            let steps = items.iter().filter(|item| item.command().is_some_and(|one| carries_out(one, &case.dossier)));
+            self.owned.extend(steps.map(|item| (item.digest, credential)));
+            self.next_row_meets(credential, case.duties());
+            self.all.push(case.row(&items, cluster));
+        }
+    }
+
+    fn add_approvals(&mut self, sources: &Sources, cluster: &ClusterRecord) {
+        let mut batches = BTreeMap::<Sha256, Vec<&Item>>::new();
+        for item in &sources.items {
+            let named = item.credentials();
+            let is_owned = !named.is_empty() && named.iter().all(|one| self.owned.contains(&(item.digest, *one)));
+            if !is_owned || approvals::is_stuck(item) {
+                batches.entry(item.batch).or_default().push(item);
+            }
+        }
+        for batch in batches.values() {
+            for item in batch {
+                for credential in item.credentials() {
+                    self.next_row_meets(credential, approvals::duties(item));
+                }
+            }
+            self.all.push(approvals::row(batch, &sources.names, cluster));
+        }
+    }
+
+    fn add_duties(&mut self, sources: &Sources, cluster: &ClusterRecord, now: UnixMillis) {
+        let mut targets = BTreeSet::new();
+        for (duty, found) in &sources.duties {
+            let row = holders::row(*duty, found, cluster, now);
+            if let Some(place) = self.meeting.get(&(found.career.keys.holder.credential, *duty)) {
+                let other = &mut self.all[*place];
+                other.due = other.due.into_iter().chain(row.due).min();
+            } else if targets.insert(row.target) {
+                self.all.push(row);
+            }
+        }
+    }
+
+    fn next_row_meets(&mut self, credential: CredentialId, duties: &[Duty]) {
+        let place = self.all.len();
+        self.meeting.extend(duties.iter().map(|duty| ((credential, *duty), place)));
+    }
+}

@@ -1,0 +1,22 @@
+//! The work list: what is owed to whom, by whom and by when.
+//!
+//! It has no store. [`WorkList::read`] asks the sites, the inbox and the registrar, and the rest derives rows without I/O.
+//!
+//! # Security
+//! The sites sign the rows about holders. A coordinator can hide an order, and the registrar an application. A row
+//! authorizes nothing: a sitting verifies all that it offers to sign.
+
+mod applications;
+mod approvals;
+mod holders;
+mod list;
+mod reader;
+mod row;
+#[cfg(test)]
+mod tests;
+mod topic;
+
+pub use list::WorkList;
+pub use reader::Extent;
+pub use row::{Party, Row, Step, Target};
+pub use topic::{Gap, Topic};

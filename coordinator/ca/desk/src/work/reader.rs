@@ -1,0 +1,204 @@
+//! The reads behind the list. One that fails or is cut short leaves a gap, and holds up no other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, Stage};
+use warifu_client::clock::now;
+use warifu_facts::applications::{Rules, need, observe};
+use warifu_pages::{Explain, Text, text};
+use warifu_protocol::career::{CAREERS_MAX, DuePage, DueQuery, Duty};
+use warifu_protocol::{CommandClass, CredentialId};
+use warifu_threshold::Suite;
+
+use super::applications::Case;
+use super::list::{Sources, WorkList};
+use super::topic::{Gap, Topic};
+use crate::applications::ApplicationError;
+use crate::directory::{CARD_NOTICE_MILLIS, HolderRow, Lookup, look_up};
+use crate::facts::Fact;
+use crate::inbox::{Inbox, Item, Scope};
+use crate::orders::{Desk, OrderError};
+
+/// A bounded list asks for no further page of a stage once it has this many applications.
+const APPLICATIONS_MAX: usize = 100;
+/// The time for one source of a bounded list.
+const DEADLINE: Duration = Duration::from_secs(10);
+/// The time for one source of a whole list, which may have 100,000 rows.
+const WHOLE_DEADLINE: Duration = Duration::from_secs(1_800);
+
+/// The part of the list that is read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Extent {
+    /// The first rows of each topic. The cost does not grow with the number of holders.
+    First,
+    /// The first rows of one topic, and more of them.
+    Only(Topic),
+    Whole,
+}
+
+impl Extent {
+    fn has(self, topic: Topic) -> bool {
+        !matches!(self, Self::Only(only) if only != topic)
+    }
+
+    fn duties(self) -> Vec<Duty> {
+        let duty = |topic| if let Topic::Holders(duty) = topic { Some(duty) } else { None };
+        Topic::all().filter(|topic| self.has(*topic)).filter_map(duty).collect()
+    }
+
+    async fn ask<T, E: Explain>(self, read: BoxFuture<'_, Result<T, E>>) -> Result<T, Text> {
+        match tokio::time::timeout(if self == Self::Whole { WHOLE_DEADLINE } else { DEADLINE }, read).await {
+            Ok(result) => result.map_err(|error| error.text()),
+            Err(_) => Err(text!(
+                "時間内に応答がありません。読み込み直し、続く場合は運用担当者に連絡してください。",
+                "no answer came in time; try again, and tell the operations staff if it lasts"
+            )),
+        }
+    }
+}
+
+impl WorkList {
+    /// Reads the list. It cannot fail: [`Self::gaps`] names what could not be read.
+    pub async fn read(desk: &Desk, registrar: Option<&RegistrarClient>, extent: Extent) -> Self {
+        let (orders, dossiers, pages) = tokio::join!(
+            extent.ask(open_orders(desk).boxed()),
+            extent.ask(open_applications(registrar, extent).boxed()),
+            extent.ask(due_pages(desk, extent).boxed()),
+        );
+        let mut sources = Sources::default();
+        sources.take_duties(&extent.duties(), pages);
+        sources.take_applications(dossiers);
+        let cluster = match orders {
+            Ok((inbox, items)) => {
+                // The sites are asked after the inbox, so an order that is applied meanwhile is not asked for again.
+                let (steps, names) = tokio::join!(
+                    extent.ask(find_needs(&inbox, registrar, &mut sources.cases).boxed()),
+                    first_holders(&inbox, &items).boxed(),
+                );
+                sources.gaps.extend(steps.err().map(Gap::Steps));
+                (sources.items, sources.names) = (items, names);
+                inbox.desk().cluster.clone()
+            }
+            Err(cause) => {
+                sources.gaps.push(Gap::Inbox(cause));
+                desk.cluster.clone()
+            }
+        };
+        let mut list = Self::derive(sources, &cluster, now());
+        list.rows.retain(|row| extent.has(row.topic));
+        list
+    }
+}
+
+impl Sources {
+    pub(super) fn take_duties(&mut self, duties: &[Duty], pages: Result<Option<Vec<DuePage>>, Text>) {
+        let pages = match pages {
+            Ok(Some(pages)) => pages,
+            Ok(None) => return self.gaps.push(Gap::OldNodes),
+            Err(cause) => return self.gaps.push(Gap::Sites(cause)),
+        };
+        for (duty, page) in duties.iter().zip(pages) {
+            if page.next.is_some() {
+                self.gaps.push(Gap::More { topic: Topic::Holders(*duty), total: Some(page.total) });
+            }
+            self.duties.extend(page.rows.into_iter().map(|row| (*duty, row)));
+        }
+    }
+
+    pub(super) fn take_applications(&mut self, stages: Result<Option<Vec<DossierPage>>, Text>) {
+        let stages = match stages {
+            Ok(Some(stages)) => stages,
+            Ok(None) => return self.gaps.push(Gap::NoRegistrar),
+            Err(cause) => return self.gaps.push(Gap::Registrar(cause)),
+        };
+        if stages.iter().any(|stage| stage.next.is_some()) {
+            self.gaps.push(Gap::More { topic: Topic::Applications, total: None });
+        }
+        // An application may advance between two reads, and is then in both.
+        let mut seen = BTreeSet::new();
+        for stage in stages.into_iter().rev() {
+            self.gaps.extend(stage.warnings().map(Gap::Registrar));
+            let dossiers = stage.applications.into_iter().filter(|dossier| seen.insert(dossier.id()));
+            self.cases.extend(dossiers.map(|dossier| Case { dossier, need: None, key_class: CommandClass::Import }));
+        }
+    }
+}
+
+async fn open_orders(desk: &Desk) -> Result<(Inbox, Vec<Item>), OrderError> {
+    let inbox = Inbox::open(desk).await?;
+    let items = inbox.list(Scope::Open).await?;
+    Ok((inbox, items))
+}
+
+/// If there are too many, each stage is read apart, so that a long queue for keys hides no other stage.
+async fn open_applications(
+    registrar: Option<&RegistrarClient>,
+    extent: Extent,
+) -> Result<Option<Vec<DossierPage>>, RegistrarError> {
+    use Stage::{Certificate, Installation, Key, Notice, Review, Withdrawal};
+
+    let Some(registrar) = registrar else { return Ok(None) };
+    let enough = if extent == Extent::Whole { usize::MAX } else { APPLICATIONS_MAX };
+    let all = registrar.search_all(&Stage::OPEN, "", 0, enough).await?;
+    if all.next.is_none() {
+        return Ok(Some(vec![all]));
+    }
+    let mut pages = Vec::new();
+    for stages in [vec![Review], vec![Key], vec![Certificate], vec![Installation, Withdrawal], vec![Notice]] {
+        pages.push(registrar.search_all(&stages, "", 0, enough).await?);
+    }
+    Ok(Some(pages))
+}
+
+/// Returns a page for each of the extent's duties, unless the nodes are too old.
+async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, OrderError> {
+    let (sites, duties, now) = (desk.sites()?, extent.duties(), now());
+    let horizon = now.plus(CARD_NOTICE_MILLIS);
+    let mut pages = Vec::new();
+    if extent == Extent::Whole {
+        for duty in duties {
+            let Some(rows) = sites.all_due(duty, now, horizon).await? else { return Ok(None) };
+            pages.push(DuePage { rows: rows.into_iter().map(Fact::into_inner).collect(), ..DuePage::default() });
+        }
+    } else if let Some(limit) = CAREERS_MAX.checked_div(duties.len() as u16) {
+        let queries =
+            Vec::from_iter(duties.into_iter().map(|duty| DueQuery { duty, now, horizon, after: None, limit }));
+        let Some(signed) = sites.due(&queries).await? else { return Ok(None) };
+        pages.extend(signed.into_iter().map(Fact::into_inner));
+    }
+    Ok(Some(pages))
+}
+
+/// The registrar's stage lags behind the cluster, and does not say whose turn it is.
+async fn find_needs(
+    inbox: &Inbox,
+    registrar: Option<&RegistrarClient>,
+    cases: &mut [Case],
+) -> Result<(), ApplicationError> {
+    let decided = Vec::from_iter(cases.iter_mut().filter(|case| case.dossier.standing.stage != Stage::Review));
+    let dossiers: Vec<Dossier> = decided.iter().map(|case| case.dossier.clone()).collect();
+    let Some(registrar) = registrar.filter(|_| !dossiers.is_empty()) else { return Ok(()) };
+    let (cluster, terms) = (&inbox.desk().cluster, registrar.key_terms().await?);
+    let suite: Suite = terms.suite.parse().map_err(|_| registrar.false_answer("its suite is unknown"))?;
+    let observed = observe(inbox.sites(), cluster, &dossiers).await?;
+    let rules = Rules::new(cluster, suite).with_next_keys(terms.next_keys);
+    for (case, observed) in decided.into_iter().zip(&observed) {
+        case.need = Some(need(&case.dossier, observed, &rules, now()));
+        if suite == Suite::Ed25519 {
+            case.key_class = CommandClass::Enrol;
+        }
+    }
+    Ok(())
+}
+
+/// Looks up the names for the orders' rows, which are shown without them if that fails.
+async fn first_holders(inbox: &Inbox, items: &[Item]) -> BTreeMap<CredentialId, HolderRow> {
+    let firsts =
+        BTreeMap::from_iter(items.iter().rev().filter_map(|item| Some((item.batch, *item.credentials().first()?))));
+    let keys = Vec::from_iter(firsts.into_values().map(Lookup::Credential));
+    let found = Extent::First.ask(look_up(inbox.sites().client(), &keys).boxed()).await;
+    found.unwrap_or_default().into_iter().flatten().map(|row| (row.credential, row)).collect()
+}

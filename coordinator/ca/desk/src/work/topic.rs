@@ -1,0 +1,108 @@
+//! The kinds of rows, and the reasons why some may be missing.
+
+use warifu_pages::{Text, text};
+use warifu_protocol::career::Duty;
+
+/// A kind of row.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Topic {
+    Applications,
+    Approvals,
+    Holders(Duty),
+}
+
+/// Each topic with its word in addresses and JSON, and its names.
+const TOPICS: &[(Topic, &str, &str, &str)] = &[
+    (Topic::Applications, "application", "申請", "Applications"),
+    (Topic::Approvals, "approval", "承認", "Approvals"),
+    (Topic::Holders(Duty::Revocation), "revocation", "失効が必要な証明書", "Certificates to revoke"),
+    (Topic::Holders(Duty::FirstCertificate), "first-certificate", "最初の証明書", "First certificates"),
+    (Topic::Holders(Duty::NextKey), "next-key", "鍵の更新", "Changes of key"),
+    (Topic::Holders(Duty::CertificateEnd), "certificate-end", "更新が必要な証明書", "Certificates to renew"),
+    (Topic::Holders(Duty::Rename), "new-name", "氏名の変更", "New names"),
+    (Topic::Holders(Duty::NoCard), "no-card", "カードのない加入者", "Holders without a card"),
+    (Topic::Holders(Duty::CardEnd), "card-end", "更新が必要なカード", "Cards to renew"),
+    (Topic::Holders(Duty::Binding), "binding", "発効待ちのカード", "Pending cards"),
+    (Topic::Holders(Duty::Suspension), "suspension", "一時停止中の加入者", "Suspended holders"),
+    (Topic::Holders(Duty::Destruction), "destruction", "鍵の廃棄", "Destructions"),
+];
+
+impl Topic {
+    pub fn all() -> impl Iterator<Item = Self> {
+        TOPICS.iter().map(|entry| entry.0)
+    }
+
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        TOPICS.iter().find(|entry| entry.0 == self).map_or("", |entry| entry.1)
+    }
+
+    #[must_use]
+    pub fn title(self) -> Text {
+        TOPICS.iter().find(|entry| entry.0 == self).map(|entry| Text::new(entry.2, entry.3)).unwrap_or_default()
+    }
+}
+
+/// The reason why a list may lack rows. A text is the cause of a failed read.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Gap {
+    NoRegistrar,
+    Registrar(Text),
+    Inbox(Text),
+    /// The next steps of decided applications are unknown.
+    Steps(Text),
+    Sites(Text),
+    OldNodes,
+    /// Only the first rows were read. The registrar gives no total.
+    More {
+        topic: Topic,
+        total: Option<u64>,
+    },
+}
+
+impl Gap {
+    /// Returns true if a source was asked, and gave no usable answer.
+    #[must_use]
+    pub const fn is_failure(&self) -> bool {
+        !matches!(self, Self::NoRegistrar | Self::More { .. })
+    }
+
+    /// Says which rows may be missing, and why.
+    #[must_use]
+    pub fn text(&self) -> Text {
+        match self {
+            Self::NoRegistrar => text!(
+                "登録局が設定されていないため、申請の行はありません。",
+                "Applications are not listed, because no registrar is configured."
+            ),
+            Self::Registrar(Text { ja, en }) => {
+                text!("申請の行が欠けている可能性があります。{ja}", "Applications may be missing: {en}")
+            }
+            Self::Inbox(Text { ja, en }) => {
+                text!("承認の行が欠けている可能性があります。{ja}", "Approvals may be missing: {en}")
+            }
+            Self::Steps(Text { ja, en }) => text!(
+                "処理中の申請が誰の番かは、未確認です。{ja}",
+                "It is unknown whom the applications in progress wait for: {en}"
+            ),
+            Self::Sites(Text { ja, en }) => text!(
+                "証明書、鍵、カードの行が欠けている可能性があります。{ja}",
+                "Rows about certificates, keys and cards may be missing: {en}"
+            ),
+            Self::OldNodes => text!(
+                "証明書、鍵、カードの行は表示できません。運用担当者に、全ノードとコーディネーターのバージョン 0.5.0 への更新を依頼してください。",
+                "Rows about certificates, keys and cards are missing until all nodes and the coordinator run version 0.5.0."
+            ),
+            Self::More { topic, total } => {
+                let Text { ja, en } = topic.title();
+                match total {
+                    Some(total) => text!(
+                        "{ja}：該当する {total} 名のうち、先頭の分だけを表示しています。",
+                        "{en}: only the first of {total} holders are listed."
+                    ),
+                    None => text!("{ja}：古いものだけを表示しています。", "{en}: only the oldest are listed."),
+                }
+            }
+        }
+    }
+}

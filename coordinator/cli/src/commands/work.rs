@@ -1,0 +1,132 @@
+//! `warifu work`: the desk's work list.
+
+use serde::Serialize;
+use warifu_application::ReceiptNumber;
+use warifu_client::clock::now;
+use warifu_desk::work::{Extent, Gap, Row, Target, WorkList};
+use warifu_protocol::{Name, Reference, UnixMillis};
+
+use crate::args::{ConnectionArgs, RegistrarArgs, TrustArgs};
+use crate::console::{Console, table};
+use crate::error::{CommandError, Exit};
+
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Exits with code 3 if the sites, the inbox or the registrar could not be read. The other rows \
+    are still printed.\n\n\
+    Examples:\n  \
+    warifu work --connection op-1/connection.toml\n  \
+    warifu work --for op-1 --all --json")]
+pub(crate) struct WorkArgs {
+    /// List only the rows on which this officer can act
+    #[arg(long = "for", value_name = "OFFICER")]
+    officer: Option<Name>,
+
+    /// List every row [default: the first of each kind]
+    #[arg(long)]
+    all: bool,
+
+    /// Print the result as JSON; messages go to standard error
+    #[arg(long, global = true)]
+    json: bool,
+
+    #[command(flatten)]
+    trust: TrustArgs,
+
+    #[command(flatten)]
+    registrar: RegistrarArgs,
+
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+#[derive(Serialize)]
+struct Output {
+    rows: Vec<Line>,
+    complete: bool,
+    /// The reasons why it is not complete.
+    missing: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Line {
+    kind: &'static str,
+    /// A receipt number, an inbox reference or a credential.
+    reference: String,
+    holder: Option<Name>,
+    name: Option<String>,
+    owed: String,
+    details: Vec<String>,
+    by: String,
+    officers: Vec<Name>,
+    since: Option<UnixMillis>,
+    due: Option<UnixMillis>,
+    overdue: bool,
+}
+
+pub(crate) async fn run(args: WorkArgs) -> Result<Exit, CommandError> {
+    let console = Console::new(args.json);
+    let desk = args.trust.desk(&args.connection)?;
+    // A mistyped name must not look like an officer without work.
+    if let Some(officer) = &args.officer
+        && desk.cluster.officer(officer).is_none()
+        && desk.refreshed().await?.cluster.officer(officer).is_none()
+    {
+        return Err(CommandError::Usage(format!("the roster has no officer `{officer}`")));
+    }
+    let registrar = args.registrar.optional(&args.connection)?;
+    let extent = if args.all { Extent::Whole } else { Extent::First };
+    let WorkList { mut rows, gaps } = WorkList::read(&desk, registrar.as_ref(), extent).await;
+    rows.retain(|row| args.officer.as_ref().is_none_or(|officer| row.is_for(officer)));
+    let output = Output {
+        rows: rows.into_iter().map(Line::of).collect(),
+        complete: gaps.is_empty(),
+        missing: gaps.iter().map(|gap| gap.text().en).collect(),
+    };
+    console.data(&output, || output.text());
+    if gaps.iter().any(|gap| matches!(gap, Gap::More { .. })) {
+        console.hint("pass `--all` for every row");
+    }
+    Ok(if gaps.iter().any(Gap::is_failure) { Exit::Unknown } else { Exit::Done })
+}
+
+impl Output {
+    fn text(&self) -> String {
+        let header = ["person", "what is owed", "by whom", "by when (JST)", "reference"];
+        let rows = (!self.rows.is_empty()).then(|| table(header, self.rows.iter().map(Line::cells)));
+        let count =
+            format!("{} row(s){}", self.rows.len(), if self.complete { "" } else { "; THE LIST IS INCOMPLETE" });
+        Vec::from_iter(rows.into_iter().chain([count]).chain(self.missing.iter().cloned())).join("\n")
+    }
+}
+
+impl Line {
+    fn of(row: Row) -> Self {
+        let overdue = row.is_overdue(now());
+        let (holder, name) = row.person.unzip();
+        Self {
+            kind: row.topic.word(),
+            reference: match row.target {
+                Target::Application(id) => ReceiptNumber::of(id).to_string(),
+                Target::Batch(id) => Reference::of(id).to_string(),
+                Target::Holder(credential, _) => credential.to_string(),
+            },
+            holder,
+            name,
+            owed: row.owed.en,
+            details: row.details.into_iter().map(|detail| detail.en).collect(),
+            by: row.by.text().en,
+            officers: row.by.officers().iter().map(|officer| officer.id.clone()).collect(),
+            since: row.since,
+            due: row.due,
+            overdue,
+        }
+    }
+
+    fn cells(&self) -> [String; 5] {
+        let person = self.name.as_ref().zip(self.holder.as_ref()).map(|(name, holder)| format!("{name} ({holder})"));
+        let owed = Vec::from_iter([&self.owed].into_iter().chain(&self.details).cloned()).join("; ");
+        let due =
+            self.due.map(warifu_report::japan_time).unwrap_or_default() + if self.overdue { " OVERDUE" } else { "" };
+        [person.unwrap_or_default(), owed, self.by.clone(), due, self.reference.clone()]
+    }
+}
