@@ -1,11 +1,13 @@
 //! The desk's work, by the commands and pages that officers use.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::process::Stdio;
 use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Child;
 use tokio::task::block_in_place;
 use warifu_core::site::MapItems as _;
 use warifu_measure::median;
@@ -63,28 +65,41 @@ pub(super) async fn measure(
         seconds.push(begun.elapsed().as_secs_f64());
     }
     figures.judge("an enrolment with a dealt key, s", median(&seconds), Aim::Flat("growth of an enrolment"))?;
-    console(cluster, commands, figures).await
-}
-
-async fn console(cluster: &LocalCluster, commands: &Commands, figures: &mut Figures) -> anyhow::Result<()> {
-    let mut command = commands.in_directory(cluster, "console --officer");
-    let mut console = command.args(commands.keys(OfficerRole::Operator).next()).stdout(Stdio::piped()).spawn()?;
-    let mut lines = BufReader::new(console.stdout.take().context("the console's output")?).lines();
-    let line = lines.next_line().await?.context("the console did not start")?;
-    let (address, entrance) =
-        line.split_once("http://").and_then(|(_, url)| url.split_once('/')).context("its address")?;
-    let address = address.parse()?;
-    let head = http::get(address, &format!("/{entrance}")).await?.head;
-    let cookie = head.lines().find_map(|line| line.strip_prefix("set-")?.split(';').next()).context("a cookie")?;
+    let console = Console::start(cluster, commands).await?;
     for (path, row, what, growth) in PAGES {
-        let view = |_| {
-            let begun = Instant::now();
-            let page = http::send(address, &format!("GET {path}"), &[cookie], "")?;
-            ensure!(page.status == 200 && page.body.contains(row), "{path} lacks its rows: {}", page.text());
-            Ok(1e3 * begun.elapsed().as_secs_f64())
-        };
-        let millis = block_in_place(|| (0..VIEWS).map(view).collect::<anyhow::Result<Vec<_>>>())?;
+        let millis = (0..VIEWS).map(|_| console.time(path, &[row])).collect::<anyhow::Result<Vec<_>>>()?;
         figures.judge(what, median(&millis), Aim::Flat(growth))?;
     }
     Ok(())
+}
+
+/// An operator's console, which ends when this is dropped.
+pub(super) struct Console {
+    _process: Child,
+    address: SocketAddr,
+    cookie: String,
+}
+
+impl Console {
+    pub(super) async fn start(cluster: &LocalCluster, commands: &Commands) -> anyhow::Result<Self> {
+        let mut command = commands.in_directory(cluster, "console --officer");
+        let mut process = command.args(commands.keys(OfficerRole::Operator).next()).stdout(Stdio::piped()).spawn()?;
+        let output = process.stdout.as_mut().context("the console's output")?;
+        let line = BufReader::new(output).lines().next_line().await?.context("the console did not start")?;
+        let (address, entrance) =
+            line.split_once("http://").and_then(|(_, url)| url.split_once('/')).context("its address")?;
+        let address = address.parse()?;
+        let head = http::get(address, &format!("/{entrance}")).await?.head;
+        let cookie = head.lines().find_map(|line| line.strip_prefix("set-")?.split(';').next()).context("a cookie")?;
+        Ok(Self { _process: process, address, cookie: cookie.to_owned() })
+    }
+
+    /// Returns the milliseconds for a page, which must have these texts.
+    pub(super) fn time(&self, path: &str, rows: &[&str]) -> anyhow::Result<f64> {
+        let begun = Instant::now();
+        let page = block_in_place(|| http::send(self.address, &format!("GET {path}"), &[self.cookie.as_str()], ""))?;
+        let is_complete = page.status == 200 && rows.iter().all(|row| page.body.contains(*row));
+        ensure!(is_complete, "{path} lacks its rows: {}", page.text());
+        Ok(1e3 * begun.elapsed().as_secs_f64())
+    }
 }

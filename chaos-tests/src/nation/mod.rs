@@ -9,6 +9,7 @@ mod population;
 mod report;
 mod run;
 mod sites;
+mod work_list;
 
 pub use report::Report;
 pub use run::{Options, run};

@@ -38,6 +38,7 @@ use crate::state_size::open_local;
 const HOLDERS_PER_FACILITY: u32 = 4;
 const SHARES_PER_WRITE: usize = 16_384;
 
+type Vary = fn(u32, &mut CredentialRecord);
 type Originals = Vec<(CredentialId, CredentialRecord)>;
 
 pub(super) struct Population {
@@ -64,8 +65,8 @@ pub(super) async fn found(directory: &Path, program: &Path, nodes: u8) -> anyhow
 }
 
 impl Population {
-    /// Copies the cluster's RSA keys, and leaves its nodes stopped.
-    pub(super) async fn copy(fixture: &mut Fixture, holders: u32) -> anyhow::Result<Self> {
+    /// Copies the cluster's RSA keys, and leaves its nodes stopped. `vary` may change each holder's record.
+    pub(super) async fn copy(fixture: &mut Fixture, holders: u32, vary: Vary) -> anyhow::Result<Self> {
         PROGRESS.tell("copying the keys")?;
         let cluster = &fixture.cluster;
         let (validity, serial) = (
@@ -90,7 +91,7 @@ impl Population {
                 record.settle();
                 originals.extend(record.is_rsa().then_some((id, record)));
             }
-            this.add_holders(state, &originals, &mut pairs)?;
+            this.add_holders(state, &originals, vary, &mut pairs)?;
             Ok(pairs)
         })
         .await?;
@@ -135,7 +136,13 @@ impl Population {
         pairs.collect()
     }
 
-    fn add_holders(&self, state: &StateView, originals: &Originals, pairs: &mut Pairs) -> anyhow::Result<()> {
+    fn add_holders(
+        &self,
+        state: &StateView,
+        originals: &Originals,
+        vary: Vary,
+        pairs: &mut Pairs,
+    ) -> anyhow::Result<()> {
         // The pairs that an original has beside its record: those whose keys end with its identifier, and its indexes.
         let mut others = BTreeMap::from_iter(originals.iter().map(|(id, _)| (id.as_ref(), Pairs::new())));
         for (key, value) in state.scan(&[table::HOLDER + 1], &[u8::MAX], usize::MAX)? {
@@ -148,7 +155,8 @@ impl Population {
         for (holder, (original, record)) in (0..self.holders).zip(originals.iter().cycle()) {
             let (id, (latin, names)) = (self.id(holder), names(holder));
             let subject = SubjectFields::new("JP", None, latin, (100_000 + holder).to_string())?;
-            let record = CredentialRecord { holder: format!("dr-{holder:06}").parse()?, subject, ..record.clone() };
+            let mut record = CredentialRecord { holder: format!("dr-{holder:06}").parse()?, subject, ..record.clone() };
+            vary(holder, &mut record);
             pairs.extend([
                 (key(table::CREDENTIAL, &[id.as_ref()]), encode(&record)),
                 (key(table::HOLDER, &[record.holder.as_str().as_bytes()]), encode(&id)),

@@ -9,7 +9,7 @@ use clap::Parser;
 
 use super::population::{self, Population};
 use super::report::{Aim, Figures, Report};
-use super::{PROGRESS, clinics, desk, sites};
+use super::{PROGRESS, clinics, desk, sites, work_list};
 use crate::command::ClusterOptions;
 use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES};
@@ -33,6 +33,9 @@ pub struct Options {
     /// Only start three nodes, sign, back up and fill a new store, at this one size.
     #[arg(long)]
     pub capacity: bool,
+    /// Only time the console's work list, on three nodes.
+    #[arg(long, conflicts_with_all = ["capacity", "released", "keys", "seconds", "outage_seconds"])]
+    pub work_list: bool,
     /// The `warifu` binary of an earlier release, whose import is measured too.
     #[arg(long, value_name = "FILE", conflicts_with = "capacity")]
     pub released: Option<PathBuf>,
@@ -50,6 +53,9 @@ pub struct Options {
 }
 
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
+    if options.work_list {
+        return work_list::run(&options.cluster, options.holders).await;
+    }
     if options.capacity {
         return Ok(Report::new(None, measure(options, options.holders).await?));
     }
@@ -78,7 +84,7 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
         figures.note("the same with the earlier release", released)?;
         figures.judge("import / the earlier release's", rate / released, Aim::AtLeast(3.0))?;
     }
-    let population = Population::copy(&mut fixture, holders).await?;
+    let population = Population::copy(&mut fixture, holders, |_, _| {}).await?;
     if options.capacity {
         sites::all(&fixture.cluster)
             .into_iter()

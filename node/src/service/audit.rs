@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use warifu_archive::AuditLog as _;
 use warifu_archive::query::{self, Examination, IndexedLog, LogView};
 use warifu_core::audit::open_cosigned;
-use warifu_core::directory::{key_histories, keys_of_credentials, known_key};
+use warifu_core::directory::{due_page, key_histories, keys_of_credentials, known_key};
 use warifu_core::registry::{self, Registry as _};
 use warifu_core::site::{EarlierReportCall, QueryGuard};
 use warifu_protocol::audit_query::{
@@ -139,6 +139,15 @@ impl AuditService {
                 self.work(move |service| {
                     let state = service.context.state.view().map_err(failed)?;
                     keys_of_credentials(&state, after).map(AuditReply::Keys).map_err(failed)
+                })
+                .await
+            }
+            AuditCall::Due(asked) => {
+                self.work(move |service| {
+                    let read = service.context.state.with_index(|state, index| due_page(state, index, &asked));
+                    let indexing =
+                        || AuditRefusal::Failed { reason: "it is still building its search index".to_owned() };
+                    read.map_err(failed)?.map_err(failed)?.map(AuditReply::Due).ok_or_else(indexing)
                 })
                 .await
             }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::career::{DuePage, DueQuery, DueRow};
 use warifu_protocol::facts::{Answer, Cards, CrlIssue, NEXT_KEYS_MARK, Question};
+use warifu_protocol::career::{CAREERS_MAX, DuePage, DueQuery, DueRow};
 use warifu_protocol::limits::CRLS_MAX;
-use warifu_protocol::{CredentialChange, CredentialId, Name, Policy, Sha256};
+use warifu_protocol::{CredentialChange, CredentialId, Name, Sha256};
 
 use super::careers::career;
 use super::index::HolderIndex;
@@ -76,8 +76,8 @@ pub fn answer_all(
             Question::Conversion => Answer::Conversion(crate::registry::conversion_stage(state, &cluster)?),
             Question::Lost(digest) => Answer::Lost(crate::registry::is_order_lost(state, *digest)?),
             Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),
-            Question::Due(_) | Question::CredentialsOf(_) if !index.is_complete() => return Ok(None),
-            Question::Due(query) => Answer::Due(due_page(state, index, &cluster.policy, query)?),
+            Question::CredentialsOf(_) if !index.is_complete() => return Ok(None),
+            Question::Due(query) => return Ok(due_page(state, index, query)?.map(Answer::Due)),
             Question::Career(id) => Answer::Career(career(state, &cluster.policy, *id)?.map(Box::new)),
             Question::CredentialsOf(holder) => Answer::CredentialsOf(credentials_of(state, index, holder)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
@@ -87,23 +87,27 @@ pub fn answer_all(
     questions.iter().map(answer).collect()
 }
 
-fn due_page(
+/// Returns a page of a duty's list, or `None` until the index is complete.
+pub fn due_page(
     state: &impl StateStore,
     index: &HolderIndex,
-    policy: &Policy,
     query: &DueQuery,
-) -> Result<DuePage, StateStoreError> {
+) -> Result<Option<DuePage>, StateStoreError> {
+    if !index.is_complete() {
+        return Ok(None);
+    }
+    let (policy, limit) = (state.cluster()?.policy, usize::from(query.limit.clamp(1, CAREERS_MAX)));
     let (mut page, mut last) = (DuePage::default(), None);
     for (place, _) in index.due(query.duty, query.now, query.horizon) {
         page.total += 1;
-        if page.rows.len() == usize::from(query.limit) {
+        if page.rows.len() == limit {
             page.next = last;
         } else if Some(place) > query.after {
-            page.rows.extend(career(state, policy, place.credential)?.map(|career| DueRow { at: place.at, career }));
+            page.rows.extend(career(state, &policy, place.credential)?.map(|career| DueRow { at: place.at, career }));
             last = Some(place);
         }
     }
-    Ok(page)
+    Ok(Some(page))
 }
 
 fn credentials_of(

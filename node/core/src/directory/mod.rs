@@ -12,7 +12,7 @@ mod rows;
 mod slots;
 
 pub use changes::changed_credentials;
-pub use facts::answer_all;
+pub use facts::{answer_all, due_page};
 pub use index::HolderIndex;
 pub use keys::{key_histories, keys_of_credentials, known_key};
 pub use queries::{answer, needs_index};

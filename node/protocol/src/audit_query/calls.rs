@@ -55,6 +55,8 @@ pub enum AuditCall {
     Histories { after: Option<CredentialId> },
     /// Returns a page of the credentials that follow this one, each with all its keys. Since version 5.
     Keys { after: Option<CredentialId> },
+    /// Returns a page of a duty's list. Since version 5.
+    Due(crate::career::DueQuery),
 }
 
 /// The reply to the [`AuditCall`] in the same position.
@@ -69,6 +71,7 @@ pub enum AuditReply {
     LastSignatures(Vec<Option<UnixMillis>>),
     Histories(Vec<KeyHistory>),
     Keys(Vec<(CredentialView, CredentialKeys)>),
+    Due(crate::career::DuePage),
 }
 
 /// The part of a credential's history that a report needs.
@@ -330,6 +333,7 @@ impl fmt::Display for AuditCall {
             Self::Examine { sought, .. } => write!(f, "examine the logs for {} signature(s)", sought.len()),
             Self::LastSignatures(credentials) => write!(f, "find the last signatures of {} key(s)", credentials.len()),
             Self::Histories { .. } => f.write_str("read the histories of keys"),
+            Self::Due(_) => f.write_str("read what is owed to holders"),
             Self::Keys { .. } => f.write_str("read the keys of credentials"),
         }
     }

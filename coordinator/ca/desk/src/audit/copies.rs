@@ -149,6 +149,7 @@ impl Copies {
                 | AuditCall::Examine { .. }
                 | AuditCall::Histories { .. }
                 | AuditCall::Keys { .. }
+                | AuditCall::Due(_)
         ) {
             return Err(AuditError::NeedsCluster);
         }
@@ -181,7 +182,8 @@ impl Copies {
             | AuditCall::Facts
             | AuditCall::Examine { .. }
             | AuditCall::Histories { .. }
-            | AuditCall::Keys { .. } => Err(failed(AuditError::NeedsCluster.to_string())),
+            | AuditCall::Keys { .. }
+            | AuditCall::Due(_) => Err(failed(AuditError::NeedsCluster.to_string())),
         }
     }
 }
