@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::Certificate;
+use warifu_protocol::career::{Career, CertificateRow};
 use warifu_protocol::key_directory::runs_past_2030;
 use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle};
 use warifu_protocol::wire::{CredentialState, CredentialView};
@@ -97,8 +98,8 @@ impl HandoverStep {
 }
 
 impl Renewals {
-    /// Adds one credential, without receipts. The registry does not note the CRLs that come after a credential's end,
-    /// so the caller must take their certificates out of the owed revocations, and date the others from the logs.
+    /// Adds one credential, without receipts. Its owed revocations are for sites that do not list them: the caller must
+    /// take out those that a CRL has, and date the others from the logs.
     pub fn add(&mut self, view: &CredentialView, keys: &CredentialKeys, period: Period, now: UnixMillis) {
         let name = Some(view.subject.common_name().to_owned());
         let holder = Holder { credential: Some(view.credential), id: Some(view.holder.clone()), name };
@@ -147,6 +148,24 @@ impl Renewals {
     /// Returns true if a cluster of release 0.4.0 could have these facts.
     pub(crate) fn has_no_renewal(&self) -> bool {
         self.former_keys.is_empty() && self.handovers.is_empty()
+    }
+}
+
+impl OwedRevocation {
+    /// Lists those of one credential.
+    #[must_use]
+    pub fn all_of(career: &Career, now: UnixMillis) -> Vec<Self> {
+        let row = &career.keys.holder;
+        let name = Some(row.subject.common_name().to_owned());
+        let holder = Holder { credential: Some(row.credential), id: Some(row.holder.clone()), name };
+        let owed = |certificate: &CertificateRow| Self {
+            holder: holder.clone(),
+            issuer: certificate.issuer.clone(),
+            serial: certificate.serial.clone(),
+            not_after: certificate.not_after,
+            due: certificate.revocation_due_since.map(|at| at.plus(REVOCATION_MILLIS_MAX)),
+        };
+        career.owed_revocations(now).map(owed).collect()
     }
 }
 

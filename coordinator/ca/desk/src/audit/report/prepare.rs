@@ -59,7 +59,12 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         let is_listed = history.listed.iter().any(|(hash, _)| Some(*hash) == certificate);
         listed_keys += u64::from(is_listed && view.state == CredentialState::Suspended);
     };
-    let keys = state::keys(auditor, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
+    let mut knows_renewals = true;
+    let keys =
+        state::keys(auditor, &mut knows_renewals, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
+    if knows_renewals && let Some(owed) = renewals::owed_revocations(&reader, prepared_at).await {
+        renewals.owed_revocations = owed;
+    }
     let active = crls.as_deref().unwrap_or_default();
     let dates = listings::dates(&reader, &registered, active, &mut renewals.owed_revocations).await?;
     endings::set_deadlines(&reader, &mut renewals.owed_revocations).await?;

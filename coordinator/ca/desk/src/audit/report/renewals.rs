@@ -1,14 +1,38 @@
-//! What the logs say about renewals: the receipts for former keys, and the handovers of cards.
+//! What the sites say about renewals: the revocations that the CA owes, the receipts for former keys, and the handovers of cards.
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::audit_query::{Filter, Records, kind_of};
+use warifu_pages::text;
+use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Records, kind_of};
+use warifu_protocol::career::{CAREERS_MAX, DueQuery, Duty};
 use warifu_protocol::{AuditEvent, ClusterRecord, UnixMillis};
-use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, Switch};
+use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, OwedRevocation, Switch};
 
 use super::events::{RosterHistory, applied_once};
 use super::reader::{Reader, holder_of, of_kinds};
 use crate::audit::{AuditError, FoundEntry};
+
+/// Returns the revocations of the desk's work list, which also has the earlier certificates of each key. Without that
+/// list, the report has a gap.
+pub(super) async fn owed_revocations(reader: &Reader<'_>, now: UnixMillis) -> Option<Vec<OwedRevocation>> {
+    let mut query = DueQuery { duty: Duty::Revocation, now, horizon: now, after: None, limit: CAREERS_MAX };
+    let mut owed = Vec::new();
+    while let Ok(Some(AuditReply::Due(page))) = reader.auditor.agreed(&AuditCall::Due(query)).await {
+        owed.extend(page.rows.iter().flat_map(|row| OwedRevocation::all_of(&row.career, now)));
+        if page.next.is_none() {
+            return Some(owed);
+        }
+        query.after = page.next;
+    }
+    reader.note(
+        None,
+        text!(
+            "失効が必要な証明書の一覧を読み取れなかった。",
+            "the sites did not list the certificates to revoke; try again once they have built their indexes"
+        ),
+    );
+    None
+}
 
 pub(super) async fn handovers(reader: &Reader<'_>) -> Result<Vec<HandoverEvent>, AuditError> {
     let found = reader.in_period(&HandoverStep::ALL.map(HandoverStep::kind)).await?;

@@ -129,19 +129,19 @@ pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId
     }
 }
 
-/// Counts the keys, and shows each to `visit`.
+/// Counts the keys, and shows each to `visit`. It clears `knows_renewals` if the sites are of an earlier release.
 pub(super) async fn keys(
     auditor: &Auditor,
+    knows_renewals: &mut bool,
     mut visit: impl FnMut(&CredentialView, &CredentialKeys),
     step: &Activity<'_>,
     progress: &dyn Progress,
 ) -> Result<Option<Keys>, AuditError> {
     let (mut census, mut after, mut count) = (KeyCensus::default(), None, 0);
     let (mut generated_rsa, mut proved_origins) = (0, 0);
-    let mut knows_renewals = true;
     loop {
         step.update(&text!("鍵を読み込んでいます（{count} 本）", "reading keys: {count}"));
-        let Some(page) = credentials(auditor, after, &mut knows_renewals, progress).await? else { return Ok(None) };
+        let Some(page) = credentials(auditor, after, knows_renewals, progress).await? else { return Ok(None) };
         let Some((last, _)) = page.last() else {
             return Ok(Some(Keys { generated_rsa, proved_origins, ..census.finish() }));
         };
