@@ -96,6 +96,6 @@ mod tests {
     #[test]
     fn fields_are_in_the_language_of_their_message() {
         let text = Sample::State { line: 2, state: CredentialState::Revoked }.text();
-        assert_eq!(text, Text::new("2 行目は失効です。", "line 2 is revoked"));
+        assert_eq!(text, Text::new("2 行目は永久停止です。", "line 2 is revoked"));
     }
 }
