@@ -26,16 +26,16 @@ class DriverError(Exception):
     """Chromium refused a command, for example while a page was being replaced."""
 
 
-def until(what: str, condition: Callable[[], Any]) -> Any:
+def until(what: str, condition: Callable[[], Any], seconds: float = DEADLINE_SECONDS, pause: float = 0.3) -> Any:
     """Waits until the condition returns something true, and returns that."""
-    deadline = time.monotonic() + DEADLINE_SECONDS
+    deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         try:
             if value := condition():
                 return value
         except DriverError:
             pass
-        time.sleep(0.3)
+        time.sleep(pause)
     raise TimeoutError(f"waited in vain for {what}")
 
 

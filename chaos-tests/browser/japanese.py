@@ -4,17 +4,26 @@ Usage: japanese.py WARIFU OUT
 """
 
 import contextlib
+import csv
+import json
+import os
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 from album import FLAWS
 from chromium import until
-from month import Month
-from week import step
+from week import Week, step
+
+PRACTICE = Path(__file__).resolve().parents[2] / "coordinator/ca/console/practice"
+DOCTOR = "physician-1001"
+SITTING = "選んだ行をまとめて承認"
+# The search for a key's primes has no upper bound.
+KEY_SECONDS = 1200
 
 
-class Guide(Month):
+class Guide(Week):
     def sit(self, officer: str, *path: str) -> None:
         self.browser.open(self.consoles[officer] + "/?lang=ja")
         self.check()
@@ -40,19 +49,129 @@ class Guide(Month):
         self.browser.emulate(1200, "light")
         self.album.take(self.out / f"{name}.png", 1200, "light")
 
-    def enrol_a_doctor(self) -> None:
-        application = self.apply("a", "佐藤 花子", "Hanako Sato", 1)
-        self.sit("security-1", "申請", "佐藤 花子", "受理する")
-        self.photograph("enrol", "登録番号 1")
-        self.sign("署名する")
-        for officer in ("security-2", "operator-1", "operator-2"):
-            self.sit(officer, "申請", "処理中", "自分の担当分を進める")
-            self.photograph(f"enrol-{officer}")
+    def play(self, *arguments: object) -> None:
+        """Has the guide's script act as a doctor or as the CA."""
+        command = [str(word) for word in (PRACTICE, self.cluster, *arguments)]
+        environment = os.environ | {"WARIFU": self.warifu}
+        result = subprocess.run(command, check=False, capture_output=True, text=True, env=environment)
+        assert result.returncode == 0, f"{command}: {result.stderr}"
+
+    def await_row(self, officer: str, text: str, *, is_listed: bool = True) -> None:
+        def has_come() -> bool:
+            self.sit(officer)
+            rows = self.browser.ask("return [...document.querySelectorAll('.work')].map(it => it.innerText).join()")
+            return (text in rows) == is_listed and "+)" not in self.browser.text()
+
+        until(f"the row {text}", has_come, seconds=KEY_SECONDS, pause=3)
+
+    def approve(self, row: str, *officers: str) -> None:
+        """Each officer's sitting takes two clicks and one passphrase."""
+        for officer in officers:
+            self.await_row(officer, row)
+            self.go(SITTING)
             self.sign("署名する")
-            if officer == "security-2":
-                self.wait_for(application + "?lang=en", "waiting for installation")
-        self.sit("operator-1", "加入者", "佐藤 花子")
+            self.browser.expect("件に署名しました。")
+
+    def find(self, officer: str, words: str, name: str) -> None:
+        self.sit(officer)
+        self.browser.fill("加入者を探す", words)
+        self.go("検索")
+        self.go(name)
+
+    def review(self) -> None:
+        self.go("内容を確認")
+        self.sign()
+
+    def enrol_a_doctor(self) -> None:
+        self.play("apply", 1001, "佐藤 花子", "Hanako Sato")
+        self.sit("operator-1")
+        self.browser.expect("あなたの作業 (1)", "Hanako Sato", "受付番号")
+        self.approve("申請の受理", "security-1")
+        self.go("作業一覧へ")
+        self.browser.expect("あなたの作業 (0)", "security-2")
+        self.approve("鍵の承認", "security-2")
+        self.approve("証明書とカードの承認", "operator-1", "operator-2")
+        self.await_row("operator-1", DOCTOR, is_listed=False)
+        self.find("operator-1", "佐藤", "佐藤 花子")
         self.photograph("enrolled", "有効", "医師", "資格は資格名簿で確認")
+
+    def renew_a_card(self) -> None:
+        self.play("renew-card", 1001)
+        self.approve("カードの更新", "operator-1", "operator-2")
+        self.await_row("operator-1", DOCTOR, is_listed=False)
+
+    def change_a_surname(self) -> None:
+        self.play("apply", 1001, "鈴木 花子", "Hanako Suzuki")
+        self.sit("operator-1", "申請の確認")
+        self.browser.fill("確認した内容", "戸籍抄本で確認")
+        self.go("受理する")
+        self.sign("署名する")
+        self.approve("新しい氏名の承認", "operator-2")
+        self.approve("証明書の承認", "operator-1")
+        self.await_row("operator-1", DOCTOR, is_listed=False)
+
+    def change_a_key(self) -> None:
+        self.find("security-1", "佐藤", "鈴木 花子")
+        self.browser.press("次の鍵で更新する")
+        self.review()
+        self.approve(DOCTOR, "security-2")
+        self.await_row("operator-1", "次の鍵への切り替え")
+        self.go("次の鍵への切り替え")
+        request = self.browser.save("1. 発行要求", f"{DOCTOR}.csr")
+        self.play("certify", request)
+        self.browser.fill("2. 認証局", str(request.with_suffix(".pem")))
+        self.review()
+        self.await_row("operator-1", DOCTOR, is_listed=False)
+
+    def replace_a_lost_card(self) -> None:
+        self.find("operator-1", "1001", "鈴木 花子")
+        self.go("紛失として停止")
+        self.photograph("lost-card", "カード 1 枚を一時停止")
+        self.sign()
+        self.await_row("operator-1", "新しいカードでの申請")
+        self.play("new-card", 1001)
+        self.approve("申請の受理", "operator-1")
+        self.approve("カードの承認", "operator-2", "security-1", "security-2")
+        self.await_row("operator-1", "カードの予告期間中")
+
+    def retire_a_doctor(self) -> None:
+        self.find("operator-1", "試験", "試験 花子")
+        self.browser.press("利用を終了する")
+        self.review()
+        self.approve("永久停止", "operator-2")
+        self.await_row("operator-1", "証明書の失効")
+        file = self.browser.save("認証局に渡す一覧を保存", "revocations.csv")
+        (serial,) = (row["certificate_serial"] for row in csv.DictReader(file.read_text().splitlines()))
+        self.show_the_list(serial)
+        self.play("revoke", serial)
+        self.await_row("security-1", "証明書の失効", is_listed=False)
+        self.go("鍵の廃棄")
+        self.browser.expect("利用終了は完了しました")
+        self.review()
+        self.approve("鍵の廃棄", "security-2")
+        self.await_row("operator-1", "試験 花子", is_listed=False)
+
+    def show_the_list(self, serial: str) -> None:
+        """Photographs a day with several kinds of rows, and compares the command's."""
+        self.play("apply", 1002, "田中 一郎", "Ichiro Tanaka")
+        self.sit("security-1")
+        self.photograph("work-list", serial, "あなたの作業 (2)")
+        self.browser.open(self.consoles["security-1"] + "/?lang=en")
+        self.photograph("readme")
+        printed = json.loads(self.run("work", "--json", "--genesis", self.cluster / "genesis.toml", *self.connection))
+        assert printed["complete"], printed
+        assert len(printed["rows"]) == self.browser.ask("return document.querySelectorAll('tbody tr').length"), printed
+        self.find("operator-1", "佐藤", "鈴木 花子")
+        self.photograph("person", "Hanako Sato")
+        self.refuse_an_application()
+
+    def accept_twenty(self) -> None:
+        for number in range(2001, 2021):
+            self.play("apply", number, "山田 太郎" + chr(ord("あ") + number - 2001), "Taro Yamada")
+        self.sit("security-1", SITTING)
+        self.photograph("sitting")
+        self.sign("署名する")
+        self.photograph("sitting-result", "20 件に署名しました。")
 
     def correct_a_list(self) -> None:
         def send(*rows: str) -> None:
@@ -75,18 +194,8 @@ class Guide(Month):
         self.sign()
         self.browser.expect("完了しました")
 
-    def stop_a_lost_card(self) -> None:
-        self.sit("operator-1", "加入者", "佐藤 花子")
-        self.browser.press("カードを紛失した")
-        self.go("カード ")
-        self.photograph("lost-card", "カード 1 枚を一時停止")
-        self.sign()
-        self.go("加入者のページへ")
-        self.browser.expect("見つかったので再開")
-
     def refuse_an_application(self) -> None:
-        self.apply("b", "田中 一郎", "Ichiro Tanaka", 2)
-        self.sit("security-1", "申請", "田中 一郎")
+        self.sit("security-1", "申請の受理")
         self.browser.fill("却下の理由", "本人確認ができません")
         self.go("却下する")
         self.sign("署名する")
@@ -98,7 +207,9 @@ def main(warifu: str, out: Path) -> None:
     out.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory() as work, contextlib.ExitStack() as stack:
         guide = Guide(warifu, Path(work), out, stack)
-        for task in [guide.enrol_a_doctor, guide.stop_a_lost_card, guide.refuse_an_application, guide.correct_a_list]:
+        tasks = [guide.enrol_a_doctor, guide.renew_a_card, guide.change_a_surname, guide.change_a_key]
+        tasks += [guide.replace_a_lost_card, guide.retire_a_doctor, guide.accept_twenty, guide.correct_a_list]
+        for task in tasks:
             with step(task.__name__.replace("_", " ")):
                 task()
         assert not guide.album.flaws, "\n".join(guide.album.flaws)

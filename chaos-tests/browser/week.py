@@ -116,6 +116,8 @@ class Week:
 
     def look_around(self) -> None:
         self.sit("security-1")
+        self.album.add("work")
+        self.browser.go("Overview")
         self.album.add("overview-locked")
         for label in ["Inbox", "Batches", "Lists", "Officers", "Audit"]:
             self.browser.go(label)
@@ -124,7 +126,7 @@ class Week:
         self.album.add("applications")
         self.browser.go(self.browser.ask("return document.querySelector('td a').innerText"))
         self.album.add("application")
-        self.sit("security-1", "Runbook")
+        self.sit("security-1", "Overview", "Runbook")
         self.album.add("runbook")
         self.album.add_views(self.out / "views", STYLE)
 
@@ -200,6 +202,9 @@ class Week:
         self.confirm_revocation()
         browser.open(self.consoles["operator-2"] + "/holders?state=revoked")
         browser.expect(f"{REVOKED} found")
+        self.sit("operator-1", "Certificates to revoke")
+        self.album.add("work-revocations")
+        assert browser.save("Save the list for the CA", "revocations.csv").read_text().count("revoked key") == REVOKED
 
     def confirm_revocation(self) -> None:
         self.sit("operator-2", "Inbox", "Revoke")
@@ -321,14 +326,12 @@ class Week:
 
     def audit(self) -> None:
         browser = self.browser
-        self.sit("auditor", "Unlock for one hour")
+        self.sit("auditor", "Overview", "Unlock for one hour")
         self.album.add("unlock")
         self.sign("Unlock")
         browser.go("Hour")
         assert browser.ask("return document.querySelectorAll('.plot rect title').length"), "the plot has no bar"
         self.album.add("overview")
-        browser.emulate(1200, "light", 720)
-        browser.photograph(self.out / "readme.png")
         self.sit("auditor", "Holders", "TRIAL Ishi")
         browser.expect("prescription")
         self.album.add("holder")

@@ -24,7 +24,7 @@ const TOPICS: &[(Topic, &str, &str, &str)] = &[
     (Topic::Holders(Duty::CardEnd), "card-end", "更新が必要なカード", "Cards to renew"),
     (Topic::Holders(Duty::Binding), "binding", "発効待ちのカード", "Pending cards"),
     (Topic::Holders(Duty::Suspension), "suspension", "一時停止中の加入者", "Suspended holders"),
-    (Topic::Holders(Duty::Destruction), "destruction", "鍵の廃棄", "Destructions"),
+    (Topic::Holders(Duty::Destruction), "destruction", "廃棄する鍵", "Keys to destroy"),
 ];
 
 impl Topic {
