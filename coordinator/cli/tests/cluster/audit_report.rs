@@ -34,8 +34,8 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     ensure!(not_met == "K5 A1 A3", "a backup is no defect: {not_met}");
     ensure_contains!(signed.to_html(), "strict since its genesis");
     ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
-    ensure_contains!(signed.to_html(), "Revocations that the CA owes: 1 ");
-    ensure_contains!(signed.to_html(), "Revocations by the CA that are under way: 1,");
+    ensure_contains!(signed.to_html(), "Revocations that the CA owes: 2 ");
+    ensure_contains!(signed.to_html(), "Revocations by the CA that are under way: 2,");
     ensure_lacks!(signed.to_html(), NAME);
     ensure_contains!(signed.to_html(), "=SUM(1) &lt;b&gt;");
     for (code, officer, words, expected) in [
@@ -50,8 +50,12 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     }
 
     let renewals = signed.report.facts.supplement.and_then(|more| more.renewals).context("renewals")?;
-    let serial = warifu_pki::CertificateSerial::new(&hex::decode(&renewals.owed_revocations[0].serial)?)?;
-    run.cluster.publish_revocations(2, &[(serial, warifu_client::clock::now().plus(1000))]).await?;
+    let mut revoked = Vec::new();
+    for owed in &renewals.owed_revocations {
+        let serial = warifu_pki::CertificateSerial::new(&hex::decode(&owed.serial)?)?;
+        revoked.push((serial, warifu_client::clock::now().plus(1000)));
+    }
+    run.cluster.publish_revocations(2, &revoked).await?;
     until_all_applied(&run.cluster).await?;
     ensure_lacks!(audit(&run, 0, 2, "report --from yesterday --to now --out listed.html --json")?.out, "the CA owes");
 
@@ -92,6 +96,8 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
         session.sign(sample::prescription(document_id().as_str()), DocumentKind::Prescription).await?;
     }
     admin(run, &["backup", "--out", &run.directory.path().join("shares.backup").display().to_string()])?;
+    // The earlier certificate of the same key stays valid, so the CA must revoke both.
+    run.cluster.certify(credential, &["Medical Doctor"]).await?;
     run.cluster.order(OrderCommand::Revoke { credential }, None).await?;
     let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.context("a stop")?.stop;
 
