@@ -135,6 +135,10 @@ pub(crate) enum CommandError {
     NotApplied { count: usize },
     #[error("{count} application(s) were left out for the reasons above; any others went on")]
     LeftOut { count: usize, kind: ErrorKind },
+    #[error("{count} row(s) have failed, are unfinished or have an unknown result; any others went on")]
+    RowsNotDone { count: usize, kind: ErrorKind },
+    #[error("`{text}` does not name exactly one application or batch that `warifu work --all` can list now")]
+    NoSuchRow { text: String, kind: ErrorKind },
     #[error(
         "{count} refusal(s) are recorded, but UNFINISHED; officers do their parts with `warifu registrar continue`"
     )]
@@ -242,7 +246,10 @@ impl CommandError {
             Self::Directory(error) => error.kind(),
             Self::Batch(error) => error.kind(),
             Self::Facts(error) => error.kind(),
-            Self::LinesNotDone { kind, .. } | Self::LeftOut { kind, .. } => *kind,
+            Self::LinesNotDone { kind, .. }
+            | Self::LeftOut { kind, .. }
+            | Self::RowsNotDone { kind, .. }
+            | Self::NoSuchRow { kind, .. } => *kind,
             Self::Caveat(caveat) => caveat.kind(),
             Self::LicencesUnchecked { .. } | Self::NotStrictYet(_) => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),

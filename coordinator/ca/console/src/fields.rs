@@ -34,6 +34,11 @@ impl Fields {
         self.0.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str())
     }
 
+    /// Returns every value of a field that is repeated, such as a column of checkboxes.
+    pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
     /// Returns a value without surrounding spaces.
     pub(crate) fn text(&self, name: &str) -> &str {
         self.raw(name).trim()

@@ -11,6 +11,7 @@ use warifu_application::{Dossier, Issued, Licence};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_facts::applications::verified_name;
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{is_csr_of, is_next_csr_of};
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, verify_csr};
@@ -104,7 +105,7 @@ impl Exchange {
                 .replace("{csr}", &self.csr.to_string_lossy())
                 .replace("{certificate}", &self.certificate.to_string_lossy())
                 // Last, so that nothing in the name is replaced.
-                .replace("{name}", dossier.application.name.as_str().trim_start_matches('-'))
+                .replace("{name}", verified_name(dossier).as_str().trim_start_matches('-'))
         };
         words.iter().map(fill).collect()
     }

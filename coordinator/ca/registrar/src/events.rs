@@ -171,6 +171,10 @@ impl Registrar {
             {
                 tracing::warn!(application = %id, "{key}");
             }
+            if let Some(unused) = seen.issued.as_ref().filter(|_| dossier.issued.is_none()) {
+                let serial = warifu_pki::names_and_serial(unused.certificate.as_slice()).1;
+                tracing::warn!(application = %id, serial, "the CA should revoke the certificate of a next key that has ended");
+            }
             if dossier.problem.is_some() && dossier.problem != seen.problem {
                 tracing::warn!(application = %id, stage = dossier.standing.stage.word(), "an application needs a person; its dossier says why");
             } else if dossier.standing.stage != stage {

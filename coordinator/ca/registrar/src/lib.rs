@@ -33,6 +33,7 @@ mod seal;
 mod serve;
 mod service;
 mod store;
+mod streaks;
 mod sweep;
 mod watched;
 mod worker;

@@ -24,6 +24,7 @@ use crate::licences::Licences;
 use crate::metrics::Metrics;
 use crate::pinned::{Misfits, check_signer};
 use crate::store::Store;
+use crate::streaks::Streaks;
 
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
 pub(crate) struct Registrar {
@@ -37,6 +38,8 @@ pub(crate) struct Registrar {
     pub(crate) work: Notify,
     /// The reason why the worker advances no application.
     pub(crate) stall: Mutex<Option<String>>,
+    /// The failures to get the CSRs of next keys.
+    pub(crate) streaks: Streaks,
     pub(crate) licences: Licences,
     submissions: Semaphore,
     store: Mutex<Store>,
@@ -72,6 +75,7 @@ impl Registrar {
             issuers,
             work,
             stall: Mutex::default(),
+            streaks: Streaks::default(),
             licences,
             submissions,
             store: Mutex::new(store),

@@ -38,6 +38,7 @@ pub(crate) async fn advance(registrar: &Registrar) {
     let (mut failed, mut last_error, mut next_check) = (BTreeMap::new(), None, Instant::now());
     loop {
         failed.retain(|_, at: &mut Instant| at.elapsed() < RETRY_PAUSE);
+        registrar.streaks.prune();
         let checks = Instant::now() >= next_check;
         let error = pass(registrar, checks, &mut failed).await.err();
         if checks && error.is_none() {
@@ -129,7 +130,7 @@ async fn certify(
         return Ok(true);
     }
     let written = write_csr(registrar, &dossier, row, next, &exchange).await;
-    if next.is_some() && written != Ok(true) {
+    if next.is_some() && written != Ok(true) && registrar.streaks.is_lasting(dossier.id()) {
         registrar.apply(dossier.id(), Event::NextCsrFailed(row))?;
     }
     let (outcome, was_asked) = match written {
@@ -169,7 +170,9 @@ async fn write_csr(
     let needs_proof = config.keys.at_sites && config.suite() != Suite::Ed25519 && row.certificate.is_none();
     let csr = async {
         if let Some(keys) = next {
-            return registrar.sites.next_csr(keys).await;
+            let csr = registrar.sites.next_csr(keys).await;
+            registrar.streaks.note(dossier.id(), csr.is_err(), Instant::now());
+            return csr;
         }
         let key = registrar.sites.check_origin(row).await?;
         registrar.sites.csr_for(&if needs_proof { key.require_generated()? } else { key }).await

@@ -188,8 +188,11 @@ struct Applications {
 impl Applications {
     async fn check(&self, items: &mut [Item], shows: bool, console: Console) {
         let ask = async {
-            let Some(registrar) = self.registrar.optional(&self.connection)? else { return Ok(Vec::new()) };
-            Ok::<_, CommandError>(hold_back_unverified(&self.inbox, &registrar, items).await?)
+            // Handovers are held back even if the registrar's settings cannot be read.
+            let registrar = self.registrar.optional(&self.connection);
+            let client = registrar.as_ref().ok().and_then(Option::as_ref);
+            let dossiers = hold_back_unverified(&self.inbox, client, items).await?;
+            registrar.map(|_| dossiers)
         };
         match ask.await {
             Ok(dossiers) if shows && !dossiers.is_empty() => console.print_lines(format!(

@@ -6,6 +6,7 @@ use warifu_client::clock::now;
 use warifu_desk::work::{Extent, Gap, Row, Target, WorkList};
 use warifu_protocol::{Name, Reference, UnixMillis};
 
+use super::registrar::SitArgs;
 use crate::args::{ConnectionArgs, RegistrarArgs, TrustArgs};
 use crate::console::{Console, table};
 use crate::error::{CommandError, Exit};
@@ -16,7 +17,11 @@ use crate::error::{CommandError, Exit};
     Examples:\n  \
     warifu work --connection op-1/connection.toml\n  \
     warifu work --for op-1 --all --json")]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct WorkArgs {
+    #[command(subcommand)]
+    action: Option<WorkAction>,
+
     /// List only the rows on which this officer can act
     #[arg(long = "for", value_name = "OFFICER")]
     officer: Option<Name>,
@@ -37,6 +42,12 @@ pub(crate) struct WorkArgs {
 
     #[command(flatten)]
     connection: ConnectionArgs,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum WorkAction {
+    /// Sign for your rows in one sitting: applications and orders of the inbox alike
+    Do(Box<SitArgs>),
 }
 
 #[derive(Serialize)]
@@ -65,6 +76,9 @@ struct Line {
 
 pub(crate) async fn run(args: WorkArgs) -> Result<Exit, CommandError> {
     let console = Console::new(args.json);
+    if let Some(WorkAction::Do(sitting)) = &args.action {
+        return Box::pin(sitting.run(console)).await;
+    }
     let desk = args.trust.desk(&args.connection)?;
     // A mistyped name must not look like an officer without work.
     if let Some(officer) = &args.officer

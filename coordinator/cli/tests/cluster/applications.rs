@@ -2,6 +2,7 @@
 
 mod month;
 mod renewals;
+mod sittings;
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -503,39 +504,11 @@ impl Card for Held<'_> {
 async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> anyhow::Result<()> {
     const COUNT: usize = 200;
     let mut office = Office::open(COUNT).await?;
-    let (key, pin, validity) = (trial_key_pair(0), Pin::on_reader(), signing_validity(now()));
-    let resident = Resident {
-        name: NAME.to_owned(),
-        substitutes: String::new(),
-        birth_date: BORN.parse()?,
-        address: ADDRESS.to_owned(),
-    };
     let mut began = Instant::now();
     let mut report = |step: &str| {
         writeln!(std::io::stderr(), "{step}: {:.1?}", std::mem::replace(&mut began, Instant::now()).elapsed())
     };
-    for number in 1..=COUNT {
-        let (cluster, spki) = (&office.run.cluster, key.subject_public_key_info());
-        let resident = Resident { birth_date: born(number).parse()?, ..resident.clone() };
-        let serial = CertificateSerial::new(format!("{number}").as_bytes())?;
-        let mut card = Held(&key, cluster.jpki.issue_card_certificate(&spki, &serial, validity)?);
-        let applicant =
-            Applicant::new(NAME, "Hanako", Licence::Dentist, number.to_string().parse()?, "H22.4.20".parse()?, None)?;
-        let application = applicant.fill_in(
-            cluster.genesis().cluster(),
-            None,
-            AuthenticatorKind::MyNumberCard,
-            &mut card,
-            &pin,
-            now(),
-        )?;
-        let signed = cms::sign(
-            &application.to_bytes(),
-            &mut Held(&key, office.files.issuer.issue(&spki, &resident, validity)?),
-            &pin,
-        )?;
-        office.desk.submit(&Submission::attached(signed)).await?;
-    }
+    hand_in_many(&office, COUNT).await?;
     report("applications")?;
     office.withdraw(77)?;
     office.refused(
@@ -557,4 +530,38 @@ async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> a
     office.all_are_done().await?;
     ensure!(office.desk.dossiers(&[Stage::Done]).await?.len() == COUNT - 1);
     Ok(report("done")?)
+}
+
+/// Hands in the applications of the dentists with the numbers 1 to `count`.
+async fn hand_in_many(office: &Office, count: usize) -> anyhow::Result<()> {
+    let (key, pin, validity) = (trial_key_pair(0), Pin::on_reader(), signing_validity(now()));
+    let resident = Resident {
+        name: NAME.to_owned(),
+        substitutes: String::new(),
+        birth_date: BORN.parse()?,
+        address: ADDRESS.to_owned(),
+    };
+    for number in 1..=count {
+        let (cluster, spki) = (&office.run.cluster, key.subject_public_key_info());
+        let resident = Resident { birth_date: born(number).parse()?, ..resident.clone() };
+        let serial = CertificateSerial::new(format!("{number}").as_bytes())?;
+        let mut card = Held(&key, cluster.jpki.issue_card_certificate(&spki, &serial, validity)?);
+        let applicant =
+            Applicant::new(NAME, "Hanako", Licence::Dentist, number.to_string().parse()?, "H22.4.20".parse()?, None)?;
+        let application = applicant.fill_in(
+            cluster.genesis().cluster(),
+            None,
+            AuthenticatorKind::MyNumberCard,
+            &mut card,
+            &pin,
+            now(),
+        )?;
+        let signed = cms::sign(
+            &application.to_bytes(),
+            &mut Held(&key, office.files.issuer.issue(&spki, &resident, validity)?),
+            &pin,
+        )?;
+        office.desk.submit(&Submission::attached(signed)).await?;
+    }
+    Ok(())
 }

@@ -5,6 +5,7 @@ mod agent;
 mod applications;
 mod audit_report;
 mod audit_search;
+mod browser;
 mod censor;
 mod commands;
 mod coordinators;

@@ -21,7 +21,19 @@ impl Refusal {
         Reason::ApplicationExpired.because("lost in a recovery")
     }
 
+    /// Returns the refusal of an application whose card officers have suspended.
+    #[must_use]
+    pub fn card_suspended() -> Self {
+        Reason::CardRefused.because("it is suspended")
+    }
+
     fn texts(&self) -> (&'static str, &'static str) {
+        if *self == Self::card_suspended() {
+            return (
+                "このカードは、紛失の届け出などにより一時停止されています。新しいカードで申請するか、登録局にご連絡ください。",
+                "The card was reported lost, or stopped for another reason. Apply with a new card, or ask the registration authority.",
+            );
+        }
         if *self != Self::lost() {
             return self.reason.texts();
         }

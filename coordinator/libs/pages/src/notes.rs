@@ -7,11 +7,19 @@ use crate::language::Language;
 pub const APPLICATION_REFUSED: &str = "an application of this order was refused";
 /// Likewise, for an order for keys that is written again without the application.
 pub const APPLICATION_HELD: &str = "an application of this order cannot go on";
+/// The reason for declining an order that another one has made needless. It objects to no application.
+pub const ORDER_SPARE: &str = "this order is no longer needed";
 
 /// Returns a note for a page. An officer's own words stay as they are.
 #[must_use]
 pub fn shown(language: Language, note: &str) -> String {
     language.pick(japanese(note), None).unwrap_or_else(|| note.to_owned())
+}
+
+/// Returns true for the note that voids the binding of a refused application.
+#[must_use]
+pub fn voids_binding(note: &str) -> bool {
+    void_binding(note).is_some()
 }
 
 fn japanese(note: &str) -> Option<String> {
@@ -25,6 +33,7 @@ fn japanese(note: &str) -> Option<String> {
     Some(match note {
         APPLICATION_REFUSED => "もとになった申請が却下されました".to_owned(),
         APPLICATION_HELD => "もとになった申請を進められません".to_owned(),
+        ORDER_SPARE => "この指示は不要になりました".to_owned(),
         _ => stop(note).or_else(|| void_binding(note)).or_else(|| application(note))?,
     })
 }

@@ -1,8 +1,9 @@
 //! Renders applications: what was checked, and what a person must check.
 
 use maud::{Markup, html};
-use warifu_application::{Date, Dossier, LicenceVerdict, Outlook, Stage, Task, Verdict};
-use warifu_pages::{Language, Text, notes};
+use warifu_application::{Date, Dossier, LicenceVerdict, Outlook, Refusal, Stage, Task, Verdict};
+use warifu_desk::facts::applications::Obstacle;
+use warifu_pages::{Explain as _, Language, Text, notes};
 use warifu_protocol::OfficerRole;
 
 use crate::page::Page;
@@ -17,7 +18,7 @@ pub(super) fn rows<'a>(page: &Page, dossiers: impl IntoIterator<Item = &'a Dossi
     let row = |dossier: &Dossier| {
         let application = &dossier.application;
         vec![
-            html! { div.name { a href={ "/applications/" (dossier.id()) } { (plain(application.name.as_str())) } } },
+            html! { div.name { a href={ "/applications/" (dossier.id()) } { (plain(application.name.as_str())) } } div.quiet.whole { (dossier.receipt_number()) } },
             plain(&application.latin_name),
             html! { (say(page, application.licence.texts())) " " (application.registration_number) },
             html! { (say(page, dossier.task.texts())) },
@@ -26,8 +27,8 @@ pub(super) fn rows<'a>(page: &Page, dossiers: impl IntoIterator<Item = &'a Dossi
         ]
     };
     let headings = page.t(
-        ["氏名", "ローマ字氏名", "資格", "種別", "受付日", "状況"],
-        ["Name", "Latin name", "Licence", "For", "Received", "State"],
+        ["氏名・受付番号", "ローマ字氏名", "資格", "種別", "受付日", "状況"],
+        ["Name, receipt number", "Latin name", "Licence", "For", "Received", "State"],
     );
     table(&headings, dossiers.into_iter().map(row))
 }
@@ -55,7 +56,7 @@ fn state(page: &Page, dossier: &Dossier) -> Markup {
 pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
     let Dossier { standing, doubts, .. } = dossier;
     html! {
-        p { (state(page, dossier)) " " span.quiet { (say(page, dossier.task.texts())) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
+        p { (state(page, dossier)) " " span.quiet { (say(page, dossier.task.texts())) " · " (page.t("受付番号 ", "receipt number ")) (dossier.receipt_number()) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
         @if let Some(refusal) = &standing.refusal { (banner(Tone::Bad, &plain(&page.t(refusal.japanese(), refusal.english())))) }
         @if let Some(problem) = dossier.problem_text() {
             (banner(Tone::Warning, &html! {
@@ -132,6 +133,13 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
         (false, false) => badge(Tone::Good, good),
     };
     let valid = |is_invalid| result(is_invalid, page.t("有効", "valid"));
+    let card = if standing.refusal == Some(Refusal::card_suspended())
+        || dossier.problem_text() == Some(Obstacle::CardSuspended.text())
+    {
+        badge(Tone::Bad, page.t("一時停止中（紛失など）", "suspended, as after a loss"))
+    } else {
+        valid(dossier.is_card_invalid())
+    };
     let tone = match dossier.licence_verdict() {
         LicenceVerdict::Match => Tone::Good,
         LicenceVerdict::Unclear => Tone::Warning,
@@ -148,7 +156,7 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
         ),
         (
             page.t("カード", "Card"),
-            html! { (valid(dossier.is_card_invalid())) " " (short(&application.binding.card)) @if let Some(number) = dossier.card_number() { (page.t(" · カードの番号 ", " · its number: ")) (plain(&number)) } },
+            html! { (card) " " (short(&application.binding.card)) @if let Some(number) = dossier.card_number() { (page.t(" · カードの番号 ", " · its number: ")) (plain(&number)) } },
         ),
         (
             page.t("資格", "Licence"),

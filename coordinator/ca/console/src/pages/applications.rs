@@ -8,23 +8,19 @@ use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::{Dossier, Stage};
-use warifu_desk::Silent;
-use warifu_desk::applications::{LeftOut, Outcome, Registrar, Sitting};
-use warifu_pages::{Text, notes, text};
+use warifu_desk::applications::{Registrar, Sitting};
+use warifu_pages::{Text, text};
 use warifu_protocol::{Note, OfficerRole};
 
 use super::application::{self, rows};
 use super::batches::note;
+use super::sitting::offer;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::encode;
-use crate::japanese;
-use crate::jobs::Done;
-use crate::offers::Offer;
-use crate::orders::{after_dealing, outcome};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Paging, ROWS_PER_PAGE, Tone, banner, empty, lines, remarks, search, subtabs};
+use crate::widgets::{Paging, ROWS_PER_PAGE, Tone, empty, remarks, search, subtabs};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -138,89 +134,26 @@ async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
     dossiers.retain(Dossier::has_passed);
     let sitting =
         Sitting::accept_some(app.inbox().await?, registrar(&app)?, dossiers, SITTING_MAX, &app.officer).await?;
-    offer(&app, text!("申請を受理", "Accept applications"), sitting, None).await
+    offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), sitting, None).await
 }
 
 async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
     let (dossiers, checked) = (vec![registrar(&app)?.client.dossier(&id).await?], note(&form, "checked")?);
     let sitting =
         Sitting::accept(app.inbox().await?, registrar(&app)?, dossiers, checked.as_ref(), &app.officer).await?;
-    offer(&app, text!("申請を受理", "Accept applications"), sitting, checked).await
+    offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), sitting, checked).await
 }
 
 async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
     let (dossiers, reason): (_, Note) =
         (vec![registrar(&app)?.client.dossier(&id).await?], form.text("reason").parse()?);
     let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, dossiers, &reason, &app.officer).await?;
-    offer(&app, text!("申請を却下", "Refuse the application"), sitting, Some(reason)).await
+    offer(&app, Tab::Applications, text!("申請を却下", "Refuse the application"), sitting, Some(reason)).await
 }
 
 async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
     let (only, inbox, registrar) = (form.optional("id")?, app.inbox().await?, registrar(&app)?);
-    let sitting = match only {
-        Some(id) => Sitting::resume(inbox, registrar, &[id], &app.officer, &Silent).await?,
-        None => Sitting::resume_some(inbox, registrar, SITTING_MAX, &app.officer, &Silent).await?,
-    };
-    offer(&app, text!("申請の処理を進める", "Continue the accepted applications"), sitting, None).await
-}
-
-/// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
-async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) -> Reply {
-    let (orders, waiting, is_empty) = (sitting.orders(), sitting.waiting(), sitting.is_empty());
-    let (decided, grounds, warning) = (sitting.decided().to_vec(), sitting.grounds(), sitting.warning());
-    let texts = |all: &[LeftOut]| Vec::from_iter(all.iter().map(|one| one.text.clone()));
-    let (left_out, declined) = (texts(sitting.left_out()), Vec::from_iter(sitting.declined().map(japanese::title)));
-    let mut offer = Offer::new(Tab::Applications, title).button(text!("署名する", "Sign")).details(move |page| {
-        html! {
-            (remarks(Tone::Bad, page.language, &left_out))
-            @if is_empty { (empty(page.t("あなたの署名を待っているものはありません。", "Nothing waits for your signature."))) }
-            @if let Some((japanese, english)) = warning { (banner(Tone::Warning, &html! { (page.t(japanese, english)) })) }
-            @if !decided.is_empty() { (rows(page, &decided)) }
-            @if let [dossier] = decided.as_slice() { (application::comparison(page, dossier)) }
-            (lines(grounds.iter().map(|text| text.get(page.language))))
-            @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (notes::shown(page.language, words.as_str())) } }
-            @if !declined.is_empty() { h2 { (page.t("却下する指示", "Orders that you decline")) } (lines(declined.iter().map(|text| text.get(page.language)))) }
-            (remarks(Tone::Info, page.language, &waiting))
-        }
-    });
-    if !orders.is_empty() {
-        offer = offer.orders(&app.known_desk(), &orders).await?;
-    }
-    if is_empty {
-        return Ok(app.offer(offer));
-    }
-    let may_deal = sitting.may_deal(&app.officer);
-    Ok(app.offer(offer.run(move |key, job| async move {
-        let Outcome { decided, items, left_out, unfinished, .. } = sitting.run(&key, &job).await?;
-        let done = if !left_out.is_empty() {
-            Done::new(text!(
-                "次の申請は処理していません。それ以外は処理しました。",
-                "These applications were left out. Any others went on.",
-            ))
-            .tone(Tone::Warning)
-        } else if !unfinished.is_empty() {
-            Done::new(text!(
-                "署名しましたが、完了していない却下があります。",
-                "You have signed, but a refusal is unfinished.",
-            ))
-            .tone(Tone::Warning)
-        } else if orders.is_empty() && decided.is_empty() {
-            Done::new(text!("記録しました。", "The decision is recorded."))
-        } else if orders.is_empty() {
-            Done::new(text!(
-                "決定を登録局に記録しました。申請者は、申請のページで結果を確認できます。",
-                "The decision is recorded. The applicant sees it on her application's page.",
-            ))
-        } else {
-            outcome(&items)
-        };
-        let open = [texts(&left_out), unfinished].concat();
-        let done = done.details(
-            move |page| html! { (remarks(Tone::Bad, page.language, &open)) @if may_deal { (after_dealing(page)) } },
-        );
-        Ok(done.next(
-            "/applications?show=running".to_owned(),
-            text!("処理中の申請へ", "Show the applications in progress"),
-        ))
-    })))
+    let sitting = Sitting::resume_ready(inbox, registrar, only, SITTING_MAX, &app.officer).await?;
+    offer(&app, Tab::Applications, text!("申請の処理を進める", "Continue the accepted applications"), sitting, None)
+        .await
 }

@@ -202,12 +202,8 @@ async fn offer(
     officer: &OfficerEntry,
     registrar: Option<Registrar>,
 ) -> Result<Offer, Failure> {
-    let behind = match &registrar {
-        Some(registrar) => {
-            hold_back_unverified(&inbox, &registrar.client, &mut items).await.map_err(|error| error.text())
-        }
-        None => Ok(Vec::new()),
-    };
+    let client = registrar.as_ref().map(|registrar| &registrar.client);
+    let behind = hold_back_unverified(&inbox, client, &mut items).await.map_err(|error| error.text());
     let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));
     for item in &mut items {
         if item.may_approve(officer)
@@ -387,7 +383,7 @@ fn awaited(page: &Page, item: &Item) -> String {
     }
 }
 
-fn dealing_notice(page: &Page) -> Markup {
+pub(super) fn dealing_notice(page: &Page) -> Markup {
     let text = page.t(
         "承認がそろうと、この端末で鍵を生成し、あなたの鍵でその識別子に署名して、シェアを各ノードへ配布します。完全な鍵はメモリ上にだけ存在し、配布後に消去します。",
         "Once the order is approved, this machine generates the keys, signs their identifiers with your key, and deals their shares to the nodes. \
@@ -423,7 +419,7 @@ fn leading(batch: &[Item]) -> &Item {
 }
 
 /// Names every kind of order in a batch.
-fn title(batch: &[Item]) -> Text {
+pub(super) fn title(batch: &[Item]) -> Text {
     let mut seen = BTreeSet::new();
     let kinds: Vec<Text> =
         batch.iter().filter(|item| seen.insert(&item.kind)).map(|item| words::kind(&item.kind)).collect();

@@ -23,6 +23,7 @@ mod report;
 mod review;
 mod router;
 mod runbooks;
+mod sitting;
 #[cfg(test)]
 mod tests;
 mod work;

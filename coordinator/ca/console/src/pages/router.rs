@@ -15,7 +15,7 @@ use warifu_pages::{Language, negotiate_language};
 
 use super::{
     applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
-    person, report, review, runbooks, work,
+    person, report, review, runbooks, sitting, work,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
@@ -31,6 +31,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .merge(runbooks::routes())
         .merge(inbox::routes())
         .merge(applications::routes())
+        .merge(sitting::routes())
         .merge(holders::routes())
         .merge(holder::routes())
         .merge(holder_actions::routes())

@@ -155,3 +155,19 @@ async fn the_forms_for_batches_of_stops_wait_for_no_roster() {
         assert_eq!(fixture.script.lock().roster_reads > 0, needs_roster, "{kind}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_the_nodes_refuse_fails_only_its_own_row_of_a_sitting() {
+    let fixture = Fixture::entered().await;
+    let entries = [1, 2, 3].map(|number| fixture.entry(number, resume(number), None));
+    fixture.script.lock().entries = entries.to_vec();
+    fixture.script.lock().refused = Some(entries[0].digest);
+    let [first, second, _] = entries.map(|entry| entry.batch.to_string());
+    let page = fixture.follow(fixture.post("/sitting", &[("batch", &first), ("batch", &second)]).await).await;
+    assert_eq!(page.between("<code class=\"digest\">", "<"), [first, second]);
+    let done =
+        fixture.follow(fixture.post(&page.review(), &[("attempt", "0"), ("passphrase", PASSPHRASE)]).await).await;
+    assert_eq!([">failed<", ">signed<"].map(|badge| done.body.matches(badge).count()), [1, 1], "{}", done.body);
+    assert_eq!(fixture.post("/sitting", &[]).await.status, StatusCode::BAD_REQUEST);
+    assert_eq!(fixture.post("/sitting", &[("application", "<b>")]).await.status, StatusCode::NOT_FOUND);
+}

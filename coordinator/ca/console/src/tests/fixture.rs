@@ -42,6 +42,8 @@ pub(super) const FACILITY_PAGES: u8 = 20;
 /// The inbox that the coordinator shows, and the changes that it has received.
 #[derive(Default)]
 pub(super) struct Script {
+    /// An order whose approval is refused.
+    pub(super) refused: Option<Sha256>,
     pub(super) entries: Vec<InboxEntry>,
     pub(super) received: Vec<InboxCommand>,
     pub(super) lookups: Vec<DirectoryQuery>,
@@ -215,9 +217,18 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
     };
     let change = async |State(script): Shared, Json(command): Json<InboxCommand>| {
         let mut script = script.lock();
+        if matches!(&command, InboxCommand::Endorse(all) if all.iter().any(|one| Some(one.order) == script.refused)) {
+            let problem =
+                warifu_api::Problem::new(422, "inbox-refused", warifu_protocol::Fault::Request, "it has no such order");
+            return Err((
+                StatusCode::UNPROCESSABLE_ENTITY,
+                [("content-type", "application/problem+json")],
+                Json(problem),
+            ));
+        }
         script.entries.iter_mut().for_each(|entry| entry.state = InboxState::Done { at: now() });
         script.received.push(command);
-        Json(InboxChanged { index: None })
+        Ok(Json(InboxChanged { index: None }))
     };
     let look_up = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
         script.lock().lookups.push(query.clone());

@@ -6,13 +6,11 @@ use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, 
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::OrderCommand;
+use warifu_protocol::{InboxState, OrderCommand};
 
-use super::error::ApplicationError;
 use super::outcome::{LeftOut, about};
 use super::registrar::{Registrar, Verified};
-use super::survey::{applied_cluster, compare_names};
-use crate::directory::CredentialRef;
+use super::survey::applied_cluster;
 use crate::inbox::{Inbox, Item};
 
 /// Returns the reason why an application that the officer has `read` cannot go on as it is now.
@@ -85,35 +83,38 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
     Ok(running)
 }
 
-/// As [`hold_back`]. In a strict cluster it also verifies the applications on this machine, and blocks the items of those
-/// that fail.
+/// Blocks each handover that waits for approvals. It has no notice period, and only a sitting for its application compares
+/// the applicant with the holder.
+pub(super) fn hold_back_handovers(items: &mut [Item]) {
+    for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
+        if matches!(item.command(), Some(OrderCommand::BindByHandover { .. })) {
+            item.block(text!(
+                "カードの引き継ぎは、氏名を照合するため、作業一覧の申請の行から承認してください。申請がなければ、この指示を却下してください。",
+                "approve a handover through its application on the work list, so that this machine compares the names; \
+                 if it has no application, decline it"
+            ));
+        }
+    }
+}
+
+/// As [`hold_back`], and blocks every handover, even if no registrar answers. In a strict cluster it also verifies the
+/// applications on this machine, and blocks the items of those that fail.
 pub async fn hold_back_unverified(
     inbox: &Inbox,
-    client: &RegistrarClient,
+    client: Option<&RegistrarClient>,
     items: &mut [Item],
 ) -> Result<Vec<Dossier>, RegistrarError> {
+    hold_back_handovers(items);
+    let Some(client) = client else { return Ok(Vec::new()) };
     let stated = hold_back(client, items).await?;
     if stated.is_empty() || !inbox.desk().cluster.is_strict() {
         return Ok(stated);
     }
     let registrar = Registrar { client: client.clone(), anchors: None };
-    let verify = async {
-        let mut verified = registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await?;
-        for Verified { dossier, .. } in &mut verified {
-            if dossier.application.handover.is_some() {
-                let row = inbox.sites().credential(&CredentialRef::Credential(dossier.standing.credential)).await?;
-                compare_names(dossier, &row);
-            }
-        }
-        Ok::<_, ApplicationError>(verified)
-    };
+    let verify = async { registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await };
     let judge = |Verified { dossier, distrust }| {
         let reason = distrust.map(|refusal| Text::new(refusal.japanese(), refusal.english()));
-        let is_unchecked_handover = dossier.application.handover.is_some() && !is_accepted(&dossier);
-        let obstacle = reason
-            .map(|reason| Obstacle::SignerUntrusted { reason })
-            .or_else(|| is_unchecked_handover.then_some(Obstacle::NotAccepted));
-        (dossier, obstacle.map(|obstacle| obstacle.text()))
+        (dossier, reason.map(|reason| Obstacle::SignerUntrusted { reason }.text()))
     };
     let judged: Vec<(Dossier, Option<Text>)> = match verify.await {
         Ok(verified) => verified.into_iter().map(judge).collect(),
@@ -130,7 +131,7 @@ pub async fn hold_back_unverified(
     Ok(judged.into_iter().map(|(dossier, _)| dossier).collect())
 }
 
-fn is_irreversible(command: &OrderCommand) -> bool {
+pub(super) fn is_irreversible(command: &OrderCommand) -> bool {
     use OrderCommand::{
         BindAuthenticator, BindByHandover, BindWithNotice, GenerateNextKeys, InstallCertificate, Rename, SwitchKey,
     };

@@ -1,15 +1,20 @@
 //! The line on which an officer reads why an application is carried out or withdrawn.
 
 use warifu_application::{Application, Dossier, Verdict};
+use warifu_facts::applications::verified_name;
 use warifu_pages::{Language, Text, notes, text};
 
 pub(super) fn ground(dossier: &Dossier) -> Text {
     let Application { name, latin_name, licence, registration_number: number, .. } = &dossier.application;
-    let (id, title) = (dossier.short_id(), licence.texts().0);
+    let id = dossier.short_id();
+    let receipt = dossier.receipt_number();
+    let title = licence.texts().0;
     let mut parts = vec![text!(
-        "申請 {id}：{name}（{latin_name}）、{title} {number}",
+        "申請 {receipt}：{name}（{latin_name}）、{title} {number}",
         "application {id}: {name} ({latin_name}), {licence} {number}"
     )];
+    let verified = verified_name(dossier);
+    parts.extend((verified != *name).then(|| text!("記録する氏名は {verified}", "recorded as {verified}")));
     parts.extend(dossier.remarks());
     if !dossier.doubts.is_empty() || dossier.application.handover.is_some() {
         let identity = &dossier.signer.identity;

@@ -10,20 +10,26 @@
 
 mod anchors;
 mod checks;
+mod choice;
+mod delivery;
 mod error;
 mod grounds;
 mod orders;
 mod outcome;
 mod parts;
 mod registrar;
+mod resumption;
+mod signing;
 mod sitting;
+mod spares;
 mod survey;
 mod terms;
 
 pub use anchors::Anchors;
 pub use checks::{hold_back, hold_back_unverified};
+pub use choice::Choice;
 pub use error::ApplicationError;
-pub use outcome::{LeftOut, Outcome};
+pub use outcome::{LeftOut, Outcome, Row, RowState};
 pub use registrar::Registrar;
 pub use sitting::Sitting;
 pub use terms::TermsFault;

@@ -7,7 +7,7 @@ use warifu_facts::applications::{
     Changes, Need, Obstacle, Pause, cards, carries_out, credentials_of, has_licence, is_cluster_clear, is_handle_of,
     new_handle, orders_for,
 };
-use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
+use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED, ORDER_SPARE};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::CredentialState;
@@ -18,6 +18,7 @@ use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
 use super::error::ApplicationError;
+use super::outcome::LeftOut;
 use super::terms::Terms;
 use crate::credential::CardPosition;
 use crate::directory::HolderRow;
@@ -40,10 +41,26 @@ pub(super) struct Agenda {
     /// One line for each application that was accepted earlier or has doubts.
     pub(super) grounds: Vec<Text>,
     /// The applications that wait for somebody else, by the reason in English and Japanese.
-    pub(super) waiting: BTreeMap<(String, String), BTreeSet<String>>,
+    pub(super) waiting: BTreeMap<(String, String), BTreeSet<Sha256>>,
+    /// The applications whose orders could not be written.
+    pub(super) failed: Vec<LeftOut>,
+    /// The orders that the inbox had when this was written.
+    pub(super) seen: BTreeSet<Sha256>,
 }
 
 impl Agenda {
+    pub(super) fn is_empty(&self) -> bool {
+        self.new.is_empty() && self.own.is_empty() && self.declined.is_empty()
+    }
+
+    /// Has the officer decline needless orders instead of approving them.
+    pub(super) fn close(&mut self, moot: Vec<Item>) {
+        for item in moot {
+            self.declined.entry(item.digest).or_insert((item, ORDER_SPARE));
+        }
+        self.own.retain(|item| !self.declined.contains_key(&item.digest));
+    }
+
     /// Removes the orders for these credentials. A new order for keys is written again for its other holders.
     pub(super) async fn leave_out(
         &mut self,
@@ -79,6 +96,15 @@ pub(super) enum Selection {
     Named,
     /// All that are decided.
     All,
+    /// Rows of the work list, with all that share their orders. A failure concerns only its own rows.
+    Rows,
+}
+
+impl Selection {
+    /// Returns true if an application that shares an order with these, and is not among them, cannot go on.
+    pub(super) const fn is_whole(self) -> bool {
+        matches!(self, Self::All | Self::Rows)
+    }
 }
 
 /// Collects an [`Agenda`].
@@ -113,10 +139,13 @@ fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Req
 impl<'a> Planner<'a> {
     pub(super) fn new(inbox: &'a Inbox, officer: &'a OfficerEntry, listed: &'a [Item], selection: Selection) -> Self {
         let mut items = BTreeMap::<_, Vec<_>>::new();
-        for item in listed {
+        let is_spare =
+            |item: &Item| matches!(&item.state, InboxState::Declined { reason, .. } if reason.as_str() == ORDER_SPARE);
+        for item in listed.iter().filter(|item| !is_spare(item)) {
             item.credentials().into_iter().for_each(|credential| items.entry(credential).or_default().push(item));
         }
-        Self { desk: inbox.desk(), sites: inbox.sites(), officer, items, selection, agenda: Agenda::default() }
+        let agenda = Agenda { seen: listed.iter().map(|item| item.digest).collect(), ..Agenda::default() };
+        Self { desk: inbox.desk(), sites: inbox.sites(), officer, items, selection, agenda }
     }
 
     pub(super) async fn plan(
@@ -136,11 +165,10 @@ impl<'a> Planner<'a> {
                 {
                     self.wait(dossier, Obstacle::CardInEffect.text());
                 }
-                (Need::Withdrawal(left, _), _) => {
-                    if !self.plan_withdrawal(dossier, need).await? && !left.is_empty() {
-                        self.wait(dossier, Leftover::all_texts(left));
-                    }
-                }
+                (Need::Withdrawal(left, _), _) => match self.plan_withdrawal(dossier, need).await {
+                    Ok(false) if !left.is_empty() => self.wait(dossier, Leftover::all_texts(left)),
+                    planned => self.isolate(&[dossier], planned.map(drop))?,
+                },
                 (Need::Blocked(reason), _) => self.wait(dossier, reason.text()),
                 (_, Some(reason)) => self.wait(dossier, reason),
                 (Need::Pause(_, pause), None) => self.wait(dossier, pause.text()),
@@ -152,15 +180,32 @@ impl<'a> Planner<'a> {
                 }
                 (need @ (Need::Key | Need::Generation), None) => keys.push((dossier, matches!(need, Need::Key))),
                 (Need::Rename(row, _) | Need::Orders(Changes { row, .. }), None) => {
-                    self.plan_changes(dossier, need, row).await?
+                    let planned = self.plan_changes(dossier, need, row).await;
+                    self.isolate(&[dossier], planned)?;
                 }
             }
         }
-        self.plan_keys(keys, terms).await?;
+        let keyless = Vec::from_iter(keys.iter().map(|one| one.0));
+        let planned = self.plan_keys(keys, terms).await;
+        self.isolate(&keyless, planned)?;
         for (size, wanted) in next_keys {
             self.plan_next_keys(&wanted, size).await;
         }
         Ok(self.agenda)
+    }
+
+    fn isolate(
+        &mut self,
+        dossiers: &[&Dossier],
+        planned: Result<(), ApplicationError>,
+    ) -> Result<(), ApplicationError> {
+        match planned {
+            Err(error) if self.selection == Selection::Rows => {
+                self.agenda.failed.extend(dossiers.iter().map(|one| LeftOut::new(one, error.text(), error.kind())));
+                Ok(())
+            }
+            planned => planned,
+        }
     }
 
     pub(super) async fn plan_refusals(
@@ -273,11 +318,7 @@ impl<'a> Planner<'a> {
                 }
                 Some((item, None)) => {
                     let has_others = item.credentials().iter().any(|one| !wanted.contains_key(one));
-                    if is_absent
-                        && has_others
-                        && self.selection == Selection::All
-                        && self.decline(item, APPLICATION_HELD)
-                    {
+                    if is_absent && has_others && self.selection.is_whole() && self.decline(item, APPLICATION_HELD) {
                         enrolments.extend(wanted.get(&dossier.standing.credential).cloned());
                     } else {
                         let Text { ja, en } = item.order_status().text();
@@ -324,8 +365,7 @@ impl<'a> Planner<'a> {
                     self.join(dossier, item);
                     continue;
                 }
-                let is_outdated =
-                    self.selection == Selection::All && is_for(item, dossier) && item.credentials().len() > 1;
+                let is_outdated = self.selection.is_whole() && is_for(item, dossier) && item.credentials().len() > 1;
                 if !(is_outdated && self.decline(item, APPLICATION_HELD)) {
                     let Text { ja, en } = item.order_status().text();
                     self.wait(
@@ -423,7 +463,7 @@ impl<'a> Planner<'a> {
     }
 
     fn wait(&mut self, dossier: &Dossier, Text { ja, en }: Text) {
-        self.agenda.waiting.entry((en, ja)).or_default().insert(dossier.short_id());
+        self.agenda.waiting.entry((en, ja)).or_default().insert(dossier.id());
     }
 
     fn items_of(&self, dossier: &Dossier) -> impl Iterator<Item = &'a Item> + use<'a> {

@@ -132,7 +132,7 @@ fn place(dossier: &mut Dossier, need: &Need, is_licensed: bool) {
         | Need::Pause(row, _)
         | Need::Certificate(row)
         | Need::Orders(Changes { row, .. }) => {
-            let (task, doubts) = placement(&dossier.application, row, is_licensed, now());
+            let (task, doubts) = placement(dossier, row, is_licensed, now());
             if dossier.task != Task::New || row.certificate.is_some() || cards(row).next().is_some() {
                 (dossier.task, dossier.findings.existing) = (task, Some((**row).clone()));
             }
@@ -144,10 +144,10 @@ fn place(dossier: &mut Dossier, need: &Need, is_licensed: bool) {
 }
 
 /// A handover has no notice period, so each operator's machine compares the applicant with the holder.
-pub(super) fn compare_names(dossier: &mut Dossier, row: &HolderRow) {
+fn compare_names(dossier: &mut Dossier, row: &HolderRow) {
     let application = &dossier.application;
     if application.handover.is_some() && !has_card(row, application.binding.card) {
-        let (_, doubts) = placement(application, row, false, now());
+        let (_, doubts) = placement(dossier, row, false, now());
         dossier.add_doubts(doubts.into_iter().filter(|doubt| matches!(doubt, Doubt::NewName | Doubt::HolderUncertain)));
     }
 }

@@ -9,6 +9,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
 
 use super::handover;
+use super::name::is_named;
 use crate::directory::{CardStatus, HolderRow, Search, find};
 use crate::{Fact, FactsError, Sites};
 
@@ -97,12 +98,13 @@ pub async fn has_licence(sites: &Sites, row: &Fact<HolderRow>, licence: Licence)
 /// Returns what an application for an existing credential asks for, and what a person must check about it.
 /// `is_licensed` is true if [`has_licence`] has confirmed the licence of a credential without a certificate.
 #[must_use]
-pub fn placement(application: &Application, row: &HolderRow, is_licensed: bool, now: UnixMillis) -> (Task, Vec<Doubt>) {
+pub fn placement(dossier: &Dossier, row: &HolderRow, is_licensed: bool, now: UnixMillis) -> (Task, Vec<Doubt>) {
+    let application = &dossier.application;
     let card = application.binding.card;
     // Only a bound card, whose signature nodes verify, or the name in kanji links the signer to the holder.
     let is_linked = row.kanji.is_some() || approver(application).is_some_and(|approver| row.cards.contains(&approver));
     let is_unlinked_card = !is_linked && !has_card(row, card);
-    let is_renamed = has_other_kanji(row, application) || !has_latin_name(row, application);
+    let is_renamed = has_other_kanji(row, dossier) || !has_latin_name(row, application);
     let found = [
         (
             Doubt::HolderUncertain,
@@ -110,7 +112,7 @@ pub fn placement(application: &Application, row: &HolderRow, is_licensed: bool, 
         ),
         (Doubt::NewName, is_renamed),
         (Doubt::NumberDiffers, !has_number(row, application.licence, &application.registration_number)),
-        (Doubt::CredentialSuspended, row.state == CredentialState::Suspended || row.suspended_cards.contains(&card)),
+        (Doubt::CredentialSuspended, row.state == CredentialState::Suspended),
     ];
     // A CRL may have listed the certificate.
     let is_listed = row.state == CredentialState::Suspended && !row.suspended_by_order;
@@ -120,8 +122,8 @@ pub fn placement(application: &Application, row: &HolderRow, is_licensed: bool, 
     (task, found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect())
 }
 
-pub(super) fn has_other_kanji(row: &HolderRow, application: &Application) -> bool {
-    row.kanji.as_ref().is_some_and(|name| !application.has_name(name))
+pub(super) fn has_other_kanji(row: &HolderRow, dossier: &Dossier) -> bool {
+    row.kanji.as_ref().is_some_and(|name| !is_named(dossier, name))
 }
 
 /// Decides what an application asks for: a holder has one key. `is_id_used` says whether the credential that it names
@@ -141,7 +143,7 @@ pub fn place(
             if row.state == CredentialState::Revoked
                 && (row.holder == application.holder()
                     || has_card(&row, card)
-                    || row.kanji.iter().any(|name| application.has_name(name))) =>
+                    || row.kanji.iter().any(|name| is_named(dossier, name))) =>
         {
             return Err(Reason::CredentialRevoked.into());
         }
@@ -165,6 +167,10 @@ pub fn place(
             return Ok(());
         }
     };
+    // Whoever has found a lost card must not keep its owner from applying with a new one.
+    if row.suspended_cards.contains(&card) {
+        return Err(Refusal::card_suspended());
+    }
     let ended = Vec::from_iter(validity.iter().filter(|one| one.has_ended(now)).map(|one| one.card));
     if approver(application).is_some_and(|approver| !row.cards.contains(&approver) || ended.contains(&approver)) {
         return Err(Reason::CardRefused.because("the approving card is not bound, or is suspended, revoked or expired"));
@@ -175,7 +181,7 @@ pub fn place(
     } else if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
         return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
     }
-    let (task, doubts) = placement(application, &row, how == Match::Licence, now);
+    let (task, doubts) = placement(dossier, &row, how == Match::Licence, now);
     dossier.add_doubts((how != Match::Licence).then_some(Doubt::HolderUncertain).into_iter().chain(doubts));
     (dossier.task, dossier.holder) = (task, row.holder);
     Ok(())

@@ -18,7 +18,7 @@ use warifu_protocol::UnixMillis;
 
 use super::holder::{Existing, has_card, place};
 use super::needs::{Need, Pause, Rules, hindrance, is_undone, need, renewed_key};
-use super::next_key::is_near_end;
+use super::next_key::{has_lost_certified_key, is_near_end};
 use super::observed::Observed;
 use crate::directory::HolderRow;
 
@@ -31,7 +31,7 @@ pub enum Event<'a> {
     Decided(SignedDecision),
     /// The CA issued its certificate, or did not for this reason.
     Certified(Result<Issued, String>),
-    /// The sites did not sign the CSR of this credential's next key.
+    /// The sites have failed for a long time to sign the CSR of this credential's next key.
     NextCsrFailed(&'a HolderRow),
     /// The cluster was read in its present stage.
     Observed(&'a Observed, &'a Rules),
@@ -185,6 +185,11 @@ fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
 
 fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) {
     dossier.standing.hindrance = None;
+    // A withdrawal keeps the certificate, because it ends only when the CA has revoked that.
+    if dossier.standing.stage != Stage::Withdrawal && has_lost_certified_key(dossier, observed) {
+        dossier.issued = None;
+        dossier.findings.key = Some(RenewedKey::PresentAfterCancellation);
+    }
     if dossier.issued.is_none() {
         dossier.findings.key = renewed_key(dossier, observed, rules, now);
     }

@@ -6,6 +6,7 @@
 mod handover;
 mod holder;
 mod machine;
+mod name;
 mod needs;
 mod next_key;
 mod observed;
@@ -17,8 +18,9 @@ mod withdrawal;
 
 pub use holder::{Existing, Match, cards, has_card, has_licence, has_number, place, placement};
 pub use machine::{Checks, Event, Rejection, advance};
+pub use name::verified_name;
 pub use needs::{Changes, Need, Pause, Rules, need};
-pub use next_key::{is_handle_of, new_handle};
+pub use next_key::{is_handle_of, mark_of, new_handle};
 pub use observed::{Observed, observe, open_entries, revocations};
 pub use obstacle::Obstacle;
 pub use orders::{carries_out, credentials_of, orders_for};

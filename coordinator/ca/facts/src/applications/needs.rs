@@ -15,6 +15,7 @@ use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
 use super::holder::{approver, cards, has_card, has_latin_name, has_number};
+use super::name::is_named;
 use super::observed::Observed;
 use super::obstacle::{IssuedFault, Obstacle};
 use super::withdrawal::leftovers;
@@ -197,6 +198,9 @@ fn step(
         return Err(Obstacle::BindingVoid);
     }
     let install = lacks_certificate(dossier, row);
+    if install && row.suspended_cards.contains(&application.binding.card) {
+        return Err(Obstacle::CardSuspended);
+    }
     let bind = !has_card(row, application.binding.card);
     if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(rules.suite) {
         return Err(Obstacle::OtherSuite { suite: rules.suite.to_string() });
@@ -236,6 +240,9 @@ fn step(
         let binds_first = bind && (is_slow || old_card.is_some()) && row.state == CredentialState::Active;
         return if binds_first { Ok(Need::Orders(Changes { install: false, ..changes })) } else { need };
     };
+    if next_key::has_lost_certified_key(dossier, observed) {
+        return Ok(Need::Certificate(row.clone()));
+    }
     let next = observed.keys.as_deref().and_then(|keys| next_key::certified(dossier, keys));
     let key = next.and_then(|next| next.generated).map(|generated| generated.key).or(row.key);
     check_issued(issued, dossier, row, key, &rules.anchors, now)
@@ -318,12 +325,13 @@ fn room_for_card(
 /// Applies the checks of a node, and those that only the application allows.
 fn check_issued(
     issued: &Issued,
-    Dossier { application, doubts, .. }: &Dossier,
+    dossier: &Dossier,
     row: &HolderRow,
     expected: Option<Sha256>,
     anchors: &[TrustAnchor],
     now: UnixMillis,
 ) -> Result<(), IssuedFault> {
+    let Dossier { application, doubts, .. } = dossier;
     let parse = |der: &Blob| Certificate::parse(der.as_slice());
     let certificate = parse(&issued.certificate)?;
     let intermediates = issued.intermediates.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
@@ -332,7 +340,7 @@ fn check_issued(
     let roles = checked?.roles;
     let is_superseded = certificate.not_before() < application.created_at
         && row.certificate_ends.is_some_and(|end| certificate.not_after() < end);
-    let has_other_name = names_and_serial(certificate.der()).0.first().is_some_and(|name| !application.has_name(name));
+    let has_other_name = names_and_serial(certificate.der()).0.first().is_some_and(|name| !is_named(dossier, name));
     let faults = [
         (key_id(key) != expected, IssuedFault::OtherKey),
         (!roles.iter().any(|role| role == application.licence.role()), IssuedFault::OtherLicence),

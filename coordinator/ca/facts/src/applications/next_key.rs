@@ -2,12 +2,13 @@
 
 use warifu_application::{Dossier, RenewedKey, Task};
 use warifu_pki::Certificate;
-use warifu_protocol::UnixMillis;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::HolderRow;
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::renewal::{KeyHandle, NextKey};
+use warifu_protocol::{Sha256, UnixMillis};
 
+use super::observed::Observed;
 use crate::key_id;
 
 /// A certificate that ends within 14 days is renewed for the present key, unless a next key is ready. That leaves time for
@@ -28,6 +29,14 @@ pub fn new_handle(dossier: &Dossier) -> KeyHandle {
 #[must_use]
 pub fn is_handle_of(handle: KeyHandle, dossier: &Dossier) -> bool {
     handle.as_bytes().starts_with(&sha256(dossier.id().as_bytes())[..MARK_BYTES])
+}
+
+/// Returns what all handles of one application have in common.
+#[must_use]
+pub fn mark_of(handle: KeyHandle) -> KeyHandle {
+    let mut bytes = [0; 16];
+    bytes[..MARK_BYTES].copy_from_slice(&handle.as_bytes()[..MARK_BYTES]);
+    KeyHandle::new(bytes)
 }
 
 /// Returns true if the application replaces the certificate that the credential has.
@@ -55,6 +64,24 @@ pub(super) fn choose(dossier: &Dossier, row: &HolderRow, keys: Option<&KeysRow>,
 
 /// Returns the next key, if the issued certificate is for it.
 pub(super) fn certified(dossier: &Dossier, keys: &KeysRow) -> Option<NextKey> {
-    let issued = key_id(Certificate::parse(dossier.issued.as_ref()?.certificate.as_slice()).ok()?.key())?;
-    keys.keys.next.filter(|next| next.generated.is_some_and(|generated| generated.key == issued))
+    let issued = issued_key(dossier)?;
+    keys.keys.next.filter(|next| is_key(next, issued))
+}
+
+/// Returns true if the issued certificate is for a next key that was cancelled since, or lost in a recovery.
+pub(super) fn has_lost_certified_key(dossier: &Dossier, observed: &Observed) -> bool {
+    let (Some(issued), Some(row), Some(all)) = (issued_key(dossier), &observed.row, &observed.keys) else {
+        return false;
+    };
+    let is_cancelled = all.keys.cancelled.iter().any(|next| is_key(next, issued));
+    let is_lost = observed.was_recovered && dossier.findings.key == Some(RenewedKey::Next) && all.keys.next.is_none();
+    is_renewing(dossier, row) && (is_cancelled || is_lost)
+}
+
+fn issued_key(dossier: &Dossier) -> Option<Sha256> {
+    key_id(Certificate::parse(dossier.issued.as_ref()?.certificate.as_slice()).ok()?.key())
+}
+
+fn is_key(next: &NextKey, key: Sha256) -> bool {
+    next.generated.is_some_and(|generated| generated.key == key)
 }

@@ -40,6 +40,9 @@ messages! {
         CardUnbound =>
             "更新の途中で、申請のカードのひも付けがなくなりました。申請を却下して、申請し直してもらってください。",
             "its card has lost its binding during the renewal; refuse the application, and have her apply again";
+        CardSuspended =>
+            "この申請は、紛失の届け出などで一時停止されたカードによるものです。新しいカードで申請できるよう、却下してください。",
+            "IT WAS MADE WITH A CARD THAT IS NOW SUSPENDED, as after a loss; refuse it, so that she can apply with a new card";
         BindingVoid =>
             "この申請は以前に却下され、ひも付けが無効になっています。もう一度却下してください。",
             "its binding is void after an earlier refusal; repeat the refusal";

@@ -5,6 +5,7 @@ use warifu_protocol::directory::Naming;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, ObjectVersion, OrderCommand};
 
+use super::name::{is_named, verified_name};
 use super::needs::{Changes, Need, has_ended};
 use super::next_key::is_handle_of;
 use crate::directory::HolderRow;
@@ -24,7 +25,7 @@ pub fn orders_for(dossier: &Dossier, need: &Need, is_first_card: bool) -> Vec<(O
         Need::Orders(Changes { annotate, install, switch, unbind, bind, old_card, row }) => {
             let mut orders = Vec::new();
             if *annotate {
-                orders.extend(has_new_names(dossier, row).then(|| (names(&dossier.application), UNVERSIONED)));
+                orders.extend(has_new_names(dossier, row).then(|| (names(dossier), UNVERSIONED)));
                 orders.push((OrderCommand::Annotate { credential, note: dossier.note() }, row.version));
             }
             let installation = |Issued { certificate, intermediates }| match *switch {
@@ -45,7 +46,8 @@ pub fn orders_for(dossier: &Dossier, need: &Need, is_first_card: bool) -> Vec<(O
 }
 
 /// A recorded name later links an applicant to the holder. So an applicant who is not linked yet does not leave hers.
-fn has_new_names(Dossier { application, doubts, findings, .. }: &Dossier, row: &HolderRow) -> bool {
+fn has_new_names(dossier: &Dossier, row: &HolderRow) -> bool {
+    let Dossier { application, doubts, findings, .. } = dossier;
     match &row.kanji {
         None => {
             !doubts.contains(&Doubt::HolderUncertain)
@@ -53,13 +55,18 @@ fn has_new_names(Dossier { application, doubts, findings, .. }: &Dossier, row: &
         }
         Some(name) => {
             doubts.contains(&Doubt::NewName)
-                || (application.has_name(name) && application.kana.is_some() && row.kana.is_none())
+                || (is_named(dossier, name) && application.kana.is_some() && row.kana.is_none())
         }
     }
 }
 
-fn names(Application { name, kana, binding, .. }: &Application) -> OrderCommand {
-    let names = vec![Naming::Holder { credential: binding.credential, kanji: Some(name.clone()), kana: kana.clone() }];
+fn names(dossier: &Dossier) -> OrderCommand {
+    let Application { kana, binding, .. } = &dossier.application;
+    let names = vec![Naming::Holder {
+        credential: binding.credential,
+        kanji: Some(verified_name(dossier)),
+        kana: kana.clone(),
+    }];
     OrderCommand::RecordNames { names, with_keys: false }
 }
 
@@ -108,7 +115,7 @@ pub fn carries_out(command: &OrderCommand, dossier: &Dossier) -> bool {
     credentials_of(command).contains(&application.binding.credential)
         && match command {
             OrderCommand::Annotate { note, .. } => dossier.possible_notes().contains(note),
-            OrderCommand::RecordNames { .. } => *command == names(application),
+            OrderCommand::RecordNames { .. } => *command == names(dossier),
             OrderCommand::Rename { subject, .. } => {
                 subject.common_name() == application.latin_name && dossier.doubts.contains(&Doubt::NewName)
             }

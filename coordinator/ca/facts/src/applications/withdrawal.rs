@@ -27,8 +27,7 @@ pub fn leftovers(dossier: &Dossier, observed: &Observed, now: UnixMillis) -> Vec
     let issued = dossier.issued.as_ref().and_then(|issued| Certificate::parse(issued.certificate.as_slice()).ok());
     // A holder keeps a certificate that has her own name and is in use.
     let is_hers = |issued: &Certificate| {
-        let is_renamed =
-            |old: &HolderRow| !has_latin_name(old, &dossier.application) || has_other_kanji(old, &dossier.application);
+        let is_renamed = |old: &HolderRow| !has_latin_name(old, &dossier.application) || has_other_kanji(old, dossier);
         dossier.task != Task::New
             && !dossier.findings.existing.as_ref().is_some_and(is_renamed)
             && observed.row.as_ref().is_some_and(|row| row.certificate == Some(issued.hash()))
@@ -68,7 +67,7 @@ fn in_credential(dossier: &Dossier, row: &HolderRow, observed: &Observed) -> Vec
         .any(|issued| row.certificate == Some(issued.hash()) && !names_and_serial(issued.der()).0.is_empty());
     let is_renamed = |earlier: &&HolderRow| {
         (!has_latin_name(earlier, application) && has_latin_name(row, application))
-            || (has_other_kanji(earlier, application) && !has_other_kanji(row, application) && !is_certified)
+            || (has_other_kanji(earlier, dossier) && !has_other_kanji(row, dossier) && !is_certified)
     };
     let name = |earlier: &HolderRow| {
         format!("{} {}", earlier.subject.common_name(), earlier.kanji.as_deref().unwrap_or_default())

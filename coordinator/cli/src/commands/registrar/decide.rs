@@ -9,7 +9,7 @@ use warifu_application::{Dossier, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::applications::{LeftOut, Registrar, Sitting};
+use warifu_desk::applications::{self, LeftOut, Registrar, Sitting};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
@@ -32,10 +32,10 @@ pub(crate) struct OfficerArgs {
     anchors: ApplicationAnchorsArg,
     /// Show what would be signed, and change nothing
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// Skip the confirmation prompt
     #[arg(long)]
-    yes: bool,
+    pub(super) yes: bool,
     #[command(flatten)]
     passphrase: PassphraseArgs,
     #[command(flatten)]
@@ -120,11 +120,35 @@ impl OfficerArgs {
     }
 
     async fn open(&self) -> Result<(Inbox, Registrar, OfficerEntry), CommandError> {
-        let (mut desk, registrar) = (self.pin.desk(&self.genesis, None, &self.at.connection)?, self.at.client()?);
-        let registrar = self.anchors.registrar(registrar)?;
+        let registrar = self.anchors.registrar(self.at.client()?)?;
+        let (inbox, officer) = self.open_inbox().await?;
+        Ok((inbox, registrar, officer))
+    }
+
+    pub(super) async fn open_inbox(&self) -> Result<(Inbox, OfficerEntry), CommandError> {
+        let mut desk = self.pin.desk(&self.genesis, None, &self.at.connection)?;
         let officer = OfficerKeyFile::read(&self.approve_with)?.officer;
         desk.order_life_millis = ORDER_LIFE_MILLIS;
-        Ok((Inbox::open(&desk).await?, registrar, officer))
+        Ok((Inbox::open(&desk).await?, officer))
+    }
+
+    pub(super) fn optional_registrar(&self) -> Result<Option<Registrar>, CommandError> {
+        self.at.registrar.optional(&self.at.connection)?.map(|client| self.anchors.registrar(client)).transpose()
+    }
+
+    /// Asks the officer, who must have been shown the sitting, and runs it with her key.
+    pub(super) async fn sign(
+        &self,
+        sitting: Sitting,
+        officer: &OfficerEntry,
+        console: Console,
+    ) -> Result<applications::Outcome, CommandError> {
+        let question = format!("Sign {} decision(s) and {} order(s)?", sitting.decided().len(), sitting.orders().len());
+        console.confirm(&question, self.yes)?;
+        if sitting.may_deal(officer) {
+            harden_for_keys(|warning| console.warn(warning));
+        }
+        Ok(sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?)
     }
 
     async fn sit(
@@ -136,26 +160,14 @@ impl OfficerArgs {
     ) -> Result<(), CommandError> {
         let (decided, orders, known) = (sitting.decided().to_vec(), sitting.orders(), sitting.left_out().len());
         let waiting = Vec::from_iter(sitting.waiting().into_iter().map(|line| line.en));
-        if !decided.is_empty() {
-            console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(&decided)));
-        }
-        decided
-            .iter()
-            .filter(|dossier| !dossier.doubts.is_empty())
-            .filter_map(view::both_people)
-            .for_each(|table| console.print_lines(table));
-        sitting.grounds().iter().for_each(|line| console.print(&line.en));
+        print_grounds(&sitting, verb, console);
         orders
             .iter()
             .flat_map(|order| warifu_core::describe::order(&order.0.body))
             .for_each(|line| console.print(line));
-        sitting.declined().for_each(|item| console.print(format!("DECLINE: {}", item.title)));
         sitting.left_out().iter().for_each(|one| console.warn(&one.text.en));
         waiting.iter().for_each(|line| console.print(line));
-        if let Some((_, warning)) = sitting.warning() {
-            console.warn(warning);
-            console.hint("pass `--application-anchors FILE` or set WARIFU_APPLICATION_ANCHORS");
-        }
+        warn_unverified(&sitting, console);
         let ids = |all: &[LeftOut]| all.iter().map(|one| one.id).collect();
         let mut outcome = Outcome { waiting, left_out: ids(sitting.left_out()), ..Outcome::default() };
         if sitting.is_empty() || self.dry_run {
@@ -169,14 +181,10 @@ impl OfficerArgs {
             console.data(&outcome, || text);
             return check_none(sitting.left_out());
         }
-        console.confirm(&format!("Sign {} decision(s) and {} order(s)?", decided.len(), orders.len()), self.yes)?;
-        if sitting.may_deal(officer) {
-            harden_for_keys(|warning| console.warn(warning));
-        }
-        let done = sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?;
+        let done = self.sign(sitting, officer, console).await?;
         (outcome.decided, outcome.orders, outcome.left_out) = (done.decided, done.items, ids(&done.left_out));
         outcome.unfinished = done.unfinished.into_iter().map(|line| line.en).collect();
-        console.data(&outcome, || summary(&outcome));
+        console.data(&outcome, || format!("{}\n{}", view::results(&done.rows), summary(&outcome)));
         done.left_out
             .iter()
             .skip(known)
@@ -192,6 +200,25 @@ impl OfficerArgs {
             0 => Ok(()),
             count => Err(CommandError::NotApplied { count }),
         }
+    }
+}
+
+/// Prints all that the officer signs apart from orders, and why.
+pub(super) fn print_grounds(sitting: &Sitting, verb: &str, console: Console) {
+    let decided = sitting.decided();
+    if !decided.is_empty() {
+        console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(decided)));
+    }
+    let doubtful = decided.iter().filter(|dossier| !dossier.doubts.is_empty());
+    doubtful.filter_map(view::both_people).for_each(|table| console.print_lines(table));
+    sitting.grounds().iter().for_each(|line| console.print(&line.en));
+    sitting.declined().for_each(|item| console.print(format!("DECLINE: {}", item.title)));
+}
+
+pub(super) fn warn_unverified(sitting: &Sitting, console: Console) {
+    if let Some((_, warning)) = sitting.warning() {
+        console.warn(warning);
+        console.hint("pass `--application-anchors FILE` or set WARIFU_APPLICATION_ANCHORS");
     }
 }
 

@@ -3,6 +3,7 @@
 mod decide;
 #[cfg(feature = "embedded")]
 mod serve;
+mod sitting;
 pub(super) mod view;
 mod withdrawn;
 
@@ -16,6 +17,7 @@ use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{Blob, Note, Sha256};
 
 use self::decide::OfficerArgs;
+pub(super) use self::sitting::SitArgs;
 use crate::args::{ConnectionArgs, RegistrarArgs, RowsArgs};
 use crate::commands::apply::print_standing;
 use crate::console::{Console, table};
@@ -72,7 +74,7 @@ pub(crate) enum RegistrarCommand {
     },
     /// List the open applications
     List {
-        /// Part of a name, a registration number or an identifier; every word must match
+        /// Part of a name, a registration number or an identifier, or a receipt number; every word must match
         #[arg(value_name = "TEXT")]
         words: Vec<String>,
         /// Also list those that are done or refused
@@ -83,7 +85,7 @@ pub(crate) enum RegistrarCommand {
     },
     /// Show what was checked in an application, and what a person must check
     Show {
-        /// Identifier of the application, or at least its first 8 digits
+        /// Receipt number of the application, or at least the first 8 digits of its identifier
         id: String,
         #[command(flatten)]
         at: Place,
@@ -93,7 +95,7 @@ pub(crate) enum RegistrarCommand {
         warifu registrar accept --all --approve-with so-1.key\n  \
         warifu registrar accept 3fa85f64 --checked 'Licence seen; 髙 is 高' --approve-with so-1.key")]
     Accept {
-        /// Identifiers of the applications
+        /// Receipt numbers or identifiers of the applications
         #[arg(value_name = "ID", required_unless_present = "all")]
         ids: Vec<String>,
         /// Accept every undecided application that passed all checks
@@ -113,7 +115,7 @@ pub(crate) enum RegistrarCommand {
         Example:\n  \
         warifu registrar refuse 3fa85f64 --reason 'The Latin name is not yours' --approve-with op-1.key")]
     Refuse {
-        /// Identifiers of the applications
+        /// Receipt numbers or identifiers of the applications
         #[arg(value_name = "ID", required = true)]
         ids: Vec<String>,
         /// Reason, which the applicant sees
@@ -140,7 +142,7 @@ pub(crate) enum RegistrarCommand {
     },
     /// Save an application as it was handed in, with the applicant's address
     Export {
-        /// Identifier of the application, or at least its first 8 digits
+        /// Receipt number of the application, or at least the first 8 digits of its identifier
         id: String,
         /// Write `ID.cms`, and `ID.json` for a detached signature, to this directory
         #[arg(long, value_name = "DIR")]

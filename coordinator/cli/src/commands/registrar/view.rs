@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use warifu_application::{Dossier, Doubt, Licence, RegistrationNumber, Stage, Standing, Task, Verdict};
+use warifu_desk::applications;
 use warifu_protocol::{Name, Note};
 
 use crate::console::table;
@@ -11,6 +12,7 @@ use crate::console::table;
 pub(super) struct Row<'a> {
     #[serde(flatten)]
     standing: &'a Standing,
+    receipt_number: String,
     name: &'a Note,
     latin_name: &'a str,
     licence: Licence,
@@ -26,6 +28,7 @@ impl<'a> Row<'a> {
         let Dossier { standing, application, holder, task, doubts, problem, .. } = dossier;
         Self {
             standing,
+            receipt_number: dossier.receipt_number().to_string(),
             name: &application.name,
             latin_name: &application.latin_name,
             licence: application.licence,
@@ -54,6 +57,7 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
         };
         [
             dossier.short_id(),
+            dossier.receipt_number().to_string(),
             application.name.to_string(),
             application.latin_name.clone(),
             format!("{} {}", application.licence, application.registration_number),
@@ -62,7 +66,10 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
             remark,
         ]
     };
-    table(["application", "name", "Latin name", "licence", "for", "stage", "remark"], dossiers.iter().map(row))
+    table(
+        ["application", "receipt number", "name", "Latin name", "licence", "for", "stage", "remark"],
+        dossiers.iter().map(row),
+    )
 }
 
 pub(super) fn details(dossier: &Dossier) -> String {
@@ -93,6 +100,7 @@ pub(super) fn details(dossier: &Dossier) -> String {
     };
     let mut facts = vec![
         ("application", standing.id.to_string()),
+        ("receipt number", dossier.receipt_number().to_string()),
         ("received", format!("{} from {}", standing.received_at, dossier.portal)),
         ("stage", standing.text().en),
         ("for", format!("{}: holder {}, credential {}", dossier.task.texts().1, dossier.holder, standing.credential)),
@@ -146,4 +154,22 @@ pub(super) fn both_people(dossier: &Dossier) -> Option<String> {
     let known = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let rows = dossier.both_people()?.map(|(field, [own, other])| [field.en, known(own), known(other)]);
     Some(table(["", "applicant", "holder with this number"], rows))
+}
+
+/// Lists the result of each row of a sitting.
+pub(super) fn results(rows: &[applications::Row]) -> String {
+    let cells = |row: &applications::Row| {
+        [
+            row.reference.clone(),
+            row.name.clone().unwrap_or_default(),
+            row.state.text().en,
+            result_details(row).join("; "),
+        ]
+    };
+    table(["reference", "name", "result", "details"], rows.iter().map(cells))
+}
+
+pub(super) fn result_details(row: &applications::Row) -> Vec<String> {
+    let orders = row.orders.iter().map(|(kind, status)| format!("{kind}: {status}"));
+    row.notes.iter().map(|note| note.en.clone()).chain(orders).collect()
 }

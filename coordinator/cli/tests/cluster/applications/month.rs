@@ -262,7 +262,7 @@ impl Office {
         })
     }
 
-    async fn parts(&self) -> anyhow::Result<(Inbox, Registrar)> {
+    pub(super) async fn parts(&self) -> anyhow::Result<(Inbox, Registrar)> {
         let inbox = Inbox::open(&self.run.cluster.desk(std::time::Duration::from_secs(15))).await?;
         Ok((inbox, Registrar { client: self.desk.clone(), anchors: None }))
     }

@@ -17,7 +17,7 @@ use warifu_desk::{Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, until};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::{TrialJpkiSignature, signing_validity};
@@ -26,6 +26,7 @@ use super::office::{NAME, Office, Signed, Step};
 use super::registrar::judge;
 use super::relay::Answer;
 use super::tamper::edit_at;
+use crate::cluster::browser::Browser;
 
 /// Collects the lies that were believed, so that one run names them all.
 #[derive(Default)]
@@ -153,22 +154,10 @@ async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Be
 async fn offer_in_console(office: &Office) -> anyhow::Result<String> {
     let (desk, officer_key) = (office.true_inbox.desk().clone(), office.run.cluster.officers.files[0].clone());
     let registrar = Some(office.registrar.clone());
-    let console = warifu_console::start(ConsoleConfig { port: 0, desk, officer_key, registrar }).await?;
-    let invitation = console.invite();
-    let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
-    let http = |request: &str, cookie: &str, form: &str| {
-        let (origin, cookie) = (format!("origin: http://{host}"), format!("cookie: {cookie}"));
-        let headers = [&origin, &cookie, "content-type: application/x-www-form-urlencoded"];
-        anyhow::Ok(http::send(host.parse()?, request, &headers, form)?.text())
-    };
-    let after = |text: String, start: &str| {
-        let value = text.split(start).nth(1).and_then(|rest| rest.split([';', '"', '\r']).next());
-        value.map(str::to_owned).with_context(|| format!("no {start} in {text}"))
-    };
-    let cookie = after(http(&format!("GET /{entrance}"), "", "")?, "set-cookie: ")?;
-    let token = after(http("GET /applications", &cookie, "")?, r#"name="token" value=""#)?;
-    let offer = after(http("POST /applications/accept", &cookie, &format!("token={token}"))?, "location: ")?;
-    http(&format!("GET {offer}"), &cookie, "")
+    let mut browser = Browser::enter(ConsoleConfig { port: 0, desk, officer_key, registrar }).await?;
+    browser.open("/applications")?;
+    browser.press("/applications/accept", "").await?;
+    Ok(browser.page)
 }
 
 async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {

@@ -33,7 +33,7 @@ async fn officer_without_files_signs_only_what_the_applied_roster_allows() -> an
     ensure_contains!(refusal().await?.to_string(), "do not vouch");
     // This inbox was opened while the CA was pinned.
     let mut items = office.open_orders(&accepted).await?;
-    hold_back_unverified(&office.true_inbox, &office.registrar.client, &mut items).await?;
+    hold_back_unverified(&office.true_inbox, Some(&office.registrar.client), &mut items).await?;
     ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("do not vouch"));
 
     desk.change("forbid", &words("policy keys --forbid dealers"))?;

@@ -11,7 +11,7 @@ use crate::applications::{Event, Need, Observed, Obstacle, Pause, advance, need,
 
 impl Model {
     /// An accepted renewal with a new card, under settings that ask for next keys.
-    fn renewing() -> Self {
+    pub(super) fn renewing() -> Self {
         let mut model = Self::new(0, Some(("Hanako", true)));
         model.rules = model.rules.with_next_keys(true);
         model.take(Step::Accept);
@@ -36,11 +36,11 @@ impl Model {
         self.world.must_load_list(&crl, number);
     }
 
-    fn round(&mut self) {
+    pub(super) fn round(&mut self) {
         ROUND.iter().for_each(|step| self.take(*step));
     }
 
-    fn next(&self) -> Need {
+    pub(super) fn next(&self) -> Need {
         self.next_if(|_| {})
     }
 
@@ -137,6 +137,32 @@ fn a_cancelled_next_key_is_not_ordered_again() {
     model.world.must_order(OrderCommand::CancelNextKey { credential: ID, key });
     assert_eq!(model.key_at(model.world.now), RenewedKey::PresentAfterCancellation);
     assert!(matches!(model.next(), Need::Certificate(_)));
+}
+
+#[test]
+fn a_next_key_that_ends_after_its_certificate_gives_way_to_the_present_key() {
+    for was_recovered in [false, true] {
+        let mut model = Model::renewing();
+        let point = model.world.store.clone();
+        let key = model.generate_next();
+        let OrderCommand::SwitchKey { certificate, intermediates, .. } = model.world.switch_command(ID) else {
+            panic!("no switch")
+        };
+        model.dossier.issued = Some(Issued { certificate, intermediates });
+        assert!(matches!(model.next_if(|seen| seen.was_recovered = true), Need::Orders(_)));
+        if was_recovered {
+            model.world.store = point;
+        } else {
+            model.world.must_order(OrderCommand::CancelNextKey { credential: ID, key });
+        }
+        let observed = Observed { was_recovered, ..model.observe() };
+        assert!(matches!(need(&model.dossier, &observed, &model.rules, model.world.now), Need::Certificate(_)));
+        advance(&mut model.dossier, Event::Observed(&observed, &model.rules), model.world.now).unwrap();
+        assert_eq!(model.dossier.findings.key, Some(RenewedKey::PresentAfterCancellation));
+        model.round();
+        model.round();
+        assert!(model.is_shown_ready() && model.can_log_in());
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::handover::HandoverCode;
 use warifu_client::keys::TerminalKey;
-use warifu_desk::applications::hold_back_unverified;
+use warifu_desk::applications::{Choice, Sitting, hold_back_unverified};
 use warifu_desk::{Request, Silent};
 use warifu_pki::Certificate;
 use warifu_protocol::renewal::NextKeyOrder;
@@ -84,6 +84,12 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
     cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
     until("the binding is posted", async || Ok(!office.sit(Step::Install, &real).await?.is_empty())).await?;
 
+    let items = office.open_orders(&real).await?;
+    let choice = Choice { batches: [items[0].batch].into(), ..Choice::default() };
+    let from_the_list = async || {
+        let officer = office.officer(Step::Bind).officer();
+        anyhow::Ok(Sitting::of_rows(office.true_inbox.clone(), Some(office.registrar.clone()), &choice, officer).await?)
+    };
     // A thief has the code, and the first operator and the registrar are on his side. He states his own name, or hers.
     for stated in ["別人三郎", NAME] {
         let thief = office.sign(Application { name: stated.parse()?, ..with(&code) }, issuer, "別人三郎")?;
@@ -97,14 +103,23 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
         ];
         show(&office, &real, &thief, &changes).await?;
         believed.unless(office.prepare(Step::Bind, &thief).await, "accept it by its identifier");
-        let mut items = office.open_orders(&real).await?;
-        hold_back_unverified(&office.true_inbox, &office.registrar.client, &mut items).await?;
-        ensure_matches!(items[0].state, InboxState::Blocked { .. });
+        believed.unless(from_the_list().await, "accept it by its identifier");
     }
+    // The registrar hides the application, is away, or is not named.
+    office.desk_to_registrar.edit(|_, body| *body = json!({ "applications": [], "next": null }));
+    ensure!(from_the_list().await?.is_empty());
+    let is_held_back = async |client| {
+        let mut items = items.clone();
+        let _ = hold_back_unverified(&office.true_inbox, client, &mut items).await;
+        ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("compares the names"));
+        anyhow::Ok(())
+    };
+    is_held_back(Some(&office.registrar.client)).await?;
+    office.desk_to_registrar.behave(|_, _| Some(super::not_found()));
+    is_held_back(Some(&office.registrar.client)).await?;
+    is_held_back(None).await?;
     office.desk_to_registrar.be_honest();
-    let mut items = office.open_orders(&real).await?;
-    hold_back_unverified(&office.true_inbox, &office.registrar.client, &mut items).await?;
-    ensure_eq!(items[0].state, InboxState::Waiting);
+    ensure_eq!(from_the_list().await?.orders().len(), 1);
     believed.none()
 }
 

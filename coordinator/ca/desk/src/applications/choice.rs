@@ -1,0 +1,216 @@
+//! A sitting for rows of the work list: applications at any stage, and batches of the inbox.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use warifu_application::{Dossier, DossierPage, RegistrarError, Stage, Verdict};
+use warifu_client::error::ErrorKind;
+use warifu_facts::applications::{Obstacle, carries_out};
+use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::{CredentialId, OfficerEntry, Sha256};
+
+use super::checks::{change, hold_back_handovers, is_accepted, is_irreversible};
+use super::error::ApplicationError;
+use super::orders::{Agenda, Selection};
+use super::outcome::{LeftOut, Row, RowState};
+use super::registrar::Registrar;
+use super::sitting::{Sitting, doubts};
+use super::spares::{asks_for_keys, moot};
+use super::survey::Survey;
+use crate::inbox::{Inbox, Item, Scope};
+use crate::progress::Silent;
+
+/// The rows that an officer wants to do.
+#[derive(Clone, Debug, Default)]
+pub struct Choice {
+    pub applications: BTreeSet<Sha256>,
+    pub batches: BTreeSet<Sha256>,
+}
+
+/// The registrar's open applications, on its own word.
+#[derive(Default)]
+struct Open {
+    by_credential: BTreeMap<CredentialId, Vec<Dossier>>,
+    damaged: Vec<CredentialId>,
+    failure: Option<RegistrarError>,
+}
+
+impl Open {
+    async fn read(registrar: Option<&Registrar>) -> Self {
+        let mut open = Self::default();
+        let Some(registrar) = registrar else { return open };
+        match registrar.client.all(&Stage::OPEN).await {
+            Ok(DossierPage { applications, damaged_credentials, .. }) => {
+                open.damaged = damaged_credentials;
+                for dossier in applications {
+                    open.by_credential.entry(dossier.standing.credential).or_default().push(dossier);
+                }
+            }
+            Err(error) => open.failure = Some(error),
+        }
+        open
+    }
+
+    /// Returns the decided applications that an order carries out.
+    fn behind(&self, item: &Item) -> Vec<Sha256> {
+        let Some(command) = item.command() else { return Vec::new() };
+        let named = item.credentials().into_iter().filter_map(|id| self.by_credential.get(&id)).flatten();
+        named.filter(|one| one.standing.stage != Stage::Review && carries_out(command, one)).map(Dossier::id).collect()
+    }
+
+    /// Returns true if the order may carry out an application that cannot be read.
+    fn is_unsure_of(&self, item: &Item) -> bool {
+        item.command().is_some_and(is_irreversible)
+            && (self.failure.is_some() || item.credentials().iter().any(|id| self.damaged.contains(id)))
+    }
+
+    /// Returns the chosen applications, those behind the chosen batches, and those that share an order for keys with them.
+    fn chosen(&self, choice: &Choice, items: &[Item]) -> Vec<Dossier> {
+        let mut ids = choice.applications.clone();
+        for item in items {
+            let behind = self.behind(item);
+            let is_shared = item.command().is_some_and(asks_for_keys) && behind.iter().any(|id| ids.contains(id));
+            if is_shared || choice.batches.contains(&item.batch) {
+                ids.extend(behind);
+            }
+        }
+        let mut chosen =
+            Vec::from_iter(self.by_credential.values().flatten().filter(|one| ids.contains(&one.id())).cloned());
+        chosen.sort_by_key(|one| one.standing.received_at);
+        chosen
+    }
+}
+
+impl Sitting {
+    /// Prepares all that the officer can do for these rows now: it accepts the applications that passed every check,
+    /// continues the decided ones, and approves the batches. It waits for nothing, and a row that fails holds up no other.
+    pub async fn of_rows(
+        inbox: Inbox,
+        registrar: Option<Registrar>,
+        choice: &Choice,
+        officer: &OfficerEntry,
+    ) -> Result<Self, ApplicationError> {
+        // The inbox is read first, so that the application of each order is seen as decided.
+        let items = inbox.list(Scope::Open).await?;
+        let open = Open::read(registrar.as_ref()).await;
+        let chosen = open.chosen(choice, &items);
+        let mut sitting = Self::new(inbox.clone(), None, Vec::new(), Agenda::default());
+        if let Some(registrar) = registrar.filter(|_| !chosen.is_empty()) {
+            match Box::pin(Self::of_applications(inbox, registrar, &chosen, officer)).await {
+                Ok(prepared) => sitting = prepared,
+                Err(error) => {
+                    sitting.left_out.extend(chosen.iter().map(|one| LeftOut::new(one, error.text(), error.kind())))
+                }
+            }
+        }
+        sitting.isolates = true;
+        sitting.note_differences(choice, &chosen, &open);
+        sitting.add_batches(choice, items, &open, officer).await;
+        Ok(sitting)
+    }
+
+    async fn of_applications(
+        inbox: Inbox,
+        registrar: Registrar,
+        chosen: &[Dossier],
+        officer: &OfficerEntry,
+    ) -> Result<Self, ApplicationError> {
+        let mut passed = Vec::new();
+        let mut left_out = Vec::new();
+        let checked = registrar.client.check(chosen).await?;
+        for (read, fresh) in chosen.iter().zip(checked) {
+            match change(read, &fresh).filter(|_| read.standing.stage != Stage::Withdrawal) {
+                Some(reason) => left_out.push(reason),
+                None => passed.push(fresh),
+            }
+        }
+        passed.sort_by_key(|one| one.standing.stage != Stage::Review);
+        let mut survey = Survey::take(&inbox, &registrar, passed).await?;
+        survey.block(|dossier| match dossier.standing.stage {
+            Stage::Review => doubts(dossier).map(|doubts| Obstacle::CheckNeeded { doubts }),
+            _ => (!is_accepted(dossier)).then_some(Obstacle::NotAccepted),
+        });
+        let mut sitting = Self::of(inbox, registrar, &survey, officer, Selection::Rows).await?;
+        let undecided = sitting.dossiers.iter().filter(|one| one.standing.stage == Stage::Review);
+        sitting.verdicts = undecided.map(|one| (one.id(), Verdict::Accept { checked: None })).collect();
+        sitting.left_out.extend(left_out);
+        Ok(sitting)
+    }
+
+    /// Marks the applications that she did not choose, and those that she chose in vain.
+    fn note_differences(&mut self, choice: &Choice, chosen: &[Dossier], open: &Open) {
+        let added = text!(
+            "選択されていませんが、選択した行と同じ指示に含まれるため、一緒に進めます。",
+            "it was not chosen, but shares an order with a chosen row"
+        );
+        for row in self.rows.values_mut().filter(|row| !choice.applications.contains(&row.id)) {
+            row.note(RowState::Waiting, added.clone());
+        }
+        let found = BTreeSet::from_iter(chosen.iter().map(Dossier::id));
+        for id in choice.applications.difference(&found) {
+            let mut row = Row::of_application(*id, None);
+            match &open.failure {
+                Some(error) => row.fail(error.kind(), error.text()),
+                None => row.note(RowState::Waiting, not_open()),
+            }
+            self.rows.insert(*id, row);
+        }
+    }
+
+    async fn add_batches(&mut self, choice: &Choice, mut items: Vec<Item>, open: &Open, officer: &OfficerEntry) {
+        items.retain(|item| choice.batches.contains(&item.batch));
+        let listed = BTreeSet::from_iter(items.iter().map(|item| item.batch));
+        for batch in choice.batches.difference(&listed) {
+            self.batch_row(*batch).note(RowState::Waiting, not_open());
+        }
+        // Only its application's checks can admit an order that carries one out.
+        let planned = BTreeSet::from_iter(self.agenda.own.iter().chain(self.declined()).map(|item| item.digest));
+        items.retain(|item| !planned.contains(&item.digest) && open.behind(item).is_empty());
+        self.name_batches(&items).await;
+        let needless = moot(&self.inbox, items.clone(), officer).await;
+        self.batches.close(needless);
+        items.retain(|item| !self.batches.declined.contains_key(&item.digest));
+        hold_back_handovers(&mut items);
+        for item in items {
+            if !item.waits_for(officer) {
+                self.batch_row(item.batch).note(RowState::Waiting, item.order_status().text());
+            } else if open.is_unsure_of(&item) {
+                self.batch_row(item.batch).fail(ErrorKind::Unknown, text!(
+                    "もとになった申請の有無を登録局に確認できません。急ぐ場合は、承認箱で確認して承認してください。",
+                    "the registrar cannot say whether a refused application is behind it; if it is urgent, approve it in the inbox"
+                ));
+            } else {
+                let checked = self.inbox.desk().check_orders(item.order.as_slice(), &Silent).await;
+                match checked {
+                    Ok(()) => self.batches.own.push(item),
+                    Err(error) => self.batch_row(item.batch).fail(error.kind(), error.text()),
+                }
+            }
+        }
+    }
+
+    /// Opens a row for each batch, with its holder's name if it has exactly one.
+    async fn name_batches(&mut self, items: &[Item]) {
+        let mut named = BTreeMap::<_, BTreeSet<_>>::new();
+        for item in items {
+            named.entry(item.batch).or_default().extend(item.credentials());
+        }
+        named.values_mut().filter(|all| all.len() > 1).for_each(BTreeSet::clear);
+        let singles = Vec::from_iter(named.values().flatten().copied());
+        let holders = self.inbox.sites().by_id_at_once(&singles).await;
+        for (batch, credentials) in named {
+            self.batch_row(batch).name =
+                credentials.first().and_then(|id| holders.get(id)).map(|row| row.name().to_owned());
+        }
+    }
+
+    fn batch_row(&mut self, batch: Sha256) -> &mut Row {
+        self.rows.entry(batch).or_insert_with(|| Row::of_batch(batch, None))
+    }
+}
+
+fn not_open() -> Text {
+    text!(
+        "未処理の一覧にありません。作業一覧を開き直してください。",
+        "it is not listed as open; open the work list again"
+    )
+}

@@ -1,0 +1,152 @@
+//! `warifu work do`: one sitting for an officer's rows of the work list.
+
+use serde::Serialize;
+use warifu_application::ReceiptNumber;
+use warifu_client::error::ErrorKind;
+use warifu_desk::applications::{Choice, Row, RowState, Sitting};
+use warifu_desk::inbox::{Inbox, is_whole_batch};
+use warifu_desk::work::{Extent, Target, WorkList};
+use warifu_protocol::{Name, Reference, Sha256};
+
+use super::decide::{OfficerArgs, print_grounds, warn_unverified};
+use super::view;
+use crate::args::{announce_suspension, print_review, reviews};
+use crate::console::Console;
+use crate::error::{CommandError, Exit};
+
+#[derive(clap::Args, Debug)]
+#[command(
+    after_help = "It shows all that your key will sign, asks once, and prints the result of each row. It waits for \
+    no key or certificate, and is safe to repeat.\n\n\
+    Exits with code 1 if a row has failed or is unfinished, and with 3 if a result or a part of the list is unknown.\n\n\
+    Examples:\n  \
+    warifu work do --approve-with op-1.key\n  \
+    warifu work do 6871-9476-73570 --approve-with op-1.key"
+)]
+pub(crate) struct SitArgs {
+    /// Receipt numbers and inbox references from `warifu work` [default: all rows that need only your signature]
+    #[arg(value_name = "ROW")]
+    rows: Vec<String>,
+    #[command(flatten)]
+    officer: OfficerArgs,
+}
+
+#[derive(Serialize)]
+struct Output<'a> {
+    rows: Vec<Line<'a>>,
+    /// The reasons why rows may be missing.
+    missing: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    id: Sha256,
+    reference: &'a str,
+    name: Option<&'a str>,
+    result: RowState,
+    details: Vec<String>,
+}
+
+impl<'a> Line<'a> {
+    fn of(row: &'a Row) -> Self {
+        Self {
+            id: row.id,
+            reference: &row.reference,
+            name: row.name.as_deref(),
+            result: row.state,
+            details: view::result_details(row),
+        }
+    }
+}
+
+impl SitArgs {
+    pub(crate) async fn run(&self, console: Console) -> Result<Exit, CommandError> {
+        let registrar = self.officer.optional_registrar()?;
+        let (inbox, officer) = self.officer.open_inbox().await?;
+        let list = WorkList::read(inbox.desk(), registrar.as_ref().map(|one| &one.client), Extent::Whole).await;
+        let missing = Vec::from_iter(list.gaps.iter().map(|gap| gap.text().en));
+        missing.iter().for_each(|line| console.warn(line));
+        let is_whole = !list.gaps.iter().any(|gap| gap.is_failure());
+        let choice = self.choose(&list, &officer.id, is_whole)?;
+        let sitting = Sitting::of_rows(inbox.clone(), registrar, &choice, &officer).await?;
+        if !sitting.is_empty() {
+            show(&inbox, &sitting, console).await?;
+        }
+        let rows = if sitting.is_empty() || self.officer.dry_run {
+            sitting.rows()
+        } else {
+            self.check_unread(&inbox, &sitting).await?;
+            self.officer.sign(sitting, &officer, console).await?.rows
+        };
+        console.data(&Output { rows: rows.iter().map(Line::of).collect(), missing }, || {
+            if rows.is_empty() { "no row was found that you can sign now".to_owned() } else { view::results(&rows) }
+        });
+        let is_known = is_whole && rows.iter().all(|row| row.state != RowState::Unknown);
+        let kind = if is_known { ErrorKind::Refused } else { ErrorKind::Unknown };
+        match rows.iter().filter(|row| row.state < RowState::Signed).count() {
+            0 => Ok(if is_whole { Exit::Done } else { Exit::Unknown }),
+            count => Err(CommandError::RowsNotDone { count, kind }),
+        }
+    }
+
+    fn choose(&self, list: &WorkList, officer: &Name, is_whole: bool) -> Result<Choice, CommandError> {
+        let own = list.rows.iter().filter(|row| self.rows.is_empty() && row.is_ready && row.is_for(officer));
+        let mut targets = Vec::from_iter(own.map(|row| row.target));
+        for text in &self.rows {
+            let mut found = list.rows.iter().map(|row| row.target).filter(|target| is_named(*target, text));
+            let first = found.next().filter(|first| found.all(|other| other == *first));
+            let kind = if is_whole { ErrorKind::Usage } else { ErrorKind::Unknown };
+            targets.push(first.ok_or_else(|| CommandError::NoSuchRow { text: text.clone(), kind })?);
+        }
+        let mut choice = Choice::default();
+        for target in targets {
+            match target {
+                Target::Application(id) => choice.applications.extend([id]),
+                Target::Batch(id) => choice.batches.extend([id]),
+                Target::Holder(..) => {}
+            }
+        }
+        Ok(choice)
+    }
+
+    /// Any officer can post any order. So `--yes` approves a batch only by a reference that commits to all its orders.
+    async fn check_unread(&self, inbox: &Inbox, sitting: &Sitting) -> Result<(), CommandError> {
+        let unread = if self.officer.yes { sitting.approved() } else { &[] };
+        for batch in unread.chunk_by(|one, other| one.batch == other.batch) {
+            let reference = Reference::of(batch[0].batch);
+            let posted = inbox.select(&reference).await?;
+            let is_committed = is_whole_batch(&posted)
+                && posted[0].batch == batch[0].batch
+                && batch.iter().all(|item| posted.iter().any(|one| one.digest == item.digest));
+            if self.rows.is_empty() || !is_committed {
+                return Err(CommandError::Usage(format!(
+                    "--yes approves batch {reference} only if you name it and the inbox shows it whole: omit --yes, and read each order"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_named(target: Target, text: &str) -> bool {
+    match target {
+        Target::Application(id) => ReceiptNumber::parse(text) == Some(ReceiptNumber::of(id)) || id.to_string() == text,
+        Target::Batch(id) => text.parse::<Reference>().is_ok_and(|reference| reference.matches(id)),
+        Target::Holder(..) => false,
+    }
+}
+
+async fn show(inbox: &Inbox, sitting: &Sitting, console: Console) -> Result<(), CommandError> {
+    print_grounds(sitting, "ACCEPT", console);
+    let orders = sitting.orders();
+    announce_suspension(inbox.desk(), &orders, console);
+    reviews(inbox.desk(), &orders, &[], false).await?.into_iter().for_each(|review| print_review(review, console));
+    for site in sitting.approved().iter().flat_map(|item| &item.objections) {
+        console.warn(format!("node {} does not consent: {}", site.node, site.reason));
+    }
+    for row in sitting.rows() {
+        row.notes.iter().for_each(|note| console.print(format!("{}: {}", row.reference, note.en)));
+    }
+    warn_unverified(sitting, console);
+    Ok(())
+}

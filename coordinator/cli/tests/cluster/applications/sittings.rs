@@ -1,0 +1,185 @@
+//! Sittings from the work list. The keys are Ed25519, because twenty RSA keys would take minutes.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use warifu_application::{Dossier, Stage};
+use warifu_client::clock::now;
+use warifu_client::keys::OfficerKey;
+use warifu_console::ConsoleConfig;
+use warifu_desk::applications::{Choice, RowState, Sitting};
+use warifu_desk::inbox::{Item, Scope};
+use warifu_desk::orders::OrderFile;
+use warifu_desk::{Request, Silent};
+use warifu_protocol::{Enrolment, ObjectVersion, OrderCommand, Reference, Sha256, SubjectFields};
+use warifu_testkit::{HOUR, ensure_contains, ensure_eq, ensure_matches, eventually, until};
+
+use super::{OPERATORS, Office, SECURITY_OFFICERS, hand_in_many};
+use crate::cluster::browser::Browser;
+use crate::cluster::commands::Ended;
+
+const FIRST: usize = SECURITY_OFFICERS[0];
+const SECOND: usize = SECURITY_OFFICERS[1];
+
+impl Office {
+    async fn with_applications(count: usize) -> anyhow::Result<(Self, Vec<Dossier>)> {
+        let mut office = Self::open(count).await?;
+        for file in [&office.files.config_file, &office.files.anchors_file] {
+            fs::write(file, fs::read_to_string(file)?.replace("dealer = \"security-2\"", "suite = \"ed25519\""))?;
+        }
+        office.crash().await?;
+        hand_in_many(&office, count).await?;
+        let dossiers = office.desk.dossiers(&[Stage::Review]).await?;
+        Ok((office, dossiers))
+    }
+
+    fn key_of(&self, officer: usize) -> &OfficerKey {
+        &self.run.cluster.officers.keys[officer]
+    }
+
+    async fn sitting(&self, officer: usize, dossiers: &[Dossier], batches: &[Sha256]) -> anyhow::Result<Sitting> {
+        let (inbox, registrar) = self.parts().await?;
+        let choice = Choice {
+            applications: dossiers.iter().map(Dossier::id).collect(),
+            batches: batches.iter().copied().collect(),
+        };
+        Ok(Sitting::of_rows(inbox, Some(registrar), &choice, self.key_of(officer).officer()).await?)
+    }
+
+    async fn has_at(&self, stage: Stage, count: usize) -> anyhow::Result<()> {
+        // One wait for each application, so that a slow machine meets no deadline.
+        for least in 1..=count {
+            until(stage.word(), async || Ok(self.desk.dossiers(&[stage]).await?.len() >= least)).await?;
+        }
+        Ok(())
+    }
+
+    async fn open_items(&self, count: usize) -> anyhow::Result<Vec<Item>> {
+        let (inbox, _) = self.parts().await?;
+        eventually(async || {
+            let items = inbox.list(Scope::Open).await?;
+            ensure!(items.len() == count, "open orders: {:?}", Vec::from_iter(items.iter().map(|item| &item.title)));
+            Ok(items)
+        })
+        .await
+    }
+
+    /// Posts an order for the key of somebody who has not applied, and returns its batch.
+    async fn post_enrolment(&self, officer: usize, number: u8) -> anyhow::Result<Sha256> {
+        let (inbox, _) = self.parts().await?;
+        let subject = SubjectFields::new("JP", None, "Taro", format!("90{number}"))?;
+        let enrolment = Enrolment { credential: [number; 16].into(), holder: format!("dr-{number}").parse()?, subject };
+        let plan = inbox.desk().plan(Request::GenerateEd25519(vec![enrolment]), &Silent).await?;
+        Ok(inbox.post(plan.orders(), self.key_of(officer), &Silent).await?[0].batch)
+    }
+
+    fn work(&self, officer: usize, rows: &str, code: i32) -> anyhow::Result<String> {
+        let ended = Ended::of(&mut self.command(&self.by(officer, rows).replacen("registrar", "work do", 1)))?;
+        let printed = ended.out + &ended.err;
+        ensure!(ended.code == Some(code), "exit {:?}: {printed}", ended.code);
+        Ok(printed)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn an_officers_part_of_twenty_applications_takes_one_passphrase_and_four_clicks() -> anyhow::Result<()> {
+    const COUNT: usize = 20;
+    let (office, dossiers) = Office::with_applications(COUNT + 1).await?;
+    let officers = &office.run.cluster.officers;
+    let passphrase = fs::read_to_string(&officers.passphrase_file)?;
+    office.post_enrolment(FIRST, 1).await?;
+    for (officer, signed, failed, stage) in [
+        (FIRST, COUNT, 1, Stage::Key),
+        (SECOND, COUNT + 1, 0, Stage::Installation),
+        (OPERATORS[0], COUNT, 0, Stage::Installation),
+        (OPERATORS[1], COUNT, 0, Stage::Done),
+    ] {
+        let (inbox, registrar) = office.parts().await?;
+        let officer_key = officers.files[officer].clone();
+        let config = ConsoleConfig { port: 0, desk: inbox.desk().clone(), officer_key, registrar: Some(registrar) };
+        let mut browser = Browser::enter(config).await?;
+        browser.open("/")?;
+        browser.press("/sitting", "").await?;
+        for dossier in &dossiers[..COUNT] {
+            ensure_contains!(browser.page, &dossier.receipt_number().to_string());
+        }
+        // The last applicant loses her licence while the first officer reads.
+        office.withdraw(COUNT + 1)?;
+        browser.press("/review/", passphrase.trim()).await?;
+        let results = [">署名済み<", ">処理できません<"].map(|badge| browser.page.matches(badge).count());
+        ensure!(results == [signed, failed], "officer {officer}: {results:?} {}", browser.page);
+        browser.follow("作業一覧へ")?;
+        ensure_eq!((browser.clicks, browser.passphrases), (4, 1));
+        office.has_at(stage, COUNT).await?;
+    }
+    office.open_items(0).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::Result<()> {
+    let (mut office, dossiers) = Office::with_applications(3).await?;
+    two_officers_at_once(&office, &dossiers).await.context("two officers")?;
+    let receipt = dossiers[0].receipt_number().to_string();
+    ensure_eq!(office.json(&format!("registrar list {receipt}"))?[0]["receipt_number"], receipt.as_str());
+    a_refusal_concerns_only_its_row(&office, &dossiers).await.context("a refusal")?;
+    ensure_contains!(office.work(OPERATORS[1], &receipt, 0)?, "signed");
+    office.has_at(Stage::Done, 1).await?;
+    office.work(OPERATORS[1], "0000", 2)?;
+
+    let enrolment = office.post_enrolment(FIRST, 1).await?;
+    ensure_contains!(office.work(SECOND, "", 2)?, "only if you name it");
+    office.kill();
+    let rows = office.sitting(SECOND, &dossiers[1..2], &[enrolment]).await?.rows();
+    ensure_eq!(Vec::from_iter(rows.iter().map(|row| row.state)), [RowState::Unknown; 2]);
+    let (inbox, _) = office.parts().await?;
+    let stop = OrderCommand::Destroy { credential: dossiers[0].standing.credential };
+    let order = OrderFile::draft(inbox.desk().cluster.cluster, stop, ObjectVersion(0), now(), HOUR);
+    let batch = inbox.post(&[order], office.key_of(OPERATORS[0]), &Silent).await?[0].batch;
+    ensure_contains!(office.work(SECOND, &Reference::of(batch).to_string(), 3)?, "waits for 1 approval");
+    Ok(())
+}
+
+async fn two_officers_at_once(office: &Office, dossiers: &[Dossier]) -> anyhow::Result<()> {
+    // The second officer reads an order for two keys, one of which the first officer orders meanwhile.
+    let second = office.sitting(SECOND, &dossiers[..2], &[]).await?;
+    let first = office.sitting(FIRST, &dossiers[..1], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
+    let second = second.run(office.key_of(SECOND), &Silent).await?;
+    ensure!(second.items[0].digest == first.items[0].digest, "the first order is not approved");
+    ensure_eq!(office.open_items(1).await?[0].credentials(), [dossiers[1].standing.credential]);
+    office.sitting(FIRST, &dossiers[1..2], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
+
+    let first = office.sitting(FIRST, &dossiers[2..], &[]).await?;
+    let second = office.sitting(SECOND, &dossiers[2..], &[]).await?;
+    tokio::try_join!(
+        Box::pin(first.run(office.key_of(FIRST), &Silent)),
+        Box::pin(second.run(office.key_of(SECOND), &Silent))
+    )?;
+    office.open_items(0).await?;
+    office.has_at(Stage::Installation, dossiers.len()).await
+}
+
+async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) -> anyhow::Result<()> {
+    let refused = &dossiers[2];
+    office.refused(
+        &office.by(FIRST, &format!("refuse {} --reason impostor", refused.receipt_number())),
+        &["UNFINISHED"],
+    )?;
+    let destroyed = office.sitting(SECOND, &dossiers[2..], &[]).await?.run(office.key_of(SECOND), &Silent).await?;
+    ensure_matches!(destroyed.rows[0].state, RowState::Unfinished);
+
+    // The note that voids its binding is moot, now that the key is gone.
+    let note = office.open_items(1).await?.remove(0);
+    let closing = office.sitting(OPERATORS[0], &[], &[note.batch]).await?;
+    ensure!(closing.declined().count() == 1 && closing.orders().is_empty(), "a moot order is not closed");
+    closing.run(office.key_of(OPERATORS[0]), &Silent).await?;
+    office.open_items(0).await?;
+
+    let done = office.sitting(OPERATORS[0], dossiers, &[]).await?.run(office.key_of(OPERATORS[0]), &Silent).await?;
+    ensure_eq!(
+        Vec::from_iter(done.rows.iter().map(|row| row.state)),
+        [RowState::Signed, RowState::Signed, RowState::Waiting]
+    );
+    ensure_contains!(done.rows[2].notes[0].en, "the CA must revoke");
+    Ok(())
+}
