@@ -22,7 +22,7 @@ from hospital import JAPANESE, Hospital, free_ports, start_quickstart
 # An agent waits 10 s for a trial card.
 CARD_SECONDS = 3
 TRIES = 3
-WRONG, REPEATED, HELD_BACK = "暗証番号が違います", "最初の送信の結果", "今回の入力は試していません"
+WRONG, REPEATED, HELD_BACK = "暗証番号が違います", "最初の送信の結果", "今回の入力はカードに送っていません"
 APPLICANT = "見本 一郎"
 
 # WebDriver waits while a page loads, so the page itself does what the doctor does meanwhile.

@@ -10,7 +10,7 @@ pub(crate) const FORM_SPENT: Message = (
     "This page was sent before or is too old, so nothing was done this time. Check the present state and the tries left.",
 );
 pub(crate) const FORM_OUTDATED: Message = (
-    "このパソコンで直前に入力された暗証番号が違っていたため、今回の入力は試していません。残りの入力回数を確認して、もう一度入力してください。",
+    "このパソコンで直前に入力された暗証番号が違っていたため、今回の入力はカードに送っていません。残りの入力回数を確認して、もう一度入力してください。",
     "A wrong PIN was entered on this computer meanwhile, so this one was held back. Check the tries left, and type it again.",
 );
 /// It stands before the first answer.
