@@ -101,7 +101,7 @@ fn topics(page: &Page, list: &WorkList) -> Markup {
 fn nothing(page: &Page, list: &WorkList) -> Markup {
     let is_whole = list.gaps.is_empty() && page.query.text("topic").is_empty();
     empty(if is_whole {
-        page.t("あなたの作業は届いていません。", "No work has come in for you.")
+        page.t("あなたの作業は見つかりませんでした。", "No work has come in for you.")
     } else {
         page.t(
             "これは作業の一部です。表示されていない分に、あなたの作業があるかもしれません。",

@@ -149,7 +149,7 @@ impl Case {
             };
             orders.iter().any(signs) || items.iter().any(declines)
         };
-        let owed = text!("却下の後始末", "Finish the refusal");
+        let owed = text!("却下に伴う取り消し", "Finish the refusal");
         let detail = Some(Leftover::all_texts(left));
         match (Party::among(cluster, can_act), left) {
             (Some(by), _) => Turn { owed, detail, by, is_ready: true },

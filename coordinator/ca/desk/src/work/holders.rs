@@ -80,7 +80,7 @@ fn remark(duty: Duty, at: Option<UnixMillis>) -> Option<Text> {
         (Duty::NoCard, _) => {
             text!("使えるカードがないため、署名できません。", "she has no usable card, so she cannot sign")
         }
-        (Duty::CardEnd, None) => text!("カードの 1 枚が失効しています。", "one of her cards is revoked"),
+        (Duty::CardEnd, None) => text!("証明書が失効したカードがあります。", "one of her cards is revoked"),
         (Duty::CardEnd, Some(_)) => text!(
             "マイナンバーカードは、更新の前に引き継ぎコードを作るよう伝えてください。",
             "tell her to make a handover code before she renews a My Number Card"

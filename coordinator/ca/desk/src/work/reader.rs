@@ -53,7 +53,7 @@ impl Extent {
         match tokio::time::timeout(if self == Self::Whole { WHOLE_DEADLINE } else { DEADLINE }, read).await {
             Ok(result) => result.map_err(|error| error.text()),
             Err(_) => Err(text!(
-                "時間内に応答がありません。読み込み直し、続く場合は運用担当者に連絡してください。",
+                "時間内に応答がありません。読み込み直しても続く場合は運用担当者に連絡してください。",
                 "no answer came in time; try again, and tell the operations staff if it lasts"
             )),
         }

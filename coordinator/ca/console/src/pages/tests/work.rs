@@ -38,13 +38,16 @@ fn only_her_rows_that_need_no_check_are_ticked() {
 #[test]
 fn a_list_with_a_gap_never_says_that_there_is_no_work() {
     let shown = |gaps| japanese_text(&view(&page(Language::Japanese, ""), &WorkList { rows: Vec::new(), gaps }).0);
-    assert!(shown(Vec::new()).contains("届いていません"));
+    assert!(shown(Vec::new()).contains("見つかりませんでした"));
     let cause = || text!("応答がありません。", "it does not answer");
     let failures =
         [Gap::Registrar(cause()), Gap::Inbox(cause()), Gap::Steps(cause()), Gap::Sites(cause()), Gap::OldNodes];
     for gap in failures.into_iter().chain([Gap::NoRegistrar, Gap::More { topic: Topic::Applications, total: None }]) {
         let text = shown(vec![gap.clone()]);
-        assert!(text.contains(&gap.text().ja) && text.contains("(0+)") && !text.contains("届いていません"), "{text}");
+        assert!(
+            text.contains(&gap.text().ja) && text.contains("(0+)") && !text.contains("見つかりませんでした"),
+            "{text}"
+        );
     }
 }
 
