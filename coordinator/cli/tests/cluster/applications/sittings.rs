@@ -1,6 +1,7 @@
-//! Sittings from the work list. The keys are Ed25519, because twenty RSA keys would take minutes.
+//! Sittings from the work list. Most keys are Ed25519, because twenty RSA keys would take minutes.
 
 use std::fs;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, ensure};
 use warifu_application::{Dossier, Stage};
@@ -10,7 +11,8 @@ use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{Choice, RowState, Sitting};
 use warifu_desk::inbox::{Item, Scope};
 use warifu_desk::orders::OrderFile;
-use warifu_desk::{Request, Silent};
+use warifu_desk::{Progress, Request, Silent};
+use warifu_pages::Text;
 use warifu_protocol::{Enrolment, ObjectVersion, OrderCommand, Reference, Sha256, SubjectFields};
 use warifu_testkit::{HOUR, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
@@ -24,13 +26,17 @@ const SECOND: usize = SECURITY_OFFICERS[1];
 impl Office {
     async fn with_applications(count: usize) -> anyhow::Result<(Self, Vec<Dossier>)> {
         let mut office = Self::open(count).await?;
-        for file in [&office.files.config_file, &office.files.anchors_file] {
-            fs::write(file, fs::read_to_string(file)?.replace("dealer = \"security-2\"", "suite = \"ed25519\""))?;
-        }
-        office.crash().await?;
+        office.set_keys("suite = 'ed25519'").await?;
         hand_in_many(&office, count).await?;
         let dossiers = office.desk.dossiers(&[Stage::Review]).await?;
         Ok((office, dossiers))
+    }
+
+    async fn set_keys(&mut self, setting: &str) -> anyhow::Result<()> {
+        for file in [&self.files.config_file, &self.files.anchors_file] {
+            fs::write(file, fs::read_to_string(file)?.replace("dealer = \"security-2\"", setting))?;
+        }
+        self.crash().await
     }
 
     fn key_of(&self, officer: usize) -> &OfficerKey {
@@ -181,5 +187,45 @@ async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) 
         [RowState::Signed, RowState::Signed, RowState::Waiting]
     );
     ensure_contains!(done.rows[2].notes[0].en, "the CA must revoke");
+    Ok(())
+}
+
+/// Notices a wait for keys.
+#[derive(Default)]
+struct KeyWatch(AtomicBool);
+
+impl Progress for KeyWatch {
+    fn note(&self, _: &Text) {}
+
+    fn warn(&self, _: &Text) {}
+
+    fn activity(&self, text: Option<&Text>) {
+        self.0.fetch_or(text.is_some_and(|text| text.en.contains("key(s) from the sites")), Ordering::Relaxed);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn a_queued_key_does_not_hold_up_another_doctors_card() -> anyhow::Result<()> {
+    let mut office = Office::open(2).await?;
+    hand_in_many(&office, 2).await?;
+    let dossiers = office.desk.dossiers(&[Stage::Review]).await?;
+    let [ready, queued] = [0, 1].map(|place| dossiers[place].receipt_number().to_string());
+    SECURITY_OFFICERS.into_iter().try_for_each(|officer| office.work(officer, &ready, 0).map(drop))?;
+    office.has_at(Stage::Installation, 1).await?;
+    office.set_keys("at_sites = true").await?;
+    // The sites generate no key while one of them is away.
+    let away = office.run.cluster.running().last().context("a node")?;
+    office.run.cluster.kill_node(away);
+    for officer in SECURITY_OFFICERS {
+        eventually(async || office.work(officer, &queued, 0)).await?;
+    }
+    let (inbox, registrar) = office.parts().await?;
+    let watch = KeyWatch::default();
+    let key = office.key_of(OPERATORS[0]);
+    let rows = Sitting::resume(inbox, registrar, &[], key.officer(), &watch).await?.run(key, &Silent).await?.rows;
+    ensure!(!watch.0.into_inner(), "it has waited for the key");
+    ensure_eq!(Vec::from_iter(rows.iter().map(|row| row.state)), [RowState::Signed, RowState::Waiting]);
+    ensure_contains!(rows[1].notes[0].en, "generating the key");
     Ok(())
 }
