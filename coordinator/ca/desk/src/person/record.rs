@@ -30,7 +30,7 @@ warifu_pages::messages! {
         Expired => "期限切れ", "expired";
         Owed => "認証局での失効が必要", "THE CA MUST REVOKE IT";
         Held => "認証局が保留中", "on hold at the CA";
-        Installed => "登録中", "installed";
+        Installed => "現在の証明書", "installed";
         Replaced => "更新済み", "replaced";
     }
 }
