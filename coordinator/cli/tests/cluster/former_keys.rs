@@ -136,7 +136,7 @@ async fn the_released_auditor_is_right_about_a_switch_or_says_why_it_cannot_tell
     ] {
         released(&line, code, expected)?;
     }
-    let page = std::fs::read_to_string(run.directory.path().join("after.html"))?;
+    let page = fs::read_to_string(run.directory.path().join("after.html"))?;
     ensure_contains!(page, "The registry of keys could not be read.");
     ensure_contains!(page, "Sites whose audit log was not read in full");
     ensure_lacks!(page, "No key was imported.");
