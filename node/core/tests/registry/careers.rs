@@ -13,11 +13,11 @@ use warifu_protocol::career::Duty::{
 use warifu_protocol::career::{CAREERS_MAX, Career, CrlListing, DuePage, DueQuery, Duty};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Naming, Search};
 use warifu_protocol::facts::{Answer, FactQuery, Question};
-use warifu_protocol::{Challenge, CredentialId, OrderCommand, SubjectFields, UnixMillis};
+use warifu_protocol::{Challenge, Command, CredentialId, OrderCommand, SubjectFields, UnixMillis};
 use warifu_testkit::{Card, NOW, World, bytes16, name, trial_key_pair};
 
 use crate::directory::index_of;
-use crate::recovery_orders::with_rsa_key;
+use crate::recovery_orders::{revocation_of, with_rsa_key};
 use crate::support::{enrolment, install};
 
 const DUTIES: [Duty; 11] = [
@@ -137,7 +137,8 @@ fn a_retirement_is_owed_until_a_crl_revokes_every_certificate_of_the_key() {
     renew(&mut world, credential, 0x47);
     world.must_order(OrderCommand::Suspend { credential });
     assert_eq!(watch.owed(&world), [NoCard, Suspension]);
-    world.must_order(OrderCommand::Revoke { credential });
+    let revocation = revocation_of(&mut world, credential);
+    world.must(Command::Order(revocation));
     assert_eq!(watch.owed(&world), [Revocation, Destruction]);
     world.must_order(OrderCommand::Destroy { credential });
     assert_eq!(owed_serials(&world, credential), ["46", "47"]);

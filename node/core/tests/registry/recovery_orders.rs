@@ -61,7 +61,7 @@ fn with_legacy_key() -> (World, CredentialId) {
     (world, holder.credential)
 }
 
-fn revocation_of(world: &mut World, credential: CredentialId) -> Order {
+pub(crate) fn revocation_of(world: &mut World, credential: CredentialId) -> Order {
     let body = world.order_body(OrderCommand::Revoke { credential });
     world.approve(body, &["op-1", "op-2"])
 }
