@@ -107,7 +107,7 @@ mod tests {
             body.make_strict(KeyRules::ALLOW_ALL);
         });
         let below = old.under(2, "Below", |_| {});
-        let [own, above] = [below.certify(3, &[9; 32], &subject, "Dentist", |_| {}), below.der.clone()]
+        let [own, above] = [below.certify(3, &[9; 32], &subject, "Dentist", |_| {}), below.der]
             .map(|der| Certificate::parse(der.as_slice()).expect("a certificate"));
         assert!(before_installing(&strict, &RosterChain::founded(&strict), &own, &[above], NOW).is_empty());
     }
