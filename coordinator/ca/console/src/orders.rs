@@ -275,6 +275,10 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
     };
     let is_unstopped = items.iter().any(is_open_stop);
     let text = match &worst.state {
+        InboxState::Waiting if items.iter().all(|item| item.kind == "credential-destroyed") => text!(
+            "まだ廃棄していません。残りの承認を待っています。停止していない鍵は、それまで署名できます。",
+            "NOT DESTROYED YET: the order waits for the remaining approvals. A key that is not stopped signs until then.",
+        ),
         InboxState::Waiting if is_unstopped => text!(
             "まだ停止しておらず、署名できる状態です。権限のある担当者に、すぐに承認を依頼してください。",
             "NOT STOPPED YET: signing goes on. Ask an officer with the right role to approve it in the inbox at once.",

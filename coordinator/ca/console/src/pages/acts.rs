@@ -14,27 +14,25 @@ pub(super) fn view<'a>(page: &Page, acts: impl Iterator<Item = &'a Act<'a>>) -> 
     let rows = acts.map(|Act { event, steps }| {
         let labels = &event.labels;
         let alike = steps.iter().chain([event]).filter(|step| step.kind == event.kind);
+        let sites = joined(BTreeSet::from_iter(alike.flat_map(|step| step.nodes())));
         vec![
-            time(event.at),
+            html! { (time(event.at)) @if !sites.is_empty() { div.quiet { (page.t("拠点 ", "sites ")) (sites) } } },
             title(page, event),
             html! {
                 @if let (Some(credential), Some(holder)) = (labels.credential, &labels.holder) { a.whole href={ "/holders/" (credential) } { (holder) } }
                 @if let Some(name) = &labels.name { div.quiet { (plain(name)) } }
             },
-            labels.facility.as_ref().map(whole).unwrap_or_default(),
             html! { @for officer in &labels.officers { div { (whole(officer)) } } },
             html! {
                 div.name { (detail(page, event)) }
+                @if let Some(facility) = &labels.facility { div { (page.t("施設 ", "facility ")) (whole(facility)) } }
                 @if let Some(id) = &event.document_id { div.quiet { (plain(&id.to_string())) } }
                 @if !steps.is_empty() { (folded(page, steps)) }
             },
-            whole(&joined(BTreeSet::from_iter(alike.flat_map(|step| step.nodes())))),
         ]
     });
-    let headings = page.t(
-        ["日時", "種類", "加入者", "施設", "承認者", "内容", "記録した拠点"],
-        ["Time", "Kind", "Holder", "Facility", "Approved by", "Details", "Sites"],
-    );
+    let headings =
+        page.t(["日時", "種類", "加入者", "承認者", "内容"], ["Time", "Kind", "Holder", "Approved by", "Details"]);
     table(&headings, rows)
 }
 

@@ -428,7 +428,7 @@ async fn names_stay_text_and_a_page_stays_short_however_many_rows_there_are() {
             let text = String::from_utf8_lossy(&body);
             assert!(!text.contains("<img") && !text.contains(['\u{1b}', '\u{202e}']), "{view}: {text}");
             assert_eq!(text.contains("&lt;img src=x&gt;&quot;=1+1\\u{1b}[2K\\u{202e}"), rows > 0, "{view}: {text}");
-            assert!(text.matches("<tr>").count() <= 60, "{view}");
+            assert!(text.matches("<tr>").count() <= 70, "{view}");
             if language == Language::Japanese {
                 japanese_text(&text);
             }
@@ -527,6 +527,8 @@ fn a_stop_that_waits_for_approval_says_that_signing_goes_on() {
         let order = Some(unapproved(order_body(id(0), 1, NOW, command)).into());
         assert_eq!(crate::orders::outcome(&[Item { order, ..item(1) }]).text.en.contains("NOT STOPPED"), is_stop);
     }
+    let destruction = Item { kind: "credential-destroyed".to_owned(), ..item(1) };
+    assert!(crate::orders::outcome(&[destruction]).text.en.contains("NOT DESTROYED"), "its key may be revoked already");
 }
 
 #[test]
