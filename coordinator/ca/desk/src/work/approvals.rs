@@ -76,9 +76,8 @@ pub(super) fn status(items: &[&Item]) -> Option<Text> {
 pub(super) fn duties(item: &Item) -> &'static [Duty] {
     match item.command().filter(|_| !is_stuck(item)) {
         Some(OrderCommand::InstallCertificate { .. }) => &[Duty::FirstCertificate, Duty::CertificateEnd, Duty::Rename],
-        Some(OrderCommand::GenerateNextKeys { .. } | OrderCommand::SwitchKey { .. }) => {
-            &[Duty::NextKey, Duty::CertificateEnd]
-        }
+        Some(OrderCommand::SwitchKey { .. }) => &[Duty::NextKey, Duty::CertificateEnd, Duty::Rename],
+        Some(OrderCommand::GenerateNextKeys { .. }) => &[Duty::NextKey, Duty::CertificateEnd],
         Some(
             OrderCommand::BindAuthenticator { .. }
             | OrderCommand::BindWithNotice { .. }

@@ -22,6 +22,12 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
         Duty::Revocation => {
             let all = OwedRevocation::of(career, now);
             details.extend(all.iter().map(OwedRevocation::text));
+            if !career.unrecorded_certificates.is_empty() {
+                details.push(text!(
+                    "これより前の証明書もあります。そのシリアル番号は、認証局で確認してください。",
+                    "she has earlier certificates too, whose serial numbers only the CA knows"
+                ));
+            }
             (None, all.iter().map(|one| one.due).min())
         }
         Duty::CertificateEnd | Duty::CardEnd | Duty::CardUnknown | Duty::Binding => (None, at),
@@ -64,9 +70,13 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career) -> (Step, Text) {
         },
         Duty::Revocation => (Step::Revocation, text!("証明書の失効", "Revoke the certificate")),
         Duty::Destruction => (Step::Destruction, text!("鍵の廃棄", "Destroy the key")),
-        Duty::NoCard => (Step::Card, text!("新しいカードでの申請", "Apply with a new card")),
+        Duty::NoCard if keys.holder.pending_cards.is_empty() => {
+            (Step::Card, text!("新しいカードでの申請", "Apply with a new card"))
+        }
         Duty::CardEnd | Duty::CardUnknown => (Step::Card, text!("カードの更新", "Renew the card")),
-        Duty::Binding => (Step::Binding, text!("カードの予告期間中", "Wait for the card's notice period")),
+        Duty::NoCard | Duty::Binding => {
+            (Step::Binding, text!("カードの予告期間中", "Wait for the card's notice period"))
+        }
         Duty::Suspension => (Step::Suspension, text!("再開か利用終了の申し出", "Ask to resume or to retire")),
     }
 }

@@ -46,7 +46,8 @@ impl Extent {
 
     fn duties(self) -> Vec<Duty> {
         let duty = |topic| if let Topic::Holders(duty) = topic { Some(duty) } else { None };
-        Topic::all().filter(|topic| self.has(*topic)).filter_map(duty).collect()
+        let unknown_ends = self.has(Topic::Holders(Duty::CardEnd)).then_some(Duty::CardUnknown);
+        Topic::all().filter(|topic| self.has(*topic)).filter_map(duty).chain(unknown_ends).collect()
     }
 
     async fn ask<T, E: Explain>(self, read: BoxFuture<'_, Result<T, E>>) -> Result<T, Text> {
@@ -101,6 +102,10 @@ impl Sources {
             Err(cause) => return self.gaps.push(Gap::Sites(cause)),
         };
         for (duty, page) in duties.iter().zip(pages) {
+            if *duty == Duty::CardUnknown {
+                self.gaps.extend((page.total > 0).then_some(Gap::UnknownCards(page.total)));
+                continue;
+            }
             if page.next.is_some() {
                 self.gaps.push(Gap::More { topic: Topic::Holders(*duty), total: Some(page.total) });
             }
@@ -161,7 +166,11 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, 
     if extent == Extent::Whole {
         for duty in duties {
             let Some(rows) = sites.all_due(duty, now, horizon).await? else { return Ok(None) };
-            pages.push(DuePage { rows: rows.into_iter().map(Fact::into_inner).collect(), ..DuePage::default() });
+            pages.push(DuePage {
+                total: rows.len() as u64,
+                rows: rows.into_iter().map(Fact::into_inner).collect(),
+                next: None,
+            });
         }
     } else if let Some(limit) = CAREERS_MAX.checked_div(duties.len() as u16) {
         let queries =

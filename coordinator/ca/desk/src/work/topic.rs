@@ -11,7 +11,7 @@ pub enum Topic {
     Holders(Duty),
 }
 
-/// Each topic with its word in addresses and JSON, and its names.
+/// Each topic with its word in addresses and JSON, and its names. Of two duties with the same step, the earlier gives the row.
 const TOPICS: &[(Topic, &str, &str, &str)] = &[
     (Topic::Applications, "application", "申請", "Applications"),
     (Topic::Approvals, "approval", "承認", "Approvals"),
@@ -20,9 +20,9 @@ const TOPICS: &[(Topic, &str, &str, &str)] = &[
     (Topic::Holders(Duty::NextKey), "next-key", "鍵の更新", "Changes of key"),
     (Topic::Holders(Duty::CertificateEnd), "certificate-end", "更新が必要な証明書", "Certificates to renew"),
     (Topic::Holders(Duty::Rename), "new-name", "氏名の変更", "New names"),
+    (Topic::Holders(Duty::Binding), "binding", "発効待ちのカード", "Pending cards"),
     (Topic::Holders(Duty::NoCard), "no-card", "カードのない加入者", "Holders without a card"),
     (Topic::Holders(Duty::CardEnd), "card-end", "更新が必要なカード", "Cards to renew"),
-    (Topic::Holders(Duty::Binding), "binding", "発効待ちのカード", "Pending cards"),
     (Topic::Holders(Duty::Suspension), "suspension", "一時停止中の加入者", "Suspended holders"),
     (Topic::Holders(Duty::Destruction), "destruction", "廃棄する鍵", "Keys to destroy"),
 ];
@@ -53,6 +53,8 @@ pub enum Gap {
     Steps(Text),
     Sites(Text),
     OldNodes,
+    /// This many holders have a card whose end is unknown.
+    UnknownCards(u64),
     /// Only the first rows were read. The registrar gives no total.
     More {
         topic: Topic,
@@ -64,7 +66,7 @@ impl Gap {
     /// Returns true if a source was asked, and gave no usable answer.
     #[must_use]
     pub const fn is_failure(&self) -> bool {
-        !matches!(self, Self::NoRegistrar | Self::More { .. })
+        !matches!(self, Self::NoRegistrar | Self::UnknownCards(_) | Self::More { .. })
     }
 
     /// Says which rows may be missing, and why.
@@ -92,6 +94,10 @@ impl Gap {
             Self::OldNodes => text!(
                 "証明書、鍵、カードの行は表示できません。運用担当者に、全ノードとコーディネーターのバージョン 0.5.0 への更新を依頼してください。",
                 "Rows about certificates, keys and cards are missing until all nodes and the coordinator run version 0.5.0."
+            ),
+            Self::UnknownCards(count) => text!(
+                "加入者 {count} 名のカードの期限は、次のログインまで未確認です。",
+                "The end of a card of {count} holder(s) is unknown until its next login."
             ),
             Self::More { topic, total } => {
                 let Text { ja, en } = topic.title();
