@@ -1,11 +1,14 @@
 //! The console's work list in two clusters that run side by side, so that a busy machine slows both alike.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, ensure};
 use warifu_client::clock::now;
 use warifu_core::registry::CredentialRecord;
 use warifu_measure::median;
 use warifu_protocol::career::Duty;
 use warifu_protocol::wire::CredentialState;
+use warifu_testkit::Wait;
 
 use super::desk::{self, Console};
 use super::population::{self, Population};
@@ -20,6 +23,7 @@ const ORIGINALS: u32 = 2;
 /// One of this many holders has no card, one is suspended, and one is revoked. That fills the page at both sizes.
 const OWED_ONE_IN: u32 = 100;
 const VIEWS: u32 = 101;
+const SETTLING: Duration = Duration::from_secs(600);
 /// The first holder of each of these kinds. The page has them only if the sites have answered.
 const ROWS: [&str; 3] = ["dr-000000", "dr-000001", "dr-000002"];
 
@@ -34,7 +38,11 @@ pub(super) async fn run(options: &ClusterOptions, holders: u32) -> anyhow::Resul
         desk::import(&fixture.cluster, &commands, "original", ORIGINALS).await?;
         Population::copy(&mut fixture, holders, owe).await?;
         sites::start_all(&mut fixture.cluster).await?;
-        check_whole_list(&fixture, holders).await?;
+        // After a start the nodes make a snapshot and check all shares, and may answer too late.
+        let wait = Wait::at_most(SETTLING).every(Duration::from_secs(5));
+        while let Err(error) = check_whole_list(&fixture, holders).await {
+            wait.pause().await.with_context(|| format!("{error:#}"))?;
+        }
         desks.push((Console::start(&fixture.cluster, &commands).await?, fixture));
     }
     let mut millis = [Vec::new(), Vec::new()];

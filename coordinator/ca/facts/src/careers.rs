@@ -11,6 +11,9 @@ use crate::error::FactsError;
 use crate::lookups::Fact;
 use crate::sites::Sites;
 
+/// A node answers no other fact while it reads a page, so a long list takes short ones.
+const WHOLE_LIST_PAGE: u16 = 64;
+
 type Facts<T> = Result<Option<Vec<Fact<T>>>, FactsError>;
 
 impl Sites {
@@ -34,7 +37,7 @@ impl Sites {
     pub async fn all_due(&self, duty: Duty, now: UnixMillis, horizon: UnixMillis) -> Facts<DueRow> {
         let (mut rows, mut after) = (Vec::new(), None);
         loop {
-            let pages = self.due(&[DueQuery { duty, now, horizon, after, limit: CAREERS_MAX }]).await?;
+            let pages = self.due(&[DueQuery { duty, now, horizon, after, limit: WHOLE_LIST_PAGE }]).await?;
             let Some(Fact(page)) = pages.and_then(|mut pages| pages.pop()) else { return Ok(None) };
             rows.extend(page.rows.into_iter().map(Fact));
             after = page.next;
