@@ -199,10 +199,14 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
     type Shared = State<Arc<Mutex<Script>>>;
 
     let read = async |State(script): Shared, Json(query): Json<InboxQuery>| {
-        let Script { entries, changes_per_entry, inbox_reads, .. } = &mut *script.lock();
+        let Script { entries, changes_per_entry, inbox_reads, refused, .. } = &mut *script.lock();
         *inbox_reads += 1;
         let Some(step) = *changes_per_entry else {
-            return Json(InboxPage { revision: 1, entries: entries.clone(), next: None });
+            let mut entries = entries.clone();
+            if let (Some(_), InboxSelection::Orders(asked)) = (refused, &query.select) {
+                entries.retain(|entry| asked.contains(&entry.digest));
+            }
+            return Json(InboxPage { revision: 1, entries, next: None });
         };
         let placed = entries.iter().zip((0..).map(|number| number * step));
         let mut found = placed.filter(|(entry, place)| {

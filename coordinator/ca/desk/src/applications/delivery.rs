@@ -161,11 +161,11 @@ impl Delivery<'_> {
             match Box::pin(self.attempt(change)).await {
                 Ok(items) => done.items.extend(items),
                 Err(error) if !self.isolates => return Err(error),
-                Err(error) if error.kind() != ErrorKind::Unknown && singles.len() > 1 => {
+                Err(error) if kind_of(&error) != ErrorKind::Unknown && singles.len() > 1 => {
                     left.extend(singles.into_iter().rev())
                 }
                 Err(error) => {
-                    done.failed.extend(change.orders().into_iter().map(|order| (order, error.kind(), error.text())))
+                    done.failed.extend(change.orders().into_iter().map(|order| (order, kind_of(&error), error.text())))
                 }
             }
         }
@@ -183,6 +183,11 @@ impl Delivery<'_> {
             Change::Deal(item) => inbox.deal(std::slice::from_ref(item), key, progress).await,
         }
     }
+}
+
+/// A coordinator that answers falsely has the signatures, and may have passed them on.
+const fn kind_of(error: &OrderError) -> ErrorKind {
+    if matches!(error, OrderError::InboxFalse { .. }) { ErrorKind::Unknown } else { error.kind() }
 }
 
 fn is_covered(item: &Item, wishes: &Wishes) -> bool {

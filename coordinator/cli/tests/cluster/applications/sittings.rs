@@ -1,4 +1,4 @@
-//! Sittings from the work list. Most keys are Ed25519, because twenty RSA keys would take minutes.
+//! Sittings from the work list.
 
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,8 +25,7 @@ const SECOND: usize = SECURITY_OFFICERS[1];
 
 impl Office {
     async fn with_applications(count: usize) -> anyhow::Result<(Self, Vec<Dossier>)> {
-        let mut office = Self::open(count).await?;
-        office.set_keys("suite = 'ed25519'").await?;
+        let office = Self::open(count).await?;
         hand_in_many(&office, count).await?;
         let dossiers = office.desk.dossiers(&[Stage::Review]).await?;
         Ok((office, dossiers))
@@ -91,13 +90,15 @@ impl Office {
 #[ignore = "needs a release run"]
 async fn an_officers_part_of_twenty_applications_takes_one_passphrase_and_four_clicks() -> anyhow::Result<()> {
     const COUNT: usize = 20;
-    let (office, dossiers) = Office::with_applications(COUNT + 1).await?;
+    let (mut office, dossiers) = Office::with_applications(COUNT + 1).await?;
+    // Twenty RSA keys would take minutes. One operator approves these, and with them an order of the inbox.
+    office.set_keys("suite = 'ed25519'").await?;
     let officers = &office.run.cluster.officers;
     let passphrase = fs::read_to_string(&officers.passphrase_file)?;
     office.post_enrolment(FIRST, 1).await?;
     for (officer, signed, failed, stage) in [
         (FIRST, COUNT, 1, Stage::Key),
-        (SECOND, COUNT + 1, 0, Stage::Installation),
+        (OPERATORS[1], COUNT + 1, 0, Stage::Installation),
         (OPERATORS[0], COUNT, 0, Stage::Installation),
         (OPERATORS[1], COUNT, 0, Stage::Done),
     ] {
@@ -134,9 +135,9 @@ async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::
     office.work(OPERATORS[1], "0000", 2)?;
 
     let enrolment = office.post_enrolment(FIRST, 1).await?;
-    ensure_contains!(office.work(SECOND, "", 2)?, "only if you name it");
+    ensure_contains!(office.work(OPERATORS[1], "", 2)?, "only if you name it");
     office.kill();
-    let rows = office.sitting(SECOND, &dossiers[1..2], &[enrolment]).await?.rows();
+    let rows = office.sitting(OPERATORS[1], &dossiers[1..2], &[enrolment]).await?.rows();
     ensure_eq!(Vec::from_iter(rows.iter().map(|row| row.state)), [RowState::Unknown; 2]);
     let (inbox, _) = office.parts().await?;
     let stop = OrderCommand::Destroy { credential: dossiers[0].standing.credential };
@@ -161,6 +162,9 @@ async fn two_officers_at_once(office: &Office, dossiers: &[Dossier]) -> anyhow::
         Box::pin(first.run(office.key_of(FIRST), &Silent)),
         Box::pin(second.run(office.key_of(SECOND), &Silent))
     )?;
+    let (inbox, _) = office.parts().await?;
+    // The second officer is the dealer, and may have been the first to approve.
+    inbox.deal(&inbox.list(Scope::Open).await?, office.key_of(SECOND), &Silent).await?;
     office.open_items(0).await?;
     office.has_at(Stage::Installation, dossiers.len()).await
 }
@@ -207,9 +211,7 @@ impl Progress for KeyWatch {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn a_queued_key_does_not_hold_up_another_doctors_card() -> anyhow::Result<()> {
-    let mut office = Office::open(2).await?;
-    hand_in_many(&office, 2).await?;
-    let dossiers = office.desk.dossiers(&[Stage::Review]).await?;
+    let (mut office, dossiers) = Office::with_applications(2).await?;
     let [ready, queued] = [0, 1].map(|place| dossiers[place].receipt_number().to_string());
     SECURITY_OFFICERS.into_iter().try_for_each(|officer| office.work(officer, &ready, 0).map(drop))?;
     office.has_at(Stage::Installation, 1).await?;
