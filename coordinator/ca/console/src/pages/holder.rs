@@ -47,8 +47,10 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     let (record, trail) =
         tokio::join!(PersonRecord::ask(&app.sites, &named.holder), audit::trail_of(&app, &page, &named.holder));
     let careers = record.as_ref().map(|record| record.credentials.as_slice()).unwrap_or_default();
-    let row = match careers.last() {
-        Some(latest) if named.state == CredentialState::Destroyed => latest.keys.holder.clone(),
+    let row = match careers.last().map(|career| &career.keys.holder) {
+        Some(latest) if named.state == CredentialState::Destroyed || latest.credential == named.credential => {
+            latest.clone()
+        }
         Some(_) | None => named,
     };
     let (client, id) = (&app.client, row.credential);

@@ -28,6 +28,7 @@ impl Retirement {
         let may_have_more = |career: &Career| {
             !career.unrecorded_certificates.is_empty()
                 || (career.certificates.is_empty() && career.keys.holder.key.is_some())
+                || career.keys.keys.cancelled.iter().any(|next| next.generated.is_some())
         };
         let owed = credentials.iter().flat_map(|career| career.owed_revocations(now));
         let stage = match owed.filter_map(|certificate| certificate.revocation_due_since).min() {

@@ -5,7 +5,7 @@ use warifu_desk::person::PersonRecord;
 use warifu_pages::Language;
 use warifu_protocol::career::{Career, CertificateRow, CrlListing, EndedCard, FormerName, NameKind};
 use warifu_protocol::key_directory::KeysRow;
-use warifu_protocol::renewal::CredentialKeys;
+use warifu_protocol::renewal::{CredentialKeys, GeneratedKey, NextKey};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Origin, Threshold};
 use warifu_testkit::{NOW, World, name};
@@ -50,7 +50,11 @@ fn shown(credentials: Vec<Career>) -> String {
 #[test]
 fn a_retirement_is_complete_only_when_no_certificate_is_left() {
     type Edit = fn(&mut Career);
-    let cases: [(CrlListing, Edit, &str); 6] = [
+    let cancel_next_key: Edit = |her| {
+        let generated = Some(GeneratedKey { key: id(1), index: 1 });
+        her.keys.keys.cancelled.push(NextKey { handle: id(1), bits: 2048, order: id(1), since: NOW, generated });
+    };
+    let cases: [(CrlListing, Edit, &str); 7] = [
         (CrlListing::Unlisted, |_| {}, "利用終了は未完了"),
         (CrlListing::Held, |_| {}, "利用終了は未完了"),
         (
@@ -59,6 +63,7 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
             "期限超過",
         ),
         (CrlListing::Revoked, |her| her.unrecorded_certificates.push(id(1)), "完了は未確認"),
+        (CrlListing::Revoked, cancel_next_key, "完了は未確認"),
         (CrlListing::Revoked, |_| {}, "利用終了は完了"),
         (CrlListing::Unlisted, |her| her.certificates[0].not_after = NOW.minus(1), "利用終了は完了"),
     ];
