@@ -14,13 +14,16 @@ use axum::routing::get;
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use tokio::task::block_in_place;
-use warifu_application::{Reason, ReceiptNumber, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms};
+use warifu_application::{
+    Reason, ReceiptNumber, Refusal, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
+};
 use warifu_client::card::{CardChoice, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
 use warifu_client::handover::HandoverCode;
 use warifu_pages::{Explain as _, Language, Localize as _, Text, negotiate_language, text};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, ClusterId, Sha256};
 
 use self::form::{Fields, Label, Stated, Step, facts_page, refused, review_page};
@@ -208,7 +211,7 @@ async fn apply(
         error => of_card(&Label::Password, &error),
     })?;
     let submission = Submission { cms: Blob(signed), application: None, contact };
-    let standing = registrar.submit(&submission).await.map_err(|error| of_registrar(&error))?;
+    let standing = registrar.submit(&submission).await.map_err(|error| of_submission(&file, &error))?;
     Ok(Received { id: standing.id, facts: fields.digest() })
 }
 
@@ -221,12 +224,37 @@ async fn standing(
 ) -> Markup {
     let language = negotiate_language(query.lang.as_deref(), &headers);
     let ask = async { registrar(&portal)?.standing(id).await.map_err(|error| of_registrar(&error)) };
-    let standing = match ask.await {
-        Ok(standing) => standing,
-        Err(failure) => return notice(language, &localized(language, &failure)),
-    };
+    standing_page(language, id, ask.await.ok().as_ref())
+}
+
+/// Without the registrar's answer, the page still gives the receipt number, and asks again.
+fn standing_page(language: Language, id: Sha256, standing: Option<&Standing>) -> Markup {
     let content = html! {
         h2 { (language.pick("申請の状況", "Your application")) }
+        @if let Some(standing) = standing { (progress(language, standing)) } @else {
+            p.banner.bad role="alert" { (language.pick(
+                "現在、申請の状況を確認できません。この表示が続く場合は、登録局にお問い合わせください。",
+                "The state of this application cannot be checked now. If this lasts, contact the registration authority.",
+            )) }
+        }
+        div.sheet {
+            p { (language.pick("受付番号", "Receipt number")) br; span #receipt translate="no" { (ReceiptNumber::of(id)) } }
+            (language.pick("この番号を控えて、お問い合わせの際にお伝えください。", "Write this number down, and give it when you call the desk."))
+        }
+        p { (Texts::of(language).take_card) }
+        details { summary { (Texts::of(language).for_support) } code { (id) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+    };
+    let path = format!("/apply/{id}");
+    let again = format!("{path}?lang={}", language.code());
+    let refresh = standing
+        .is_none_or(|standing| Stage::OPEN.contains(&standing.stage))
+        .then_some((REFRESH_SECONDS, again.as_str()));
+    page(language, refresh, (&path, &[]), &content)
+}
+
+fn progress(language: Language, standing: &Standing) -> Markup {
+    html! {
         @if let Some(refusal) = &standing.refusal {
             p.banner.bad role="alert" { (language.pick(refusal.japanese(), refusal.english())) }
         } @else if standing.hindrance.is_some() || standing.stage == Stage::Withdrawal {
@@ -240,18 +268,7 @@ async fn standing(
                 "You need do nothing more. When it is ready, log in with the same card and sign.",
             )) }
         }
-        div.sheet {
-            p { (language.pick("受付番号", "Receipt number")) br; span #receipt translate="no" { (ReceiptNumber::of(id)) } }
-            (language.pick("この番号を控えて、お問い合わせの際にお伝えください。", "Write this number down, and give it when you call the desk."))
-        }
-        p { (Texts::of(language).take_card) }
-        details { summary { (Texts::of(language).for_support) } code { (id) } }
-        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
-    };
-    let path = format!("/apply/{id}");
-    let again = format!("{path}?lang={}", language.code());
-    let refresh = Stage::OPEN.contains(&standing.stage).then_some((REFRESH_SECONDS, again.as_str()));
-    page(language, refresh, (&path, &[]), &content)
+    }
 }
 
 fn registrar(portal: &Portal) -> Result<RegistrarClient, ErrorBody> {
@@ -274,6 +291,19 @@ fn of_registrar(error: &RegistrarError) -> ErrorBody {
     ))
 }
 
+/// Only a refusal shows that the registrar does not have the application.
+fn of_submission(file: &[u8], error: &RegistrarError) -> ErrorBody {
+    let failure = of_registrar(error);
+    if matches!(error, RegistrarError::Refused(_)) {
+        return failure;
+    }
+    let receipt = ReceiptNumber::of(Sha256::new(sha256(file)));
+    refused(text!(
+        "申請が届いたかどうか確認できません。届いていれば、受付番号は {receipt} です。番号を控えて、しばらくしてからもう一度お試しください。",
+        "It is unknown whether the application arrived. If it did, its receipt number is {receipt}. Write that down, and try again later."
+    ))
+}
+
 /// Says which of the card's two secrets an error is about.
 fn of_card(field: &Label, error: &CardError) -> ErrorBody {
     let Text { ja, en } = field.text();
@@ -285,4 +315,20 @@ fn no_signature_certificate() -> ErrorBody {
         "署名用電子証明書が見つかりません。カードを置き直しても同じなら、発行元（マイナンバーカードは市区町村）にご相談ください。",
         "The card shows no signature certificate. Put it on the reader again, and ask its issuer if that does not help."
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_registrar_does_not_cost_her_the_receipt_number() {
+        let id = Sha256::new(sha256(b"file"));
+        let receipt = ReceiptNumber::of(id).to_string();
+        let silence = RegistrarError::Unreachable { url: String::new(), reason: String::new() };
+        let errors = [silence, Refusal::from(Reason::Replay).into()];
+        assert_eq!(errors.map(|error| of_submission(b"file", &error).en.contains(&receipt)), [true, false]);
+        let page = standing_page(Language::English, id, None).into_string();
+        assert!(page.contains(&receipt) && page.contains("refresh") && !page.contains("Received"), "{page}");
+    }
 }
