@@ -116,7 +116,8 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     let before = terminal.session()?.to_string();
     ensure_eq!(terminal.json(&sign_to("proved.xml"))?["seq"], 1, "the nodes prove the roster to an open session");
     std::fs::write(run.directory.path().join("session.json"), before)?;
-    let signed = terminal.json(&[sign_to("signed.xml").as_slice(), &["--api", &url, "--roster", "roster.json"]].concat())?;
+    let signed =
+        terminal.json(&[sign_to("signed.xml").as_slice(), &["--api", &url, "--roster", "roster.json"]].concat())?;
     ensure!(signed["seq"] == 1, "the number is not lost: {signed}");
     ensure_eq!(terminal.json(&sign_to("again.xml"))?["seq"], 2, "the session knows the CA from then on");
     terminal.json(&["logout", "--session", "session.json"])?;

@@ -94,7 +94,8 @@ impl BatchError {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::ApprovalsApart => ErrorKind::Usage,
             Self::Licence(LicenceNote::Unknown) => ErrorKind::Unknown,
-            Self::Licence(LicenceNote::Changes { .. }) | Self::File(_)
+            Self::Licence(LicenceNote::Changes { .. })
+            | Self::File(_)
             | Self::List { .. }
             | Self::NoHolderColumn { .. }
             | Self::Empty { .. }

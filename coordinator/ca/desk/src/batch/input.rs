@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files;
-use warifu_sheet::{ListError, NAME_COLUMN, NUMBER_COLUMN, Column, Sheet, SheetRow, read_sheet_with, to_csv};
+use warifu_sheet::{Column, ListError, NAME_COLUMN, NUMBER_COLUMN, Sheet, SheetRow, read_sheet_with, to_csv};
 
 use super::columns::{HOLDER, PERSON};
 use super::error::BatchError;

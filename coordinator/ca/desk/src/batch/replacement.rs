@@ -67,9 +67,7 @@ pub(super) async fn plan(
         let holders_rows = same_holder.remove(&row.credential).unwrap_or_default();
         let current = holders_rows.iter().find(|row| row.state != CredentialState::Destroyed);
         match (row.state, row.suite.as_ref().and_then(|name| name.parse().ok()), provenance) {
-            (CredentialState::Generating, ..) => {
-                skip_at_size(&mut line, &row, &queued, size, &Reason::KeyQueued)
-            }
+            (CredentialState::Generating, ..) => skip_at_size(&mut line, &row, &queued, size, &Reason::KeyQueued),
             _ if let Some(new) = current.filter(|new| new.credential == successor(row.credential)) => {
                 skip_at_size(&mut line, new, &queued, size, &Reason::HasNewCredential);
             }

@@ -21,8 +21,8 @@ use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyFilter};
 use warifu_protocol::{CredentialId, Origin, Sha256};
 
 use super::enrol::{each_credential, lacks_directory, rsa_key_of};
-use crate::directory::{DirectoryError, Lookup, Search, find, find_all, find_keys, look_up};
 use super::error::CredentialError;
+use crate::directory::{DirectoryError, Lookup, Search, find, find_all, find_keys, look_up};
 use crate::facts::Sites;
 use crate::progress::Progress;
 use crate::rsa_keys::KeyToImport;
@@ -103,13 +103,15 @@ impl KnownKeys {
     /// Learns the keys that the cluster has gained. It lists nobody if they were all expected, and the roster is known to
     /// have the same revision.
     pub(crate) async fn update(&mut self, sites: &Sites, revision: Option<u64>) -> Result<(), CredentialError> {
- let client = sites.client();
+        let client = sites.client();
         let (covered, rsa) = (self.covered.take(), Search { suite: Some("rsa".to_owned()), ..Search::default() });
         // The count comes second, so that a key that arrives meanwhile cannot stand in for an unknown one.
         let counts = async { Ok((self.take_arrivals(client).await?, count(client, &rsa).await?)) };
         let (arrived, total) = match counts.await {
             // A listing has no former keys.
-Err(error) if lacks_directory(&error) && !sites.has_next_keys().await? => return Ok(each_credential(client, |view| self.add(&view)).await?),
+            Err(error) if lacks_directory(&error) && !sites.has_next_keys().await? => {
+                return Ok(each_credential(client, |view| self.add(&view)).await?);
+            }
             counts => counts?,
         };
         if covered.is_some_and(|(then, count)| Some(then) == revision && count + arrived == total) {

@@ -133,7 +133,9 @@ impl Coordinator {
         };
         let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
             let Script { store, pretended, has_directory, is_indexing, facts, .. } = &mut *script.lock();
-if *facts == Facts::TooOldForQuestions && matches!(query, DirectoryQuery::Keys { .. }) { return Err(StatusCode::NOT_FOUND); }
+            if *facts == Facts::TooOldForQuestions && matches!(query, DirectoryQuery::Keys { .. }) {
+                return Err(StatusCode::NOT_FOUND);
+            }
             let store = pretended.as_mut().unwrap_or(store);
             if !matches!(query, DirectoryQuery::LookUp(_)) && std::mem::take(is_indexing) {
                 return Ok(Json(Some(DirectoryAnswer::Indexing)));

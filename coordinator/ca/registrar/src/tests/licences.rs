@@ -44,7 +44,8 @@ fn the_words_of_each_profession_are_read_and_a_row_counter_is_no_licence_number(
         let header = format!("番号,資格,{number},氏名,生年月日,登録年月日,状態");
         read(format!("{header}\n1,歯科医師,77,試験 太郎,1970-01-02 00:00:00.000,平成31年5月10日,{status}\n").as_bytes())
     };
-    for (number, status) in [("歯科医籍登録番号", "歯科医業停止"), ("薬剤師名簿登録番号", "免許取消")] {
+    for (number, status) in [("歯科医籍登録番号", "歯科医業停止"), ("薬剤師名簿登録番号", "免許取消")]
+    {
         assert_eq!(register(number, status).unwrap(), ["dentist 77 試験 太郎 1970-01-02 2019-05-10 true"]);
     }
     assert!(register("備考", "有効").unwrap_err().contains("registration_number"));

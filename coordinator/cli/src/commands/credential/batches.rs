@@ -7,8 +7,8 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, LicenceNote, fetch_csrs, fetch_next_csrs, plan_csrs,
-    plan_next_csrs, read_inputs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, LicenceNote, fetch_csrs, fetch_next_csrs,
+    plan_csrs, plan_next_csrs, read_inputs,
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
@@ -95,7 +95,11 @@ pub(crate) struct HolderBatchArgs {
 
 impl HolderBatchArgs {
     /// Runs a batch for the named or listed holders.
-    pub(super) async fn run(&self, request: impl FnOnce(Holders) -> BatchRequest, console: Console) -> Result<(), CommandError> {
+    pub(super) async fn run(
+        &self,
+        request: impl FnOnce(Holders) -> BatchRequest,
+        console: Console,
+    ) -> Result<(), CommandError> {
         let holders = self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List);
         self.batch.run(request(holders), &self.order, console).await
     }
@@ -116,20 +120,31 @@ pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Resu
         .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
     console.warn("prefer `warifu credential next-key`, with which she signs throughout");
     console.warn("afterwards, have the CA revoke the old certificates: until then, a copy of an old key still signs");
-args.holders.run(|holders| BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, console)
+    args.holders
+        .run(|holders| BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, console)
         .await
 }
 
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {
-    let intermediates = read_authorities(&args.intermediates)?;
+    let mut intermediates = read_authorities(&args.intermediates)?;
     let change_licence = args.change_licence;
     let (Some(credential), Some(certificate)) = (&args.credential, &args.certificate) else {
         let files = read_inputs(&args.from, CERTIFICATE_EXTENSIONS)?;
-        return args.batch.run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console).await;
+        return args
+            .batch
+            .run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console)
+            .await;
     };
     let name = certificate.display().to_string();
+    // A pipe can be read only once.
+    let beside = if certificate.is_file() { files::read_certificates(certificate)? } else { Vec::new() };
     let certificate = files::read_holders_certificate(certificate)?;
     let desk = args.order.current_desk().await?;
+    if intermediates.is_empty() {
+        let issuer = beside.iter().find(|one| one.is_ca() && warifu_pki::path::names_issuer(&certificate, one));
+        let is_unpinned = |der: &Blob| desk.cluster.anchors.iter().all(|anchor| anchor.certificate != *der);
+        intermediates.extend(issuer.map(|one| Blob::from(one.der())).filter(is_unpinned));
+    }
     let credential = desk.credential(credential).await?;
     let keys = match async { desk.sites()?.keys(&[credential]).await }.await {
         Ok(rows) => rows.and_then(|mut rows| rows.remove(&credential)),
@@ -144,7 +159,10 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
         // A batch lets a switch wait for its backup, and knows one that was made before.
         if matches!(command, OrderCommand::SwitchKey { .. }) || row.holder.certificate == Some(certificate.hash()) {
             let files = vec![Input { name, bytes: certificate.der().to_vec() }];
-            return args.batch.run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console).await;
+            return args
+                .batch
+                .run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console)
+                .await;
         }
         if row.keys.next.is_some() {
             console.warn(KeyNote::KeepsPresentKey.to_string());
