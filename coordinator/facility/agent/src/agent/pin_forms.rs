@@ -23,11 +23,11 @@ pub(crate) struct Readers {
     wrong_pins: AtomicU64,
 }
 
-/// The requests that get a form's success. Every request gets its failure.
+/// The requests that get a form's answer. Every request is told of a wrong PIN.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// Those that arrive before the work ends. A success such as "you are logged out" does not stay true, and a secret
-    /// must not be kept.
+    /// Those that arrive before the work ends. "You are logged out" and "the gateway cannot be reached" do not stay true,
+    /// and a secret must not be kept.
     WhileRunning,
     Always,
 }
@@ -125,7 +125,7 @@ impl<T: Send + Sync + 'static> PinForms<T> {
                 Err(failure) if failure.is(Code::PinWrong) => {
                     readers.wrong_pins.fetch_add(1, Ordering::SeqCst);
                 }
-                Ok(_) if repeat == Repeat::WhileRunning => *form.lock() = Form::Spent,
+                _ if repeat == Repeat::WhileRunning => *form.lock() = Form::Spent,
                 _ => {}
             }
             sender.send_replace(Some(answer.map(Arc::new)));
