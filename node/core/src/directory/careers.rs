@@ -8,8 +8,8 @@ use warifu_protocol::{CredentialChange, CredentialEvent, CredentialId, Policy, U
 
 use super::rows;
 use crate::registry::{
-    CertificateRecord, CredentialRecord, KeyReads as _, Past, Registry as _, StateStore, StateStoreError, crl_listing,
-    holder_names, is_spelt_alike, past_of,
+    CertificateRecord, CredentialRecord, HolderNames, KeyReads as _, Past, Registry as _, StateStore, StateStoreError,
+    crl_listing, holder_names, is_spelt_alike, past_of,
 };
 
 /// What the registry has about one credential.
@@ -17,6 +17,7 @@ pub(super) struct Records<'a> {
     pub(super) record: &'a CredentialRecord,
     pub(super) keys: CredentialKeys,
     pub(super) past: Past,
+    pub(super) recorded: HolderNames,
     pub(super) history: Vec<CredentialEvent>,
 }
 
@@ -29,7 +30,7 @@ pub(super) fn career(
     let records = Records::read(state, id, &record)?;
     let certificates = records.certificates().map(|(key, one)| records.certificate_row(state, key, one));
     let certificates = certificates.collect::<Result<Vec<_>, _>>()?;
-    let (cards, recorded_kanji) = (rows::cards(state, policy, &record)?, holder_names(state, id)?.kanji);
+    let (cards, recorded_kanji) = (rows::cards(state, policy, &record)?, records.recorded.kanji.clone());
 
     let mut present = vec![record.subject.common_name(), record.subject.serial_number()];
     present.extend(keys.holder.kanji.iter().chain(&keys.holder.kana).chain(&recorded_kanji).map(String::as_str));
@@ -69,7 +70,13 @@ impl<'a> Records<'a> {
         id: CredentialId,
         record: &'a CredentialRecord,
     ) -> Result<Self, StateStoreError> {
-        Ok(Self { record, keys: state.credential_keys(id)?, past: past_of(state, id)?, history: state.history(id)? })
+        Ok(Self {
+            record,
+            keys: state.credential_keys(id)?,
+            past: past_of(state, id)?,
+            recorded: holder_names(state, id)?,
+            history: state.history(id)?,
+        })
     }
 
     pub(super) fn enrolled_at(&self) -> Option<UnixMillis> {

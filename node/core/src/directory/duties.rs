@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use warifu_pki::Certificate;
+use warifu_pki::folding::is_same_name;
+use warifu_pki::{Certificate, alternative_names};
 use warifu_protocol::career::{CrlListing, Duty};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, UnixMillis};
@@ -102,10 +103,15 @@ fn suspended_at(records: &Records<'_>) -> UnixMillis {
     records.history.iter().rfind(|event| event.change == suspension).map_or(ALREADY, |event| event.at)
 }
 
-/// Returns the time of the last change of name, unless the certificate has the present subject.
+/// Returns the time of the last change of name, unless the certificate has the present subject and no former kanji.
 fn renamed_at(records: &Records<'_>, certificate: &CertificateRecord) -> Option<UnixMillis> {
     let at = records.past.names.last()?.until;
     let named =
         Certificate::parse(certificate.der.as_slice()).ok().and_then(|one| one.subject().to_subject_fields().ok());
-    (named.as_ref() != Some(&records.record.subject)).then_some(at)
+    let is_former = |certified: &String| {
+        records.past.names.iter().any(|former| is_same_name(&former.name, certified))
+            && records.recorded.kanji.as_ref().is_some_and(|present| !is_same_name(present, certified))
+    };
+    let has_former_kanji = alternative_names(certificate.der.as_slice()).first().is_some_and(is_former);
+    (has_former_kanji || named.as_ref() != Some(&records.record.subject)).then_some(at)
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::facts::{Answer, Cards, CrlIssue, NEXT_KEYS_MARK, Question};
 use warifu_protocol::career::{CAREERS_MAX, DuePage, DueQuery, DueRow};
+use warifu_protocol::facts::{Answer, Cards, CrlIssue, NEXT_KEYS_MARK, Question};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::{CredentialChange, CredentialId, Name, Sha256};
 

@@ -21,7 +21,7 @@ use super::careers::{Records, has_ended};
 use super::changes::Basis;
 use super::duties::{CardEnds, NEVER, duties, window};
 use super::slots::Slots;
-use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError, holder_names};
+use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError};
 
 /// Fragments hash to this many bits. A holder has some 70 fragments, and so about an eighth of all hashes.
 const HASH_BITS: u32 = 9;
@@ -340,14 +340,15 @@ impl HolderIndex {
 impl Entry {
     fn of(state: &impl StateStore, id: CredentialId, record: &CredentialRecord) -> Result<Self, StateStoreError> {
         let (subject, certificate) = (&record.subject, record.certificate.as_ref());
-        let recorded = holder_names(state, id)?;
+        let records = Records::read(state, id, record)?;
+        let recorded = &records.recorded;
         let (certified, serial) =
             certificate.map(|certificate| names_and_serial(certificate.der.as_slice())).unwrap_or_default();
         let japanese = certified.iter().chain(&recorded.kanji).chain(&recorded.kana).map(String::as_str);
         let mut lines = vec![record.holder.to_string(), fold(subject.serial_number()), fold(subject.common_name())];
         lines.push(subject.common_name().split(' ').map(fold_romaji).collect());
         lines.extend(japanese.map(fold));
-        let (records, cards) = (Records::read(state, id, record)?, CardEnds::of(state, record)?);
+        let cards = CardEnds::of(state, record)?;
         for former in records.former_names() {
             lines.push(fold(&former.name));
             if former.kind == NameKind::Latin {

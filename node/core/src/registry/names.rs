@@ -79,14 +79,16 @@ fn rename<S: StateStore>(
 ) -> Result<HolderNames, StateStoreError> {
     let (old, record) = (holder_names(&*state, id)?, state.credential(id)?);
     let certified = || alternative_names(record.as_ref()?.certificate.as_ref()?.der.as_slice()).into_iter().next();
-    let both = old.kanji.clone().or_else(certified).zip(given.kanji.as_ref());
-    let keeps_reading = both.is_none_or(|(old, new)| is_spelt_alike(&old, new)) || log_version(&*state)? < PAST_SINCE;
+    let known = old.kanji.clone().or_else(certified);
+    let both = known.as_ref().zip(given.kanji.as_ref());
+    let keeps_reading = both.is_none_or(|(old, new)| is_spelt_alike(old, new)) || log_version(&*state)? < PAST_SINCE;
     let new = HolderNames {
         kanji: given.kanji.or_else(|| old.kanji.clone()),
         kana: given.kana.or_else(|| old.kana.clone().filter(|_| keeps_reading)),
     };
     if record.is_some() {
-        let parts = [(NameKind::Kanji, old.kanji, &new.kanji), (NameKind::Kana, old.kana, &new.kana)];
+        let parts =
+            [(NameKind::Kanji, known.filter(|_| !keeps_reading), &new.kanji), (NameKind::Kana, old.kana, &new.kana)];
         let changed = parts.into_iter().filter(|(_, old, new)| old != *new);
         let names = changed.filter_map(|(kind, name, _)| Some(FormerName { kind, name: name?, until })).collect();
         past::add(state, id, Past { names, ..Past::default() })?;

@@ -14,7 +14,7 @@ use warifu_protocol::career::{CAREERS_MAX, Career, CrlListing, DuePage, DueQuery
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Naming, Search};
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::{Challenge, Command, CredentialId, OrderCommand, SubjectFields, UnixMillis};
-use warifu_testkit::{Card, NOW, World, bytes16, name, trial_key_pair};
+use warifu_testkit::{Card, NOW, World, bytes16, japanese_name, name, trial_key_pair};
 
 use crate::directory::index_of;
 use crate::recovery_orders::{revocation_of, with_rsa_key};
@@ -242,6 +242,22 @@ fn a_person_is_found_by_all_that_she_has_had() {
         assert!(finds(text), "{text}");
     }
     assert!(!finds("佐藤") && !finds("0123456789ab"));
+}
+
+#[test]
+fn a_new_surname_in_kanji_alone_needs_a_certificate_but_another_glyph_does_not() {
+    let (mut world, [mut her, _]) = World::generated();
+    world.upgrade();
+    let mut watch = Watch::of(&world, her.credential);
+    for (certified, recorded, is_owed) in
+        [("伊藤 花子", "伊東 花子", true), ("伊東 花子", "伊東 花子", false), ("髙橋 花子", "高橋 花子", false)]
+    {
+        her.serial += 10;
+        world.must_order(world.installation(&her, |params| params.custom_extensions.push(japanese_name(certified))));
+        assert!(!watch.owed(&world).contains(&Rename), "{certified}");
+        record_names(&mut world, her.credential, recorded, None);
+        assert_eq!(watch.owed(&world).contains(&Rename), is_owed, "{certified}");
+    }
 }
 
 #[test]

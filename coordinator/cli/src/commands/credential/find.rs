@@ -81,7 +81,7 @@ struct Found<'a> {
 struct FoundHolder<'a> {
     #[serde(flatten)]
     row: &'a HolderRow,
-    /// The bound cards that are revoked or expired, and so are not in the row.
+    /// Those of the row's cards that are revoked or expired.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ended_cards: Vec<CertificateHash>,
 }
@@ -111,10 +111,11 @@ pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), Command
     let filter = KeyFilter { origin: origin.map(Into::into), next, past_2030, ..KeyFilter::default() };
     let client = connection.client()?;
     let mut page = find_all_filtered(&client, &search, &filter, limit).await?;
-    let bound = Vec::from_iter(page.holders.iter().map(|row| row.cards.clone()));
+    let bound = page.holders.clone();
     drop_ended_cards(&client, &mut page.holders).await;
-    let holders = page.holders.iter().zip(bound).map(|(row, mut ended_cards)| {
-        ended_cards.retain(|card| !row.cards.contains(card));
+    // The JSON lists the bound cards, and the other forms count the usable ones.
+    let holders = bound.iter().zip(&page.holders).map(|(row, usable)| {
+        let ended_cards = row.cards.iter().copied().filter(|card| !usable.cards.contains(card)).collect();
         FoundHolder { row, ended_cards }
     });
     let footer = match page.next {

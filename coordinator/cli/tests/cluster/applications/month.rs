@@ -185,7 +185,10 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
     ensure_eq!(office.json(&format!("registrar status {}", first.id))?["hindrance"], "card-ended");
     Ended::of(&mut office.command("credential show dentist-1"))?.out_has("(revoked, until")?;
     let found = office.json("credential find 鈴木")?;
-    ensure_eq!(["cards", "ended_cards"].map(|list| found["holders"][0][list].as_array().map(Vec::len)), [Some(1); 2]);
+    ensure_eq!(
+        ["cards", "ended_cards"].map(|list| found["holders"][0][list].as_array().map(Vec::len)),
+        [Some(2), Some(1)]
+    );
     ensure_eq!(office.json("credential cards")?, serde_json::json!([]));
     ensure_eq!(office.json("credential cards --ends-before 3000d")?[0]["person"]["holder"], "dentist-1");
     Ok(married)
