@@ -9,7 +9,8 @@ use maud::{Markup, html};
 use warifu_desk::directory::csv;
 use warifu_desk::renewal::{OwedRevocation, RenewalFault};
 use warifu_desk::work::{Extent, Gap, Row, Step, Target, Topic, WorkList};
-use warifu_protocol::career::Duty;
+use warifu_protocol::UnixMillis;
+use warifu_protocol::career::{DuePlace, Duty};
 
 use super::jobs::download;
 use super::overview;
@@ -27,9 +28,11 @@ pub(super) fn routes() -> Router<Arc<App>> {
 }
 
 async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let place = page.query.optional("at")?.zip(page.query.optional("after")?);
+    let after = place.map(|(at, credential)| DuePlace { at: UnixMillis(at), credential });
     let extent = match page.query.text("topic") {
         "" => Extent::First,
-        word => Extent::Only(Topic::all().find(|topic| topic.word() == word).ok_or_else(Failure::not_found)?),
+        word => Extent::Only(Topic::all().find(|topic| topic.word() == word).ok_or_else(Failure::not_found)?, after),
     };
     let (list, alerts) = tokio::join!(app.work(extent), overview::alerts(&app, &page));
     let page = Page { waiting: app.waiting(), ..page };
@@ -75,6 +78,9 @@ fn gaps(page: &Page, gaps: &[Gap]) -> Markup {
     let rest = |gap: &Gap| match gap {
         Gap::More { topic: Topic::Applications, .. } => Some("/applications".to_owned()),
         Gap::More { topic, .. } if page.query.text("topic").is_empty() => Some(format!("/?topic={}", topic.word())),
+        Gap::More { topic, next: Some(DuePlace { at, credential }), .. } => {
+            Some(format!("/?topic={}&at={}&after={credential}", topic.word(), at.0))
+        }
         _ => None,
     };
     let notes = html! {

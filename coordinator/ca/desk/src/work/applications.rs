@@ -1,7 +1,7 @@
 //! The rows of open applications.
 
 use warifu_application::{Dossier, Doubt, Leftover, Outlook, Stage, Task};
-use warifu_facts::applications::{Need, carries_out, orders_for};
+use warifu_facts::applications::{Need, Obstacle, carries_out, orders_for};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::career::Duty;
 use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand};
@@ -36,7 +36,7 @@ impl Turn {
 }
 
 impl Case {
-    /// Returns true if this open order is one of the application's steps.
+    /// Returns true if this order is one of the application's steps.
     pub(super) fn owns(&self, item: &Item) -> bool {
         self.need.is_some()
             && !matches!(item.state, InboxState::Outdated { .. })
@@ -56,10 +56,13 @@ impl Case {
         }
     }
 
-    /// Returns its row, given the open orders that it owns.
-    pub(super) fn row(&self, items: &[&Item], cluster: &ClusterRecord) -> Row {
+    /// Returns its row, given the open orders that it owns, and its latest if that was declined.
+    pub(super) fn row(&self, items: &[&Item], declined: Option<&Item>, cluster: &ClusterRecord) -> Row {
         let Dossier { standing, application, holder, .. } = &self.dossier;
         let Turn { owed, detail, by, is_ready } = match &self.need {
+            Some(_) if declined.is_some() && standing.stage != Stage::Withdrawal => {
+                Turn::waiting(check(), declined.map(|item| item.order_status().text()), deciders(cluster))
+            }
             Some(need) => self.next_step(need, items, cluster),
             None if standing.stage == Stage::Review => self.review(cluster),
             None => Turn::waiting(standing.text(), None, Party::Unknown),
@@ -106,6 +109,11 @@ impl Case {
         let problem = self.dossier.problem_text();
         let owed = match need {
             Need::Blocked(reason) => return Turn::waiting(check(), Some(reason.text()), deciders(cluster)),
+            Need::Withdrawal(left, Some(row))
+                if left.contains(&Leftover::Card) && row.cards.contains(&self.dossier.application.binding.card) =>
+            {
+                return Turn::waiting(check(), Some(Obstacle::CardInEffect.text()), deciders(cluster));
+            }
             Need::Withdrawal(left, _) => return self.withdrawal(left, items, cluster),
             Need::Certificate(_) | Need::NextCertificate(..) => {
                 return Turn::waiting(text!("証明書の発行", "Issue the certificate"), problem, Party::Ca);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Text, glossary, text};
 use warifu_protocol::career::Duty;
 use warifu_protocol::{ClusterRecord, CredentialId, InboxState, Name, OrderCommand};
@@ -64,6 +65,12 @@ pub(super) fn is_stuck(item: &Item) -> bool {
         InboxState::Submitting | InboxState::Dealing { .. } => false,
         other => !awaits_backup(other),
     }
+}
+
+/// Returns true if an officer has declined the order for a reason of her own.
+pub(super) fn is_objection(item: &Item) -> bool {
+    let InboxState::Declined { reason, .. } = &item.state else { return false };
+    ![APPLICATION_HELD, APPLICATION_REFUSED].contains(&reason.as_str())
 }
 
 /// Describes the order that is furthest from its end.

@@ -32,7 +32,7 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
         }
         Duty::CertificateEnd | Duty::CardEnd | Duty::CardUnknown | Duty::Binding => (None, at),
     };
-    details.extend(remark(duty, at));
+    details.extend(remark(duty, at, now));
     let by = match step {
         Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
@@ -81,7 +81,7 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career) -> (Step, Text) {
     }
 }
 
-fn remark(duty: Duty, at: Option<UnixMillis>) -> Option<Text> {
+fn remark(duty: Duty, at: Option<UnixMillis>, now: UnixMillis) -> Option<Text> {
     Some(match (duty, at) {
         (Duty::CertificateEnd, None) => text!(
             "証明書が CRL に載ったため、署名できません。更新しない場合は、利用を終了してください。",
@@ -90,7 +90,10 @@ fn remark(duty: Duty, at: Option<UnixMillis>) -> Option<Text> {
         (Duty::NoCard, _) => {
             text!("使えるカードがないため、署名できません。", "she has no usable card, so she cannot sign")
         }
-        (Duty::CardEnd, None) => text!("証明書が失効したカードがあります。", "one of her cards is revoked"),
+        (Duty::CardEnd, _) if at < Some(now) => text!(
+            "証明書が失効したか期限切れのカードがあります。更新しない場合は、ひも付けを解除してください。",
+            "one of her cards is revoked or has expired; unbind it if it is not to be renewed"
+        ),
         (Duty::CardEnd, Some(_)) => text!(
             "マイナンバーカードは、更新の前に引き継ぎコードを作るよう伝えてください。",
             "tell her to make a handover code before she renews a My Number Card"

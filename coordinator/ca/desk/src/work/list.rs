@@ -25,7 +25,7 @@ pub struct WorkList {
 #[derive(Default)]
 pub(super) struct Sources {
     pub(super) cases: Vec<Case>,
-    /// The open orders.
+    /// The open orders and the latest that have ended, the oldest first.
     pub(super) items: Vec<Item>,
     /// The holders whom those orders name first.
     pub(super) names: BTreeMap<CredentialId, HolderRow>,
@@ -73,16 +73,18 @@ impl Rows {
             let credential = case.dossier.standing.credential;
             let mut items = by_credential.get(&credential).cloned().unwrap_or_default();
             items.retain(|item| case.owns(item));
+            let declined = items.last().copied().filter(|item| approvals::is_objection(item));
+            items.retain(|item| item.state.is_open());
             let steps = items.iter().filter(|item| item.command().is_some_and(|one| carries_out(one, &case.dossier)));
             self.owned.extend(steps.map(|item| (item.digest, credential)));
             self.next_row_meets(credential, case.duties());
-            self.all.push(case.row(&items, cluster));
+            self.all.push(case.row(&items, declined, cluster));
         }
     }
 
     fn add_approvals(&mut self, sources: &Sources, cluster: &ClusterRecord) {
         let mut batches = BTreeMap::<Sha256, Vec<&Item>>::new();
-        for item in &sources.items {
+        for item in sources.items.iter().filter(|item| item.state.is_open()) {
             let named = item.credentials();
             let is_owned = !named.is_empty() && named.iter().all(|one| self.owned.contains(&(item.digest, *one)));
             if !is_owned || approvals::is_stuck(item) {

@@ -9,7 +9,7 @@ use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, 
 use warifu_client::clock::now;
 use warifu_facts::applications::{Rules, need, observe};
 use warifu_pages::{Explain, Text, text};
-use warifu_protocol::career::{CAREERS_MAX, DuePage, DueQuery, Duty};
+use warifu_protocol::career::{CAREERS_MAX, DuePage, DuePlace, DueQuery, Duty};
 use warifu_protocol::{CommandClass, CredentialId};
 use warifu_threshold::Suite;
 
@@ -19,11 +19,13 @@ use super::topic::{Gap, Topic};
 use crate::applications::ApplicationError;
 use crate::directory::{CARD_NOTICE_MILLIS, HolderRow, Lookup, look_up};
 use crate::facts::Fact;
-use crate::inbox::{Inbox, Item, Scope};
+use crate::inbox::{Inbox, Item};
 use crate::orders::{Desk, OrderError};
 
 /// A bounded list asks for no further page of a stage once it has this many applications.
 const APPLICATIONS_MAX: usize = 100;
+/// The inbox's latest changes in which a declined order is looked for. A sitting finds an older one too.
+const RECENT_CHANGES: u64 = 512;
 /// The time for one source of a bounded list.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// The time for one source of a whole list, which may have 100,000 rows.
@@ -34,14 +36,14 @@ const WHOLE_DEADLINE: Duration = Duration::from_secs(1_800);
 pub enum Extent {
     /// The first rows of each topic. The cost does not grow with the number of holders.
     First,
-    /// The first rows of one topic, and more of them.
-    Only(Topic),
+    /// More rows of one topic, from its start or after a place.
+    Only(Topic, Option<DuePlace>),
     Whole,
 }
 
 impl Extent {
     fn has(self, topic: Topic) -> bool {
-        !matches!(self, Self::Only(only) if only != topic)
+        !matches!(self, Self::Only(only, _) if only != topic)
     }
 
     fn duties(self) -> Vec<Duty> {
@@ -65,7 +67,7 @@ impl WorkList {
     /// Reads the list. It cannot fail: [`Self::gaps`] names what could not be read.
     pub async fn read(desk: &Desk, registrar: Option<&RegistrarClient>, extent: Extent) -> Self {
         let (orders, dossiers, pages) = tokio::join!(
-            extent.ask(open_orders(desk).boxed()),
+            extent.ask(recent_orders(desk).boxed()),
             extent.ask(open_applications(registrar, extent).boxed()),
             extent.ask(due_pages(desk, extent).boxed()),
         );
@@ -107,7 +109,7 @@ impl Sources {
                 continue;
             }
             if page.next.is_some() {
-                self.gaps.push(Gap::More { topic: Topic::Holders(*duty), total: Some(page.total) });
+                self.gaps.push(Gap::More { topic: Topic::Holders(*duty), total: Some(page.total), next: page.next });
             }
             self.duties.extend(page.rows.into_iter().map(|row| (*duty, row)));
         }
@@ -120,7 +122,7 @@ impl Sources {
             Err(cause) => return self.gaps.push(Gap::Registrar(cause)),
         };
         if stages.iter().any(|stage| stage.next.is_some()) {
-            self.gaps.push(Gap::More { topic: Topic::Applications, total: None });
+            self.gaps.push(Gap::More { topic: Topic::Applications, total: None, next: None });
         }
         // An application may advance between two reads, and is then in both.
         let mut seen = BTreeSet::new();
@@ -132,9 +134,10 @@ impl Sources {
     }
 }
 
-async fn open_orders(desk: &Desk) -> Result<(Inbox, Vec<Item>), OrderError> {
+async fn recent_orders(desk: &Desk) -> Result<(Inbox, Vec<Item>), OrderError> {
     let inbox = Inbox::open(desk).await?;
-    let items = inbox.list(Scope::Open).await?;
+    let (mut items, _) = inbox.list_recent(RECENT_CHANGES).await?;
+    items.sort_by_key(|item| item.posted_at);
     Ok((inbox, items))
 }
 
@@ -173,8 +176,8 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, 
             });
         }
     } else if let Some(limit) = CAREERS_MAX.checked_div(duties.len() as u16) {
-        let queries =
-            Vec::from_iter(duties.into_iter().map(|duty| DueQuery { duty, now, horizon, after: None, limit }));
+        let after = if let Extent::Only(_, after) = extent { after } else { None };
+        let queries = Vec::from_iter(duties.into_iter().map(|duty| DueQuery { duty, now, horizon, after, limit }));
         let Some(signed) = sites.due(&queries).await? else { return Ok(None) };
         pages.extend(signed.into_iter().map(Fact::into_inner));
     }
@@ -205,8 +208,13 @@ async fn find_needs(
 
 /// Looks up the names for the orders' rows, which are shown without them if that fails.
 async fn first_holders(inbox: &Inbox, items: &[Item]) -> BTreeMap<CredentialId, HolderRow> {
-    let firsts =
-        BTreeMap::from_iter(items.iter().rev().filter_map(|item| Some((item.batch, *item.credentials().first()?))));
+    let firsts = BTreeMap::from_iter(
+        items
+            .iter()
+            .rev()
+            .filter(|item| item.state.is_open())
+            .filter_map(|item| Some((item.batch, *item.credentials().first()?))),
+    );
     let keys = Vec::from_iter(firsts.into_values().map(Lookup::Credential));
     let found = Extent::First.ask(look_up(inbox.sites().client(), &keys).boxed()).await;
     found.unwrap_or_default().into_iter().flatten().map(|row| (row.credential, row)).collect()

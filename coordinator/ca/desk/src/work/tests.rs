@@ -91,7 +91,10 @@ fn a_new_application_is_every_officers_work_and_a_doubt_needs_a_look() {
 #[test]
 fn an_application_stands_only_for_the_orders_that_it_accounts_for() {
     let blocked = Item { state: InboxState::Blocked { reason: String::new() }, ..keys(1) };
+    let state = InboxState::Declined { by: name("security-2"), reason: "not her".parse().expect("a note") };
     for (need, item, expected) in [
+        (Some(Need::Key), Some(Item { state, ..keys(1) }), "security officer, operator"),
+        (Some(Need::Key), Some(Item { state: InboxState::Expired, ..keys(1) }), "security officer signs"),
         (Some(Need::Key), None, "security officer signs"),
         (Some(Need::Key), Some(keys(1)), "security-2 signs"),
         (Some(Need::Key), Some(keys(2)), "security-2 signs; security-2 signs"),

@@ -1,7 +1,7 @@
 //! The kinds of rows, and the reasons why some may be missing.
 
 use warifu_pages::{Text, text};
-use warifu_protocol::career::Duty;
+use warifu_protocol::career::{DuePlace, Duty};
 
 /// A kind of row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,10 +55,11 @@ pub enum Gap {
     OldNodes,
     /// This many holders have a card whose end is unknown.
     UnknownCards(u64),
-    /// Only the first rows were read. The registrar gives no total.
+    /// Only the first rows were read. The registrar gives neither a total nor a place.
     More {
         topic: Topic,
         total: Option<u64>,
+        next: Option<DuePlace>,
     },
 }
 
@@ -99,12 +100,12 @@ impl Gap {
                 "加入者 {count} 名のカードの期限は、次のログインまで未確認です。",
                 "The end of a card of {count} holder(s) is unknown until its next login."
             ),
-            Self::More { topic, total } => {
+            Self::More { topic, total, .. } => {
                 let Text { ja, en } = topic.title();
                 match total {
                     Some(total) => text!(
-                        "{ja}：該当する {total} 名のうち、先頭の分だけを表示しています。",
-                        "{en}: only the first of {total} holders are listed."
+                        "{ja}：該当する {total} 名のうち、一部だけを表示しています。",
+                        "{en}: only some of {total} holders are listed."
                     ),
                     None => text!("{ja}：古いものだけを表示しています。", "{en}: only the oldest are listed."),
                 }

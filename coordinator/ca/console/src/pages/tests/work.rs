@@ -42,7 +42,10 @@ fn a_list_with_a_gap_never_says_that_there_is_no_work() {
     let cause = || text!("応答がありません。", "it does not answer");
     let failures =
         [Gap::Registrar(cause()), Gap::Inbox(cause()), Gap::Steps(cause()), Gap::Sites(cause()), Gap::OldNodes];
-    for gap in failures.into_iter().chain([Gap::NoRegistrar, Gap::More { topic: Topic::Applications, total: None }]) {
+    for gap in failures
+        .into_iter()
+        .chain([Gap::NoRegistrar, Gap::More { topic: Topic::Applications, total: None, next: None }])
+    {
         let text = shown(vec![gap.clone()]);
         assert!(
             text.contains(&gap.text().ja) && text.contains("(0+)") && !text.contains("見つかりませんでした"),

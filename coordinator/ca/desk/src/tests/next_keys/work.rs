@@ -2,12 +2,13 @@
 
 use warifu_client::clock::now;
 use warifu_protocol::OrderCommand;
+use warifu_protocol::career::{DuePlace, Duty};
 use warifu_testkit::DAY;
 
 use super::{Office, id, next_keys, switch_to};
 use crate::renewal::OwedRevocation;
 use crate::tests::coordinator::Facts;
-use crate::work::{Extent, Gap, Party, WorkList};
+use crate::work::{Extent, Gap, Party, Topic, WorkList};
 
 impl Office {
     async fn work(&self) -> WorkList {
@@ -54,6 +55,16 @@ async fn the_certificate_of_a_destroyed_key_is_owed_until_a_crl_lists_it() {
         world.must_load_list(&crl, 2);
     });
     assert!(office.owed_to_first().await.is_empty());
+}
+
+#[tokio::test]
+async fn one_topic_is_read_on_from_a_place() {
+    let office = Office::open();
+    let place = DuePlace { at: now().plus(15 * DAY), credential: id(1) };
+    for (after, count) in [(None, 2), (Some(place), 1)] {
+        let extent = Extent::Only(Topic::Holders(Duty::CertificateEnd), after);
+        assert_eq!(WorkList::read(&office.desk, None, extent).await.rows.len(), count);
+    }
 }
 
 #[tokio::test]
