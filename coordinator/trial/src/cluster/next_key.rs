@@ -53,7 +53,8 @@ impl LocalCluster {
     /// Returns the DER of the next key's verified CSR.
     pub async fn next_csr(&self, credential: CredentialId) -> Result<Blob, LocalClusterError> {
         let row = self.keys_of(credential).await?;
-        let desk = self.desk(ORDER_DEADLINE);
+        // The proof of origin is verified under the roster that ordered the key.
+        let desk = Box::pin(self.desk(ORDER_DEADLINE).refreshed()).await.map_err(OrderError::from)?;
         Ok(async { desk.sites()?.next_csr(&row).await }.await.map_err(OrderError::from)?.der)
     }
 
