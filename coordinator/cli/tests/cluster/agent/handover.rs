@@ -117,6 +117,8 @@ async fn at_an_agent(run: &Running, doctor: &Holder, mut browser: Browser) -> an
     browser.get(&format!("http://{}/", agent.address))?.must_say("href=\"/handover")?;
     let reminding = ["/", "/login?holder=dr-1"].map(|path| format!("http://{}{path}", agent.address));
     reminding.iter().try_for_each(|url| browser.get(url)?.must_say(REMINDER))?;
+    let for_another_card = browser.get(&reminding[1])?.with_field("card", &"0".repeat(64))?;
+    browser.submit(&for_another_card, &pin)?.must_say("The card was changed")?;
 
     let form = browser.get(&url)?;
     form.must_say("本人が取り消しました")?;

@@ -11,12 +11,12 @@ use serde::Deserialize;
 use warifu_client::clock::now;
 use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
-use warifu_protocol::{Name, UnixMillis};
+use warifu_protocol::{Name, Sha256, UnixMillis};
 use zeroize::Zeroizing;
 
 use crate::agent::app::App;
 use crate::agent::pin_forms::spent;
-use crate::agent::pin_prompt::PinPrompt;
+use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::shared::cards::{read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody, Retry};
 use crate::shared::layout::{hidden, localized, page, refusal};
@@ -160,6 +160,7 @@ pub(crate) struct PageForm {
     lang: Option<String>,
     #[serde(rename = "return")]
     back: Option<String>,
+    card: Option<Sha256>,
     #[serde(default)]
     pin: Zeroizing<String>,
 }
@@ -171,9 +172,12 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
     let agent = Arc::clone(&app.agent);
     let holder = form.holder.clone();
     let pin = typed_pin(&form.pin);
+    let expected = form.card;
     let login = async move {
-        let hours = agent.hours_of_next_login(&*agent.holder(&holder)?);
-        agent.log_in(&holder, hours, pin?).await
+        let state = agent.holder(&holder)?;
+        let (_, present) = read_card(&agent.card_of(&state).await)?;
+        check_same_card(expected, &present.card_certificate)?;
+        agent.log_in(&holder, agent.hours_of_next_login(&state), pin?).await
     };
     if let Err(failure) = app.logins.submit(&form.form, login).await {
         let has_worked_before = failure == spent() && app.agent.is_logged_in(&form.holder).await;

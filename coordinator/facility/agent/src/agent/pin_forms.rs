@@ -39,12 +39,15 @@ pub(crate) struct PinForms<T> {
     forms: Forms<Arc<Mutex<Form<T>>>>,
 }
 
+/// A hash of what was typed beside the PIN. After Back, somebody else may fill in the same form, and must not get the
+/// first person's answer.
+type Facts = [u8; 32];
 type Answer<T> = Result<Arc<T>, ErrorBody>;
 type Pending<T> = watch::Receiver<Option<Answer<T>>>;
 
 enum Form<T> {
     Open { wrong_pins: u64 },
-    Sent(Pending<T>),
+    Sent(Pending<T>, Facts),
     Spent,
 }
 
@@ -67,12 +70,12 @@ impl<T: Send + Sync + 'static> PinForms<T> {
         if self.forms.find(token).is_some_and(is_good) { token.to_owned() } else { self.issue() }
     }
 
-    /// Waits for the answer to a form, if that was sent.
-    pub(crate) async fn answer_to(&self, token: &str) -> Option<Answer<T>> {
+    /// Waits for the answer to a form, if that was sent with these facts.
+    pub(crate) async fn answer_to(&self, token: &str, facts: Facts) -> Option<Answer<T>> {
         let form = self.forms.find(token)?;
         let pending = match &*form.lock() {
-            Form::Sent(pending) => pending.clone(),
-            Form::Open { .. } | Form::Spent => return None,
+            Form::Sent(pending, first) if *first == facts => pending.clone(),
+            _ => return None,
         };
         Some(wait(pending).await)
     }
@@ -83,15 +86,25 @@ impl<T: Send + Sync + 'static> PinForms<T> {
         token: &str,
         work: impl Future<Output = Result<T, ErrorBody>> + Send + 'static,
     ) -> Answer<T> {
+        self.submit_with(token, Facts::default(), work).await
+    }
+
+    /// As [`Self::submit`], for a form that has more fields than the PIN.
+    pub(crate) async fn submit_with(
+        &self,
+        token: &str,
+        facts: Facts,
+        work: impl Future<Output = Result<T, ErrorBody>> + Send + 'static,
+    ) -> Answer<T> {
         let form = self.forms.find(token).ok_or_else(spent)?;
         let (pending, is_repeated) = {
             let mut state = form.lock();
             match &*state {
-                Form::Spent => return Err(spent()),
-                Form::Sent(pending) => (pending.clone(), true),
+                Form::Sent(pending, first) if *first == facts => (pending.clone(), true),
+                Form::Sent(..) | Form::Spent => return Err(spent()),
                 Form::Open { wrong_pins } => {
                     let pending = self.start(Arc::clone(&form), *wrong_pins, work);
-                    *state = Form::Sent(pending.clone());
+                    *state = Form::Sent(pending.clone(), facts);
                     (pending, false)
                 }
             }
@@ -196,8 +209,20 @@ mod tests {
             let send = || forms.submit(&token, card.clone().gets(true));
             assert!(matches!(tokio::join!(send(), send()), (Ok(_), Ok(_))));
             assert_eq!(send().await, later);
-            assert_eq!(forms.answer_to(&token).await.is_some(), later.is_ok());
+            assert_eq!(forms.answer_to(&token, Facts::default()).await.is_some(), later.is_ok());
             assert_eq!(card.tries(), 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn other_facts_in_the_same_form_get_no_earlier_answer() {
+        for is_right in [true, false] {
+            let card = SlowCard::default();
+            let forms = PinForms::new(&Arc::default(), Repeat::Always);
+            let token = forms.issue();
+            assert_eq!(forms.submit_with(&token, [1; 32], card.clone().gets(is_right)).await.is_ok(), is_right);
+            assert_eq!(forms.answer_to(&token, [2; 32]).await, None);
+            assert_eq!(forms.submit_with(&token, [2; 32], card.clone().gets(true)).await, Err(spent()));
         }
     }
 

@@ -29,7 +29,7 @@ use warifu_protocol::{Blob, ClusterId, Sha256};
 use self::form::{Fields, Label, Stated, Step, facts_page, refused, review_page};
 use crate::agent::app::App;
 use crate::agent::pages::{PageQuery, home_address, notice};
-use crate::agent::pin_forms::{PinForms, Readers, Repeat, spent};
+use crate::agent::pin_forms::{PinForms, Readers, Repeat};
 use crate::agent::pin_prompt::check_same_card;
 use crate::shared::cards::{Cards, read_card};
 use crate::shared::config::{AgentConfig, CardAgentConfig, HolderConfig, PortalConfig, RegistrarConfig};
@@ -41,13 +41,6 @@ use crate::shared::page_texts::Texts;
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 const REFRESH_SECONDS: u32 = 20;
 
-/// An application that the registrar has received.
-struct Received {
-    id: Sha256,
-    /// See [`Fields::digest`].
-    facts: [u8; 32],
-}
-
 /// What the pages need of an agent's settings.
 pub(crate) struct Portal {
     cluster: ClusterId,
@@ -56,7 +49,8 @@ pub(crate) struct Portal {
     /// The cards of applicants whom the settings do not name, if those may apply.
     cards: Option<Vec<PathBuf>>,
     reader: Option<String>,
-    forms: PinForms<Received>,
+    /// A form results in its application's identifier.
+    forms: PinForms<Sha256>,
 }
 
 impl Portal {
@@ -148,18 +142,14 @@ async fn send(State(portal): State<Arc<Portal>>, headers: HeaderMap, Form(fields
     let fields = Arc::new(fields);
     let answer = match fields.step {
         Step::Edit => return portal.ask_for_facts(language, &fields, None),
-        Step::Review => portal.forms.answer_to(&fields.form).await,
+        Step::Review => portal.forms.answer_to(&fields.form, fields.digest()).await,
         Step::Sign => {
             let work = apply(Arc::clone(&portal), card.clone(), stated.clone(), Arc::clone(&fields));
-            Some(portal.forms.submit(&fields.form, work).await)
+            Some(portal.forms.submit_with(&fields.form, fields.digest(), work).await)
         }
     };
     let failure = match answer {
-        // After Back, somebody may have typed another application into the same form.
-        Some(Ok(received)) if received.facts != fields.digest() => (fields.step == Step::Sign).then(spent),
-        Some(Ok(received)) => {
-            return Redirect::to(&format!("/apply/{}?lang={}", received.id, language.code())).into_response();
-        }
+        Some(Ok(id)) => return Redirect::to(&format!("/apply/{id}?lang={}", language.code())).into_response(),
         Some(Err(failure)) => Some(failure),
         None => None,
     };
@@ -177,7 +167,7 @@ async fn apply(
     choice: CardChoice,
     stated: Stated,
     fields: Arc<Fields>,
-) -> Result<Received, ErrorBody> {
+) -> Result<Sha256, ErrorBody> {
     let Stated { applicant, kana, contact } = stated;
     let code = Some(fields.code.trim()).filter(|text| !text.is_empty()).map(str::parse::<HandoverCode>);
     let code = code.transpose().map_err(|error| refused(error.text()))?;
@@ -212,7 +202,7 @@ async fn apply(
     })?;
     let submission = Submission { cms: Blob(signed), application: None, contact };
     let standing = registrar.submit(&submission).await.map_err(|error| of_submission(&file, &error))?;
-    Ok(Received { id: standing.id, facts: fields.digest() })
+    Ok(standing.id)
 }
 
 /// Shows the state of an application.
