@@ -7,6 +7,7 @@ use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
 
 use super::row::{Party, Row, Step, Target};
 use super::topic::Topic;
+use crate::directory::CARD_NOTICE_MILLIS;
 use crate::renewal::OwedRevocation;
 
 /// Returns the row of one holder's duty.
@@ -17,7 +18,7 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
     let mut details = Vec::new();
     let (since, due) = match duty {
         Duty::FirstCertificate | Duty::Rename | Duty::Suspension | Duty::NoCard => (at, None),
-        Duty::NextKey => (at, holder.certificate_ends),
+        Duty::NextKey => (at, holder.certificate_ends.filter(|end| *end < now.plus(CARD_NOTICE_MILLIS))),
         Duty::Destruction => (career.ended_at, career.destroy_at),
         Duty::Revocation => {
             let all = OwedRevocation::of(career, now);

@@ -104,6 +104,10 @@ impl Rows {
     fn add_duties(&mut self, sources: &Sources, cluster: &ClusterRecord, now: UnixMillis) {
         let mut targets = BTreeSet::new();
         for (duty, found) in &sources.duties {
+            // No card can be bound during a suspension, which has a row of its own.
+            if *duty == Duty::NoCard && found.career.keys.holder.suspended_by_order {
+                continue;
+            }
             let row = holders::row(*duty, found, cluster, now);
             if let Some(place) = self.meeting.get(&(found.career.keys.holder.credential, *duty)) {
                 let other = &mut self.all[*place];
