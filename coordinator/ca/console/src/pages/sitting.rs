@@ -77,7 +77,7 @@ fn with_grounds(offer: Offer, sitting: &Sitting, words: Option<Note>) -> Offer {
     let decided = sitting.decided().to_vec();
     let grounds = sitting.grounds();
     let warning = sitting.warning();
-    let batches = inbox::batches(sitting.approved().to_vec());
+    let batches = Vec::from_iter(sitting.approved().map(<[_]>::to_vec));
     let declined = Vec::from_iter(sitting.declined().map(japanese::title));
     let is_accepting = offer.tab == Tab::Work;
     offer.details(move |page| {

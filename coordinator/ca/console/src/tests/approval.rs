@@ -171,3 +171,17 @@ async fn an_order_that_the_nodes_refuse_fails_only_its_own_row_of_a_sitting() {
     assert_eq!(fixture.post("/sitting", &[]).await.status, StatusCode::BAD_REQUEST);
     assert_eq!(fixture.post("/sitting", &[("application", "<b>")]).await.status, StatusCode::NOT_FOUND);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sitting_doubts_a_batch_only_if_an_order_is_hidden() {
+    let fixture = Fixture::entered().await;
+    let mut entries = [1, 2].map(|number| fixture.entry(number, resume(number), None));
+    let batch = warifu_protocol::batch_of(&[entries[0].digest, entries[1].digest]);
+    entries.iter_mut().for_each(|entry| entry.batch = batch);
+    entries[1].state = InboxState::Done { at: entries[1].posted_at };
+    for shown in [1, 2] {
+        fixture.script.lock().entries = entries[..shown].to_vec();
+        let page = fixture.follow(fixture.post("/sitting", &[("batch", &batch.to_string())]).await).await;
+        assert_eq!(page.body.contains("not exactly the batch"), shown == 1);
+    }
+}

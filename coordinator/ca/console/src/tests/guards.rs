@@ -6,8 +6,9 @@ use super::fixture::{Fixture, HERE, OWN_ORIGIN};
 
 const PAGES: [&str; 9] =
     ["/", "/inbox", "/holders", "/holders.csv", "/batches", "/lists/sessions", "/officers", "/audit", "/nothing"];
-const FORMS: [&str; 10] = [
+const FORMS: [&str; 11] = [
     "/applications/accept",
+    "/sitting",
     "/leave",
     "/officers",
     "/batches/revoke",

@@ -6,7 +6,7 @@ use warifu_application::{Dossier, DossierPage, RegistrarError, Stage, Verdict};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out};
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::{CredentialId, OfficerEntry, Sha256};
+use warifu_protocol::{CredentialId, OfficerEntry, OrderCommand, Sha256};
 
 use super::checks::{change, hold_back_handovers, is_accepted, is_irreversible};
 use super::error::ApplicationError;
@@ -24,6 +24,15 @@ use crate::progress::Silent;
 pub struct Choice {
     pub applications: BTreeSet<Sha256>,
     pub batches: BTreeSet<Sha256>,
+}
+
+impl Choice {
+    /// Stops and their reasons carry no application out, and must not wait for a registrar that hangs.
+    fn has_only_stops(&self, items: &[Item]) -> bool {
+        let mut commands = items.iter().filter(|item| self.batches.contains(&item.batch)).filter_map(Item::command);
+        self.applications.is_empty()
+            && commands.all(|one| one.is_stopping() || matches!(one, OrderCommand::AnnotateAll { .. }))
+    }
 }
 
 /// The registrar's open applications, on its own word.
@@ -90,7 +99,9 @@ impl Sitting {
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
         // The inbox is read first, so that the application of each order is seen as decided.
-        let items = inbox.list(Scope::Open).await?;
+        let mut listed = inbox.list(if choice.batches.is_empty() { Scope::Open } else { Scope::All }).await?;
+        let items = Vec::from_iter(listed.iter().filter(|item| item.state.is_open()).cloned());
+        let registrar = registrar.filter(|_| !choice.has_only_stops(&items));
         let open = Open::read(registrar.as_ref()).await;
         let chosen = open.chosen(choice, &items);
         let mut sitting = Self::new(inbox.clone(), None, Vec::new(), Agenda::default());
@@ -105,6 +116,10 @@ impl Sitting {
         sitting.isolates = true;
         sitting.note_differences(choice, &chosen, &open);
         sitting.add_batches(choice, items, &open, officer).await;
+        let approved = BTreeSet::from_iter(sitting.batches.own.iter().map(|item| item.batch));
+        listed.retain(|item| approved.contains(&item.batch));
+        listed.sort_by_key(|item| item.batch);
+        sitting.posted = listed;
         Ok(sitting)
     }
 

@@ -32,6 +32,8 @@ pub struct Sitting {
     pub(super) agenda: Agenda,
     /// The orders of the inbox that belong to no application.
     pub(super) batches: Agenda,
+    /// All orders of the batches that she approves, sorted by batch.
+    pub(super) posted: Vec<Item>,
     pub(super) rows: BTreeMap<Sha256, Row>,
     /// True if a failure is noted in its rows, and does not end the sitting.
     pub(super) isolates: bool,
@@ -143,6 +145,7 @@ impl Sitting {
             verdicts: BTreeMap::new(),
             agenda,
             batches: Agenda::default(),
+            posted: Vec::new(),
             isolates: false,
             left_out: Vec::new(),
             later: 0,
@@ -222,10 +225,9 @@ impl Sitting {
         rows
     }
 
-    /// Returns the orders of the inbox that the officer approves or deals apart from any application.
-    #[must_use]
-    pub fn approved(&self) -> &[Item] {
-        &self.batches.own
+    /// Returns the batches that the officer approves or deals apart from any application, also with their ended orders.
+    pub fn approved(&self) -> impl Iterator<Item = &[Item]> {
+        self.posted.chunk_by(|one, other| one.batch == other.batch)
     }
 
     /// Returns the applications that the officer accepts or refuses, as this machine has verified them.

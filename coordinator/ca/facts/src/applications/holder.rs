@@ -122,8 +122,9 @@ pub fn placement(dossier: &Dossier, row: &HolderRow, is_licensed: bool, now: Uni
     (task, found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect())
 }
 
+/// The typed name counts too, because version 0.4.0 recorded that one.
 pub(super) fn has_other_kanji(row: &HolderRow, dossier: &Dossier) -> bool {
-    row.kanji.as_ref().is_some_and(|name| !is_named(dossier, name))
+    row.kanji.as_ref().is_some_and(|name| !is_named(dossier, name) && !dossier.application.has_name(name))
 }
 
 /// Decides what an application asks for: a holder has one key. `is_id_used` says whether the credential that it names

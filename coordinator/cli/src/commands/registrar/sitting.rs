@@ -75,7 +75,9 @@ impl SitArgs {
         let rows = if sitting.is_empty() || self.officer.dry_run {
             sitting.rows()
         } else {
-            self.check_unread(&inbox, &sitting).await?;
+            if self.officer.yes {
+                self.check_unread(&sitting)?;
+            }
             self.officer.sign(sitting, &officer, console).await?.rows
         };
         console.data(&Output { rows: rows.iter().map(Line::of).collect(), missing }, || {
@@ -110,15 +112,10 @@ impl SitArgs {
     }
 
     /// Any officer can post any order. So `--yes` approves a batch only by a reference that commits to all its orders.
-    async fn check_unread(&self, inbox: &Inbox, sitting: &Sitting) -> Result<(), CommandError> {
-        let unread = if self.officer.yes { sitting.approved() } else { &[] };
-        for batch in unread.chunk_by(|one, other| one.batch == other.batch) {
+    fn check_unread(&self, sitting: &Sitting) -> Result<(), CommandError> {
+        for batch in sitting.approved() {
             let reference = Reference::of(batch[0].batch);
-            let posted = inbox.select(&reference).await?;
-            let is_committed = is_whole_batch(&posted)
-                && posted[0].batch == batch[0].batch
-                && batch.iter().all(|item| posted.iter().any(|one| one.digest == item.digest));
-            if self.rows.is_empty() || !is_committed {
+            if self.rows.is_empty() || !is_whole_batch(batch) {
                 return Err(CommandError::Usage(format!(
                     "--yes approves batch {reference} only if you name it and the inbox shows it whole: omit --yes, and read each order"
                 )));
@@ -141,7 +138,10 @@ async fn show(inbox: &Inbox, sitting: &Sitting, console: Console) -> Result<(), 
     let orders = sitting.orders();
     announce_suspension(inbox.desk(), &orders, console);
     reviews(inbox.desk(), &orders, &[], false).await?.into_iter().for_each(|review| print_review(review, console));
-    for site in sitting.approved().iter().flat_map(|item| &item.objections) {
+    for batch in sitting.approved().filter(|batch| !is_whole_batch(batch)) {
+        console.warn(format!("these are not exactly the orders of {}: read each one", Reference::of(batch[0].batch)));
+    }
+    for site in sitting.approved().flatten().flat_map(|item| &item.objections) {
         console.warn(format!("node {} does not consent: {}", site.node, site.reason));
     }
     for row in sitting.rows() {

@@ -1,11 +1,11 @@
 //! An applicant's names, and her lost card.
 
-use warifu_application::{Refusal, Stage};
+use warifu_application::{Doubt, Refusal, Stage};
 use warifu_protocol::OrderCommand;
 use warifu_protocol::directory::Naming;
 
 use super::{ID, Model, Step};
-use crate::applications::{Need, Obstacle, verified_name};
+use crate::applications::{Need, Obstacle, placement, verified_name};
 
 impl Model {
     /// Accepts the application and carries it out. Returns the holder's kanji and kana.
@@ -35,6 +35,11 @@ fn the_verified_spelling_is_recorded_and_not_the_typed_one() {
         assert_eq!(verified_name(&model.dossier).as_str(), expected);
     }
     assert_eq!(model.recorded_names(), [Some("髙橋 花子".to_owned()), None]);
+    let mut row = model.observe().row.unwrap().into_inner();
+    for (recorded, is_new) in [("髙橋花子", false), ("高橋花子", false), ("山田花子", true)] {
+        row.kanji = Some(recorded.to_owned());
+        assert_eq!(placement(&model.dossier, &row, true, model.world.now).1.contains(&Doubt::NewName), is_new);
+    }
 }
 
 #[test]
