@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use warifu_application::{Date, Dossier, LicenceVerdict, Outlook, Refusal, Stage, Task, Verdict};
+use warifu_desk::applications::purpose;
 use warifu_desk::facts::applications::Obstacle;
 use warifu_pages::{Explain as _, Language, Text, notes};
 use warifu_protocol::OfficerRole;
@@ -21,7 +22,7 @@ pub(super) fn rows<'a>(page: &Page, dossiers: impl IntoIterator<Item = &'a Dossi
             html! { div.name { a href={ "/applications/" (dossier.id()) } { (plain(application.name.as_str())) } } div.quiet.whole { (dossier.receipt_number()) } },
             plain(&application.latin_name),
             html! { (say(page, application.licence.texts())) " " (application.registration_number) },
-            html! { (say(page, dossier.task.texts())) },
+            html! { (say(page, purpose(dossier))) },
             day(dossier.standing.received_at),
             state(page, dossier),
         ]
@@ -56,7 +57,7 @@ fn state(page: &Page, dossier: &Dossier) -> Markup {
 pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
     let Dossier { standing, doubts, .. } = dossier;
     html! {
-        p { (state(page, dossier)) " " span.quiet { (say(page, dossier.task.texts())) " · " (page.t("受付番号 ", "receipt number ")) (dossier.receipt_number()) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
+        p { (state(page, dossier)) " " span.quiet { (say(page, purpose(dossier))) " · " (page.t("受付番号 ", "receipt number ")) (dossier.receipt_number()) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
         @if let Some(refusal) = &standing.refusal { (banner(Tone::Bad, &plain(&page.t(refusal.japanese(), refusal.english())))) }
         @if let Some(problem) = dossier.problem_text() {
             (banner(Tone::Warning, &html! {
@@ -88,6 +89,7 @@ pub(super) fn comparison(page: &Page, dossier: &Dossier) -> Markup {
             .collect()
     };
     let (identity, date) = (&signer.identity, |date: Option<Date>| date.map(String::from));
+    let matched = (dossier.licence_verdict() == LicenceVerdict::Match).then(|| page.t("一致", "matches").to_owned());
     let rows: [Vec<Markup>; 5] = [
         row(page.t("氏名", "Name"), [Some(application.name.to_string()), identity.name.clone(), licence.name.clone()]),
         row(
@@ -96,9 +98,9 @@ pub(super) fn comparison(page: &Page, dossier: &Dossier) -> Markup {
         ),
         row(
             page.t("登録番号", "Number"),
-            [Some(application.registration_number.to_string()), identity.number.clone(), None],
+            [Some(application.registration_number.to_string()), identity.number.clone(), matched.clone()],
         ),
-        row(page.t("生年月日", "Birth date"), [date(application.birth_date), date(identity.birth_date), None]),
+        row(page.t("生年月日", "Birth date"), [date(application.birth_date), date(identity.birth_date), matched]),
         row(
             page.t("登録年月日", "Registered"),
             [date(Some(application.registration_date)), None, date(licence.registration_date)],

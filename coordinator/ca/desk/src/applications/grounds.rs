@@ -1,8 +1,20 @@
 //! The line on which an officer reads why an application is carried out or withdrawn.
 
-use warifu_application::{Application, Dossier, Verdict};
+use warifu_application::{Application, Dossier, Doubt, Verdict};
 use warifu_facts::applications::verified_name;
 use warifu_pages::{Language, Text, notes, text};
+
+/// Names what the applicant wants, in Japanese and in English.
+#[must_use]
+pub fn purpose(dossier: &Dossier) -> (&'static str, &'static str) {
+    if dossier.doubts.contains(&Doubt::NewName) {
+        ("氏名の変更", "new name")
+    } else if dossier.application.handover.is_some() {
+        ("カードの更新", "renewed card")
+    } else {
+        dossier.task.texts()
+    }
+}
 
 pub(super) fn ground(dossier: &Dossier) -> Text {
     let Application { name, latin_name, licence, registration_number: number, .. } = &dossier.application;

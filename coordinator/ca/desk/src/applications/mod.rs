@@ -29,6 +29,7 @@ pub use anchors::Anchors;
 pub use checks::{hold_back, hold_back_unverified};
 pub use choice::Choice;
 pub use error::ApplicationError;
+pub use grounds::purpose;
 pub use outcome::{LeftOut, Outcome, Row, RowState};
 pub use registrar::Registrar;
 pub use sitting::Sitting;

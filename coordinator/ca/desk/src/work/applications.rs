@@ -9,6 +9,7 @@ use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, Off
 use super::approvals;
 use super::row::{Party, Row, Target};
 use super::topic::Topic;
+use crate::applications::purpose;
 use crate::inbox::Item;
 
 /// An open application.
@@ -83,13 +84,7 @@ impl Case {
 
     fn heading(&self) -> Text {
         let dossier = &self.dossier;
-        let (ja, en) = if dossier.doubts.contains(&Doubt::NewName) {
-            ("氏名の変更", "new name")
-        } else if dossier.application.handover.is_some() {
-            ("カードの更新", "renewed card")
-        } else {
-            dossier.task.texts()
-        };
+        let (ja, en) = purpose(dossier);
         // No register confirms the Latin name, so the officer must see it.
         let (latin, number) = (&dossier.application.latin_name, dossier.receipt_number());
         text!("{ja}・{latin}・受付番号 {number}", "{en}, {latin}, receipt number {number}")
