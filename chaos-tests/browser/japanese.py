@@ -50,7 +50,7 @@ class Guide(Week):
         self.album.take(self.out / f"{name}.png", 1200, "light")
 
     def play(self, *arguments: object) -> None:
-        """Has the guide's script act as a doctor or as the CA."""
+        """Has the guide's script act as a doctor, the CA or the sites."""
         command = [str(word) for word in (PRACTICE, self.cluster, *arguments)]
         environment = os.environ | {"WARIFU": self.warifu}
         result = subprocess.run(command, check=False, capture_output=True, text=True, env=environment)
@@ -90,7 +90,8 @@ class Guide(Week):
         self.go("作業一覧へ")
         self.browser.expect("あなたの作業 (0)", "security-2")
         self.approve("鍵の承認", "security-2")
-        self.approve("証明書とカードの承認", "operator-1", "operator-2")
+        self.approve("証明書とカードの承認", "operator-1")
+        self.approve("カードの承認", "operator-2")
         self.await_row("operator-1", DOCTOR, is_listed=False)
         self.find("operator-1", "佐藤", "佐藤 花子")
         self.photograph("enrolled", "有効", "医師", "資格は資格名簿で確認")
@@ -121,6 +122,7 @@ class Guide(Week):
         self.play("certify", request)
         self.browser.fill("2. 認証局", str(request.with_suffix(".pem")))
         self.review()
+        self.play("back-up")
         self.await_row("operator-1", DOCTOR, is_listed=False)
 
     def replace_a_lost_card(self) -> None:

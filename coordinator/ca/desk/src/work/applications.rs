@@ -1,7 +1,7 @@
 //! The rows of open applications.
 
 use warifu_application::{Dossier, Doubt, Leftover, Outlook, Stage, Task};
-use warifu_facts::applications::{Need, Obstacle, carries_out, orders_for};
+use warifu_facts::applications::{Need, Obstacle, Pause, carries_out, orders_for};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::career::Duty;
 use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand};
@@ -114,7 +114,8 @@ impl Case {
                 return Turn::waiting(text!("証明書の発行", "Issue the certificate"), problem, Party::Ca);
             }
             Need::Pause(_, pause) => {
-                return Turn::waiting(self.dossier.standing.text(), Some(pause.text()), Party::Nobody);
+                let by = if *pause == Pause::Backup { Party::Administrators } else { Party::Nobody };
+                return Turn::waiting(self.dossier.standing.text(), Some(pause.text()), by);
             }
             Need::Generation => text!("鍵の生成", "Generate the key"),
             Need::Key | Need::NextKey(..) => {

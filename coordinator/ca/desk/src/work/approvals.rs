@@ -49,10 +49,10 @@ pub(super) fn turn(items: &[&Item], cluster: &ClusterRecord) -> (Party, bool) {
     }
     let party = match items.iter().find(|item| is_stuck(item)) {
         Some(item) => Party::among(cluster, |officer| item.may_decline(cluster, officer)).unwrap_or(Party::Unknown),
-        None if items.iter().any(|item| item.consents_missing > 0) => Party::Administrators,
-        None if items.iter().all(|item| item.state == InboxState::Submitting || awaits_backup(&item.state)) => {
-            Party::Nobody
+        None if items.iter().any(|item| item.consents_missing > 0 || awaits_backup(&item.state)) => {
+            Party::Administrators
         }
+        None if items.iter().all(|item| item.state == InboxState::Submitting) => Party::Nobody,
         None => Party::Unknown,
     };
     (party, false)

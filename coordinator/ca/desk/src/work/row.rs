@@ -52,7 +52,7 @@ pub enum Party {
     Officers(Vec<OfficerEntry>),
     Ca,
     Holder,
-    /// The sites' administrators, who consent to an order.
+    /// The sites' administrators, who consent to an order or make a backup.
     Administrators,
     /// The nodes or the registrar go on by themselves.
     Nobody,
