@@ -103,20 +103,23 @@ pub(super) async fn alerts(app: &App, page: &Page) -> Markup {
 pub(super) fn alerts_view(page: &Page, cluster: &ClusterRecord, Health { status, roster, rule }: &Health) -> Markup {
     let mut urgent = problems(cluster, status, &[], page.now);
     urgent.retain(|problem| problem.tone <= Tone::Warning);
+    if !status.reasons.is_empty() {
+        urgent.truncate(1);
+    }
     let is_sound = roster.is_strict == Some(true)
         && roster.refusal.is_none()
         && roster.unchecked.is_none()
         && roster.warnings.is_empty();
     let is_recoverable = roster.recovery.is_green(page.now) || roster.recovery.state == Recoverable::Trial;
     html! {
-        @if !is_sound { (roster_view(page, roster, rule.as_ref())) }
-        @if !is_recoverable { (recovery_view(page, &roster.recovery)) }
         @if let Some(worst) = urgent.first() {
             (banner(worst.tone, &html! {
                 @for one in &urgent { (page.say(&one.text)) " · " }
                 a href="/overview" { (page.t("概況を見る", "See the overview")) }
             }))
         }
+        @if !is_sound { (roster_view(page, roster, rule.as_ref())) }
+        @if !is_recoverable { (recovery_view(page, &roster.recovery)) }
     }
 }
 

@@ -79,7 +79,10 @@ impl Gap {
                 "Applications are not listed, because no registrar is configured."
             ),
             Self::Registrar(Text { ja, en }) => {
-                text!("申請の行が欠けている可能性があります。{ja}", "Applications may be missing: {en}")
+                text!(
+                    "登録局にある申請の行が欠けている可能性があります。{ja}",
+                    "The registrar's applications may be missing: {en}"
+                )
             }
             Self::Inbox(Text { ja, en }) => {
                 text!("承認の行が欠けている可能性があります。{ja}", "Approvals may be missing: {en}")
