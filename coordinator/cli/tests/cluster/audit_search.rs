@@ -91,11 +91,12 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     })
     .await?;
     let serial = person["credentials"][0]["certificates"][0]["serial"].as_str().context("no serial")?;
-    for known_by in ["1", "SUM", serial] {
+    for known_by in ["1", "=SUM(1)<b>", serial] {
         let found = search(&run, 0, &security, &format!("--holder {known_by} --kind signature --json"))?;
         ensure_eq!(signatures(&found, &[])?.len(), 2, "a retired holder is found");
     }
     search(&run, 2, &security, "--holder SU")?.err_has("several holders")?;
+    search(&run, 2, &security, "--holder sum")?.err_has("if you mean her")?;
     search(&run, 3, &security, "--holder 987654")?.err_has("may be missing")?;
 
     let data = |number| run.cluster.node_directory(node(number)).join("data");

@@ -115,6 +115,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             details open[is_asked("lost-card")] {
                 summary { (page.t("カードを紛失した", "Lost card")) }
                 p { (page.t("カードを停止すると、そのセッションも終了します。ほかのカードは引き続き使えます。", "Suspending a card ends its sessions. The holder's other cards keep working.")) }
+                @if row.cards.len() == 1 { p { strong { (page.t("この加入者には、ほかのカードがありません。停止すると、署名できなくなります。", "This is her only card, so she will not be able to sign.")) } } }
                 div.actions.spaced {
                     @for card in &row.cards {
                         @let digits = shortened(card);

@@ -57,6 +57,7 @@ pub(super) fn former_names(page: &Page, record: &PersonRecord) -> Markup {
         vec![plain(kind), plain(&former.name), day(former.until)]
     });
     html! {
+        @if let Some(doubt) = record.doubt() { (banner(Tone::Warning, &page.say(&doubt))) }
         @if !names.is_empty() {
             h2 #names { (page.t("以前の氏名と番号", "Former names and numbers")) }
             (table(&page.t(["項目", "変更前", "変更日"], ["Field", "Former value", "Until"]), rows))
@@ -72,7 +73,7 @@ pub(super) fn certificates(page: &Page, record: &PersonRecord) -> Markup {
             CertificateState::Revoked | CertificateState::Expired | CertificateState::Replaced => Tone::Neutral,
         };
         vec![
-            html! { code { (plain(&certificate.serial)) } div.quiet { code { (plain(&certificate.issuer)) } } },
+            html! { code { (plain(&certificate.serial)) } div.quiet { code { (plain(&certificate.issuer)) } } div.quiet { "SHA-256 " (short(&certificate.hash)) } },
             html! { (plain(certificate.kanji.as_deref().unwrap_or_default())) div.quiet { code { (plain(&certificate.subject)) } } },
             html! { span.whole { (plain(&joined(certificate.roles.iter().map(|role| words::licence(page.language, role))))) } },
             period(Some(certificate.not_before), Some(certificate.not_after)),

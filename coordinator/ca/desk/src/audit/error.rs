@@ -66,6 +66,9 @@ warifu_pages::messages! {
         Several { text: String, holders: String } =>
             "「{text}」には複数の加入者が該当します。ID で指定してください：{holders}",
             "several holders match `{text}`; pass the identifier of one of {holders}";
+        Similar { text: String, holders: String } =>
+            "「{text}」は、{holders} の氏名の一部か、以前の氏名です。この人でよければ、ID で指定してください。",
+            "`{text}` is a part of a name, or a former name, of {holders}; if you mean her, pass her identifier";
         NoRegistry { text: String } =>
             "「{text}」が誰かを、拠点に確認できません。加入者の ID で指定してください。",
             "the registry cannot be asked who `{text}` is; pass the holder's identifier";

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use warifu_pki::folding::half_width;
+use warifu_pki::folding::{half_width, is_same_name};
 use warifu_protocol::Name;
 use warifu_protocol::audit_query::{AuditCall, AuditReply};
-use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderPage, Lookup, SEARCH_BYTES_MAX, Search};
+use warifu_protocol::directory::{
+    DirectoryAnswer, DirectoryQuery, HolderPage, HolderRow, Lookup, SEARCH_BYTES_MAX, Search,
+};
 use warifu_protocol::wire::{Read, View};
 
 use super::auditor::Auditor;
@@ -28,26 +30,32 @@ impl Auditor {
     pub async fn holder_meant(&self, text: &str) -> Result<Name, AuditError> {
         let text: String = text.trim().chars().map(half_width).collect();
         let id = text.parse::<Name>().ok();
+        let may_be_name = text.bytes().all(|byte| byte.is_ascii_alphabetic());
         if let Some(id) = &id
-            && (!may_be_number(id) || !self.holders(Lookup::Holder(id.clone())).await.is_empty())
+            && (!(may_be_name || may_be_number(id)) || !self.holders(Lookup::Holder(id.clone())).await.is_empty())
         {
             return Ok(id.clone());
         }
-        for words in searches(&text) {
-            let Some(page) = self.matches(words).await? else {
-                return id.ok_or_else(|| HolderFault::NoRegistry { text }.into());
-            };
-            let mut found = BTreeMap::from_iter(page.holders.iter().map(|row| (&row.holder, row.name())));
-            if found.len() > 1 || page.next.is_some() {
-                let all = found.iter().map(|(holder, name)| format!("{holder} ({name})"));
-                let holders = Vec::from_iter(all.chain(page.next.iter().map(|_| "…".to_owned()))).join(", ");
-                return Err(HolderFault::Several { text, holders }.into());
-            }
-            if let Some((holder, _)) = found.pop_first() {
-                return Ok(holder.clone());
-            }
+        if !text.chars().any(char::is_alphanumeric) || text.len() > SEARCH_BYTES_MAX {
+            return Err(HolderFault::Nobody { text }.into());
         }
-        id.ok_or_else(|| HolderFault::Nobody { text }.into())
+        // Bare digits would match parts of longer numbers.
+        let is_number = text.len() < HASH_DIGITS_MIN && text.bytes().all(|byte| byte.is_ascii_digit());
+        let words = if is_number { format!("第{text}号") } else { text.clone() };
+        let Some(page) = self.matches(words.clone()).await? else {
+            return id.ok_or_else(|| HolderFault::NoRegistry { text }.into());
+        };
+        let Some(first) = page.holders.first() else { return id.ok_or_else(|| HolderFault::Nobody { text }.into()) };
+        let found = BTreeMap::from_iter(page.holders.iter().map(|row| (&row.holder, row.name())));
+        let all = found.iter().map(|(holder, name)| format!("{holder} ({name})"));
+        let holders = Vec::from_iter(all.chain(page.next.iter().map(|_| "…".to_owned()))).join(", ");
+        if found.len() > 1 || page.next.is_some() {
+            return Err(HolderFault::Several { text, holders }.into());
+        }
+        if !page.holders.iter().any(|row| is_whole(&words, row)) {
+            return Err(HolderFault::Similar { text, holders }.into());
+        }
+        Ok(first.holder.clone())
     }
 
     /// Searches credentials of every state. Returns `None` if the registry cannot be asked.
@@ -64,15 +72,12 @@ impl Auditor {
     }
 }
 
-/// Returns the searches to try in turn. Bare digits would match parts of longer numbers, and these forms match only whole
-/// registration numbers and serial numbers.
-fn searches(text: &str) -> Vec<String> {
-    let is_short = text.len() < HASH_DIGITS_MIN;
-    if !text.chars().any(char::is_alphanumeric) || text.len() > SEARCH_BYTES_MAX {
-        Vec::new()
-    } else if is_short && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
-        vec![format!("第{text}号"), format!("0x{text}")]
-    } else {
-        vec![text.to_owned()]
-    }
+/// Returns false if the words may have matched only a part of somebody else's name, as 林 does in 小林.
+fn is_whole(words: &str, row: &HolderRow) -> bool {
+    let is_hash = words.len() >= HASH_DIGITS_MIN && words.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b':');
+    let names = [row.name(), row.subject.common_name(), row.subject.serial_number(), row.holder.as_str()];
+    is_hash
+        || words.starts_with("0x")
+        || (words.starts_with('第') && words.ends_with('号'))
+        || names.into_iter().chain(row.kana.as_deref()).any(|name| is_same_name(name, words))
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::timeout;
 use warifu_client::clock::now;
+use warifu_pages::{Text, text};
 use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, NameKind};
 use warifu_protocol::{Name, UnixMillis};
 
@@ -61,6 +62,18 @@ impl PersonRecord {
             CrlListing::Unlisted => CertificateState::Replaced,
         };
         self.credentials.iter().flat_map(|career| &career.certificates).rev().map(|one| (one, state(one))).collect()
+    }
+
+    /// Warns if her credentials have different numbers, because a CA can give an identifier to somebody else.
+    #[must_use]
+    pub fn doubt(&self) -> Option<Text> {
+        let numbers = Vec::from_iter(self.credentials.iter().map(|career| career.keys.holder.subject.serial_number()));
+        numbers.windows(2).any(|pair| pair[0] != pair[1]).then(|| {
+            text!(
+                "この ID は、以前は別の登録番号で使われていました。以前の氏名や証明書は、別人のものかもしれません。",
+                "This identifier was once enrolled with another number. Former names and certificates may be another person's."
+            )
+        })
     }
 
     /// Lists the names and numbers that she no longer has, the oldest first. Some end with a credential.

@@ -66,9 +66,9 @@ impl Retirement {
     #[must_use]
     pub fn notice() -> Text {
         text!(
-            "鍵を止めても、証明書は有効なままです。続けて、認証局で証明書を失効させてください。CRL に掲載されるまで、作業一覧に残ります。",
-            "Ending a key leaves its certificate valid, so the CA must revoke that too. It stays in the work list until a \
-             CRL lists it."
+            "鍵を止めても、証明書は有効なままです。まだ失効していなければ、認証局で失効させてください。CRL に掲載されるまで、作業一覧に残ります。",
+            "Ending a key leaves its certificate valid, so the CA must revoke that, unless it has already. It stays in \
+             the work list until a CRL lists it."
         )
     }
 }

@@ -79,7 +79,8 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
 #[test]
 fn a_persons_page_has_what_her_earlier_credentials_had() {
     let text = shown(vec![career(row(4)), career(row(3))]);
-    for part in ["5e100004", "5e100003", ">100004<", "山田", "歯科医師", "ひも付け解除済み", "以前の鍵の証明書を失効"]
+    for part in
+        ["5e100004", "5e100003", ">100004<", "山田", "別人", "歯科医師", "ひも付け解除済み", "以前の鍵の証明書を失効"]
     {
         assert!(text.contains(part), "{part}");
     }
