@@ -1,19 +1,23 @@
 //! A switch changes no card and lifts no officer's suspension. Where backup points are made, it goes to a key that a
-//! complete point has, and does not destroy the former key. No former key outlives a complete point that has its switch,
-//! and no key of any kind outlives its credential's revocation.
+//! complete point has, and does not destroy the former key. No former key outlives the completion of a recoverable point
+//! that has its switch, and no key of any kind outlives its credential's revocation.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
-use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _, backups};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _, backups, recovery_light};
 use warifu_protocol::CredentialId;
 use warifu_protocol::renewal::CredentialKeys;
 
 use super::{Fact, Ground, Invariant};
 
-/// The credentials that have had a next key, as the last entry left them.
+/// The state as the last entry left it.
 #[derive(Debug, Default)]
-pub(super) struct Promise(BTreeMap<CredentialId, (CredentialRecord, CredentialKeys)>);
+pub(super) struct Promise {
+    /// The credentials that have had a next key.
+    renewed: BTreeMap<CredentialId, (CredentialRecord, CredentialKeys)>,
+    point: Option<u64>,
+}
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
@@ -23,6 +27,7 @@ impl Invariant for Promise {
         for (id, keys) in ground.truth.renewed_credentials(None, usize::MAX).map_err(|error| error.to_string())? {
             self.follow(id, keys, ground.truth).map_err(|error| format!("credential {id}: {error}"))?;
         }
+        self.point = backups(ground.truth).map_err(|error| error.to_string())?.complete.map(|point| point.index);
         Ok(())
     }
 }
@@ -33,10 +38,11 @@ impl Promise {
         let point = backups(truth)?.complete.map(|point| point.index);
         let lives = |handle| truth.key_record(handle).is_ok_and(|key| key.is_some_and(|key| key.needs_shares()));
         ensure!(record.needs_shares() || !keys.handles().any(lives), "a key has outlived its revocation");
-        for former in keys.former.iter().filter(|former| Some(former.switch_index) < point) {
+        let retires = point != self.point && recovery_light(truth, &truth.cluster()?)?.recoverable_from.is_some();
+        for former in keys.former.iter().filter(|former| retires && Some(former.switch_index) < point) {
             ensure!(!lives(former.handle), "a complete point has its switch, and the former key lives");
         }
-        if let Some((before, old)) = self.0.get(&id).filter(|(_, old)| old.in_use != keys.in_use) {
+        if let Some((before, old)) = self.renewed.get(&id).filter(|(_, old)| old.in_use != keys.in_use) {
             let next = old.next.filter(|next| next.handle == keys.in_use);
             let generated = next.and_then(|next| next.generated).context("the new key was not its next key")?;
             ensure!(before.suspended_by_order == record.suspended_by_order, "the switch changed its suspension");
@@ -45,7 +51,7 @@ impl Promise {
             ensure!(point.is_none_or(|point| generated.index < point), "no complete point has the new key");
             ensure!(point.is_none() || lives(old.in_use), "the former key ended before a point had the switch");
         }
-        self.0.insert(id, (record, keys));
+        self.renewed.insert(id, (record, keys));
         Ok(())
     }
 }

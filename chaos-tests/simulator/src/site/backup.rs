@@ -1,8 +1,8 @@
 //! The journal and the backup points of a running node, in runs that recover.
 
-use warifu_core::registry::{CredentialRecord, KeyReads as _, backups};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _, backups, site_checks};
 use warifu_core::signer::KeyShare;
-use warifu_protocol::backup::BackupStep;
+use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::{Command, CredentialId, NodeId};
 
 use crate::disk::Disk;
@@ -28,6 +28,8 @@ impl World {
         let step = if self.recovering.point_at.is_some_and(|due| due <= self.now) {
             self.recovering.point_at = None;
             BackupStep::Open { after: latest.index }
+        } else if owes_check(&site.disk.state.registry, place.node) && site.dice.permille(REPORTS) {
+            BackupStep::Checked { after: 0, check: SiteCheck { placement: Placement::Apart, ..SiteCheck::default() } }
         } else if is_unreported && site.dice.permille(REPORTS) {
             BackupStep::Stored { point: latest.index }
         } else {
@@ -65,6 +67,13 @@ impl World {
             volume.store_point(&site.disk.state.registry, shares, now).expect("the state is at a point");
         }
     }
+}
+
+/// A strict cluster counts only checked backups. Of all that is simulated, only a change of key waits for those.
+fn owes_check(registry: &MemoryStore, node: NodeId) -> bool {
+    registry.renewed_credentials(None, 1).is_ok_and(|renewed| !renewed.is_empty())
+        && site_checks(registry).is_ok_and(|checks| !checks.contains_key(&node))
+        && registry.cluster().is_ok_and(|cluster| cluster.is_strict())
 }
 
 fn has_all_shares(disk: &Disk, node: NodeId) -> bool {
