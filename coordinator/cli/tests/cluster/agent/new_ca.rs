@@ -138,7 +138,7 @@ async fn a_ca_beyond_an_unconsented_replacement_means_paper_before_the_pin_until
     let hospital = Hospital::configure(&run, "hospital", &relay.url())?;
     let _machine = hospital.start_machine()?;
     let gateway = hospital.start_gateway()?;
-    gateway.shows("/readyz", 200, "new signing CA")?;
+    gateway.shows("/readyz", 503, "new signing CA")?;
     ensure!(hospital.log_in("dr-1", &doctor).is_err(), "her first login at this gateway");
     hospital.reload(&gateway, |settings| settings["roster"] = json!(run.directory.path().join("roster.json")))?;
     gateway.shows("/readyz", 200, "too few sites consented")?;

@@ -16,12 +16,11 @@ pub(super) fn routes(gateway: Arc<Gateway>) -> Router {
     health::pages(get(ready), get(metrics)).route("/readyz/{facility}", get(facility_ready)).with_state(gateway)
 }
 
-/// The problem of one facility or of one CA's holders is only a remark, because it must not take the others out of service.
+/// One facility's problem is only a remark, because it must not take the others out of service.
 async fn ready(State(gateway): State<Arc<Gateway>>) -> Response {
     let tenants = gateway.tenants();
     let facilities = tenants.facilities.keys().filter_map(|id| gateway.health.problem_of(id));
     let remarks = facilities.chain(tenants.common.trust.problems()).chain(tenants.common.roster.problems());
-    let remarks = remarks.chain(tenants.common.roster.missing_ca());
     health::readiness(&gateway.reasons(), &Vec::from_iter(remarks.chain(tenants.common.trust.remarks())))
 }
 

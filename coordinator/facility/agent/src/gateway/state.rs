@@ -54,7 +54,9 @@ impl Gateway {
     /// Returns the reasons why the gateway cannot sign, of which there are none while it is ready.
     pub(super) fn reasons(&self) -> Vec<String> {
         let stopping = self.stopping.is_cancelled().then(|| "the gateway is stopping".to_owned());
-        stopping.into_iter().chain(self.health.reasons(now())).chain(self.tenants().disk_failure()).collect()
+        let tenants = self.tenants();
+        let own = tenants.disk_failure().into_iter().chain(tenants.common.roster.missing_ca());
+        stopping.into_iter().chain(self.health.reasons(now())).chain(own).collect()
     }
 
     pub(super) fn facility(&self, id: &Name) -> Result<Facility, ErrorBody> {
