@@ -74,6 +74,9 @@ pub(super) async fn plan(
         rows.last().filter(|row| row.certificate.is_some_and(|old| old != new)).map(|row| row.credential)
     }));
     let installed = InstalledRoles::fetch(sites, &replaced).await;
+    // These keys serve only a warning, which must not keep an older cluster from renewing.
+    let renewed_keys = signed_keys(sites, &replaced).await.unwrap_or_default();
+    let has_next_key = |row: &HolderRow| renewed_keys.get(&row.credential).is_some_and(|one| one.keys.next.is_some());
     let mut rows = rows.into_iter();
     let mut first: BTreeMap<CredentialId, (Mention, CertificateHash)> = BTreeMap::new();
     for ((mut line, certificate), id) in found.into_iter().zip(ids) {
@@ -100,6 +103,9 @@ pub(super) async fn plan(
                 Some(note) if change_licence => line.warn(&note),
                 Some(note) => return Err(Reason::Licence { refusal: note.refusal() }),
                 None => {}
+            }
+            if row.key == id && has_next_key(&row) {
+                line.warn(&KeyNote::KeepsPresentKey);
             }
             for note in KeyNote::of_order(&order.0.body.command, &other_keys) {
                 if note.is_warning() || note == KeyNote::NotBackedUp {

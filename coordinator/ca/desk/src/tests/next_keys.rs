@@ -527,6 +527,18 @@ async fn older_nodes_show_the_size_of_a_queued_key_by_its_applied_order() {
 }
 
 #[tokio::test]
+async fn the_present_keys_certificate_warns_that_nothing_will_switch() {
+    let mut office = Office::open();
+    office.generate(2, 3);
+    for (number, key, warns) in [(2, 2, true), (2, 3, false), (1, 1, false)] {
+        let certificate = office.certificate_until(number, key, now().plus(30 * DAY));
+        let lines = office.plan(install(&certificate)).await;
+        assert_lines(&lines, &[(Planned, "")]);
+        assert_eq!(lines[0].detail.en.contains("although the holder has a next key"), warns, "{lines:#?}");
+    }
+}
+
+#[tokio::test]
 async fn another_licence_is_installed_only_when_asked_for() {
     let mut office = Office::open();
     office.generate(2, 3);
