@@ -33,7 +33,7 @@ impl LicenceNote {
         match self {
             Self::Changes { .. } => text!(
                 "{ja}認証局に再発行を依頼してください。意図した変更なら、「資格の変更を認める」を選んでください。",
-                "{en}: have the CA issue it again, or allow a change of licence (--change-licence)"
+                "{en}: have the CA issue it again, or allow a change of licence"
             ),
             Self::Unknown => text!("{ja}もう一度実行してください。", "{en}: try again, or use another coordinator"),
         }
