@@ -66,6 +66,9 @@ impl Hint for BatchError {
             Self::Directory(error) => error.hint(),
             Self::Facts(error) => error.hint(),
             Self::Order(error) => error.hint(),
+            Self::Licence(warifu_desk::batch::LicenceNote::Changes { .. }) => {
+                Some("if that is intended, pass `--change-licence`")
+            }
             _ => None,
         }
     }
