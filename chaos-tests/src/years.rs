@@ -1,6 +1,6 @@
 //! `years`: the life of keys of both suites on a real cluster, by the commands of the runbooks and under load. Holders
 //! are enrolled in bulk; a site loses its disk and is repaired, and the lost disk comes back; a key is switched
-//! and a card handed over; every key is refreshed; all five sites are replaced, one after the other; a key is revoked and
+//! and a card handed over; all five sites are replaced, one after the other; every key is refreshed; a key is revoked and
 //! destroyed; and with two sites stopped, every key signs.
 
 use std::collections::BTreeMap;
@@ -134,17 +134,18 @@ async fn live(scenario: &mut Scenario, options: &Options) -> anyhow::Result<()> 
         .step("approve the next key again, generate it and switch to it", async |scenario| scenario.switch(next).await)
         .await?;
 
+    for founder in 1..=NODES {
+        let [leaver, comer] = [founder, founder + NODES].map(|id| NodeId::new(id).expect("a node id"));
+        replace_site(scenario, leaver, comer).await?;
+    }
+
+    // The last site has spent its day's KEK rotation on the former key. The rotation after a refresh allows another.
     let refresh = async |scenario: &mut Scenario| {
         let epochs = scenario.bulk(batch).epochs().await?;
         scenario.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
         scenario.refreshed(&epochs, NODES.into()).await
     };
     scenario.step("refresh every key, by one order of two security officers", refresh).await?;
-
-    for founder in 1..=NODES {
-        let [leaver, comer] = [founder, founder + NODES].map(|id| NodeId::new(id).expect("a node id"));
-        replace_site(scenario, leaver, comer).await?;
-    }
 
     scenario
         .step("revoke the key of a physician who is signing", async |scenario| scenario.revoke(condemned).await)
