@@ -150,7 +150,7 @@ fn another_licence_must_be_asked_for(desk: &Desk<'_>, operator: &Browser) -> any
     desk.ends(0, &words("credential csr other --out role.req"))?;
     let certify = "trial-ca certify --dir cluster/trial-hpki --csr role.req --role Pharmacist --chain --out role.pem";
     desk.ends(0, &words(certify))?;
-    let install = "credential install other --certificate role.pem --out role.json";
+    let install = "credential install other --certificate role.pem --order-out role.json";
     desk.ends(1, &words(install))?.err_has("from Dentist to Pharmacist")?;
     desk.ends(0, &words(&format!("{install} --change-licence")))?.err_has("CHANGES the licence")?;
     let order: serde_json::Value = serde_json::from_slice(&fs::read(desk.path("role.json"))?)?;
