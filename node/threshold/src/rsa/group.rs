@@ -3,10 +3,10 @@
 //! That leaves nothing to choose in the sign of a part, an image or a proof: -1 is the one element of small order
 //! that everybody knows.
 
-use std::sync::OnceLock;
-
 use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
-use crypto_bigint::{BoxedUint, CtAssign as _, CtEq as _, CtLt as _, MontyForm, MontyMultiplier as _, Odd, Word};
+use crypto_bigint::{
+    BoxedUint, ConcatenatingMul as _, CtAssign as _, CtEq as _, CtLt as _, MontyForm, MontyMultiplier as _, Odd, Word,
+};
 use warifu_modexp::SecretExponent;
 use zeroize::Zeroizing;
 
@@ -30,18 +30,16 @@ impl Element {
     }
 }
 
-/// The numbers modulo N. What multiplication needs of N is computed once.
+/// The numbers modulo N.
 pub(super) struct Group {
     size: KeySize,
     modulus: Odd<BoxedUint>,
-    /// For arithmetic on public numbers. They are made when first needed, which a node that signs never does.
-    parameters: OnceLock<BoxedMontyParams>,
 }
 
 impl Group {
     /// `modulus` has the length and width of `size`.
     pub(super) const fn new(size: KeySize, modulus: Odd<BoxedUint>) -> Self {
-        Self { size, modulus, parameters: OnceLock::new() }
+        Self { size, modulus }
     }
 
     pub(super) const fn size(&self) -> KeySize {
@@ -51,10 +49,6 @@ impl Group {
     /// N, from the very copy that powers are computed with.
     pub(super) const fn modulus(&self) -> &Odd<BoxedUint> {
         &self.modulus
-    }
-
-    fn parameters(&self) -> &BoxedMontyParams {
-        self.parameters.get_or_init(|| BoxedMontyParams::new_vartime(self.modulus.clone()))
     }
 
     fn negative(&self, value: &BoxedUint) -> BoxedUint {
@@ -85,10 +79,6 @@ impl Group {
             && *value < self.negative(value)
     }
 
-    fn form(&self, value: &BoxedUint) -> BoxedMontyForm {
-        BoxedMontyForm::new(value.clone(), self.parameters())
-    }
-
     /// `base` to the power of a share or a sum of shares, which the caller knows to be no longer than a share may be.
     /// It takes the same time for all of them.
     pub(super) fn power(&self, base: &Element, share: &Secret) -> Element {
@@ -106,16 +96,18 @@ impl Group {
         self.element(warifu_modexp::power_vartime(&base.0, public, self.modulus()))
     }
 
-    /// `value`^e, with its sign.
+    /// `value`^e, with its sign. `value` is below N.
     pub(super) fn public_power(&self, value: &BoxedUint) -> BoxedUint {
-        let value = self.form(value);
-        let power = (0..EXPONENT.ilog2()).fold(value.clone(), |power, _| power.square());
-        power.mul(&value).retrieve()
+        warifu_modexp::power_vartime(value, &BoxedUint::from(EXPONENT), self.modulus())
     }
 
+    /// Multiplies elements that need no secrecy: the time depends on them.
     pub(super) fn product<'a>(&self, factors: impl IntoIterator<Item = &'a Element>) -> Element {
-        let one = BoxedMontyForm::one(self.parameters());
-        self.element(factors.into_iter().fold(one, |product, factor| product.mul(&self.form(&factor.0))).retrieve())
+        let mut product = BoxedUint::one_with_precision(self.size.bits());
+        for Element(factor) in factors {
+            product = product.concatenating_mul(factor).rem_vartime(self.modulus.as_nz_ref());
+        }
+        self.element(product)
     }
 
     /// Of y and -y the one whose e-th power is `x`, as a signature.
