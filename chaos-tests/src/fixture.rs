@@ -36,8 +36,8 @@ pub(crate) struct Fixture {
     doctors: u32,
     /// Sessions of the present doctor.
     of_doctor: u32,
-    /// Whether doctors have RSA keys.
-    is_rsa: bool,
+    /// The size of doctors' RSA keys. Without one, they have Ed25519 keys.
+    rsa_size: Option<KeySize>,
 }
 
 impl Fixture {
@@ -101,20 +101,24 @@ impl Fixture {
         cluster.publish_crls(1).await?;
         cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
         let doctor = physician(&cluster, "doctor").await?;
-        Ok(Self { cluster, doctor, sessions: 0, doctors: 1, of_doctor: 0, is_rsa: false })
+        Ok(Self { cluster, doctor, sessions: 0, doctors: 1, of_doctor: 0, rsa_size: None })
     }
 
-    /// From now on other physicians log in, who have RSA keys.
+    /// From now on other physicians log in, who have RSA-2048 keys.
     pub(crate) async fn take_rsa_doctor(&mut self) -> anyhow::Result<()> {
-        self.is_rsa = true;
+        self.take_rsa_doctor_of(KeySize::Rsa2048).await
+    }
+
+    pub(crate) async fn take_rsa_doctor_of(&mut self, size: KeySize) -> anyhow::Result<()> {
+        self.rsa_size = Some(size);
         self.take_next_doctor().await
     }
 
     async fn take_next_doctor(&mut self) -> anyhow::Result<()> {
         self.doctors += 1;
         let name = &format!("doctor-{}", self.doctors);
-        let credential = if self.is_rsa {
-            let generate = || SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng);
+        let credential = if let Some(size) = self.rsa_size {
+            let generate = move || SecretKey::generate(size, &mut rand::rngs::OsRng);
             self.cluster.import(&new_holder(name)?, tokio::task::spawn_blocking(generate).await?).await?
         } else {
             enrol(&self.cluster, name).await?

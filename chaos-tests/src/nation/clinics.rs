@@ -15,6 +15,7 @@ use warifu_document::{canonical_digest, sample};
 use warifu_measure::{Memory, median, processors};
 use warifu_protocol::{DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::Signer;
+use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 
 use super::population::Population;
@@ -89,7 +90,7 @@ pub(super) async fn sign(fixture: &mut Fixture, population: &Population, figures
     figures.note("one document of a random holder, ms", 1e3 / rate(&clinic, &sequential, (1, 1)).await?)?;
 
     let genesis = fixture.cluster.genesis().body();
-    let trial = RsaTrial::new(genesis.nodes.len() as u8, genesis.threshold.0)?;
+    let trial = RsaTrial::new(KeySize::Rsa2048, genesis.nodes.len() as u8, genesis.threshold.0)?;
     let mut rounds = Vec::new();
     for sessions in cold.chunks(documents) {
         let before = fixture.spent();

@@ -75,7 +75,9 @@ pub struct Report {
     pub logins: Logins,
     /// As many sites gone as may be.
     pub away: NodesDown,
+    /// With RSA-2048 keys.
     pub rsa: Option<Rsa>,
+    pub rsa_3072: Option<Rsa>,
     /// Memory of the cluster's processes at the end.
     pub daemons: Daemons,
     pub goals: Vec<Goal>,
@@ -140,7 +142,7 @@ impl fmt::Display for Report {
         writeln!(f, "    {}", self.logins)?;
         writeln!(f, "  two nodes killed")?;
         writeln!(f, "    {}", self.away)?;
-        self.rsa.iter().try_for_each(|rsa| write!(f, "{rsa}"))?;
+        self.rsa.iter().chain(&self.rsa_3072).try_for_each(|rsa| write!(f, "{rsa}"))?;
         let megabytes: Vec<String> =
             self.daemons.memory.iter().map(|memory| format!("{:.0}", memory.rss_bytes as f64 / 1e6)).collect();
         write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))?;

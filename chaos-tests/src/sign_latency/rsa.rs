@@ -18,7 +18,7 @@ use super::report::line;
 /// Signatures that are made before those that are measured.
 const WARM_UP: u32 = 5;
 
-/// What one RSA-2048 signature costs on one core, one step after the other, in the thread's processor time.
+/// What one RSA signature costs on one core, one step after the other, in the thread's processor time.
 #[derive(Debug, Clone, Serialize)]
 pub struct RsaBare {
     /// By a whole key with its primes, in AWS-LC, which has OpenSSL's arithmetic.
@@ -36,6 +36,7 @@ pub struct RsaBare {
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Rsa {
+    pub bits: u32,
     pub bare: RsaBare,
     pub single: Sequential,
     /// Callers that do not wait for each other.
@@ -68,10 +69,10 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
 }
 
 impl Trial {
-    pub(crate) fn new(nodes: u8, threshold: u8) -> anyhow::Result<Self> {
+    pub(crate) fn new(size: KeySize, nodes: u8, threshold: u8) -> anyhow::Result<Self> {
         let sites: Vec<u8> = (1..=nodes).collect();
-        let dealt = SecretKey::generate(KeySize::Rsa2048, &mut OsRng)
-            .deal(Members::new(threshold, SiteSet::new(&sites)?)?, &mut OsRng);
+        let dealt =
+            SecretKey::generate(size, &mut OsRng).deal(Members::new(threshold, SiteSet::new(&sites)?)?, &mut OsRng);
         let (state, signers) = (dealt.order.check(1)?, SiteSet::new(&sites[..threshold.into()])?);
         let shares = signers
             .iter()
@@ -95,7 +96,12 @@ impl Trial {
 
 /// Measures `count` signatures of this message, each after one by a whole key.
 pub(super) fn bare(trial: &Trial, message: &[u8], count: u32) -> anyhow::Result<RsaBare> {
-    let (whole, random) = (RsaKeyPair::generate(WholeKeySize::Rsa2048)?, aws_lc_rs::rand::SystemRandom::new());
+    let whole = RsaKeyPair::generate(match trial.state.key().size() {
+        KeySize::Rsa2048 => WholeKeySize::Rsa2048,
+        KeySize::Rsa3072 => WholeKeySize::Rsa3072,
+        KeySize::Rsa4096 => WholeKeySize::Rsa4096,
+    })?;
+    let random = aws_lc_rs::rand::SystemRandom::new();
     let [mut whole_key, mut part, mut public_part, mut combination, mut total] =
         std::array::from_fn(|_| Latencies::default());
     let (mut signature, mut ratios) = (vec![0; whole.public_modulus_len()], Vec::new());
@@ -123,31 +129,17 @@ pub(super) fn bare(trial: &Trial, message: &[u8], count: u32) -> anyhow::Result<
     })
 }
 
-impl Rsa {
-    pub(super) fn new(
-        bare: RsaBare,
-        single: Sequential,
-        throughput: Vec<Throughput>,
-        (ceiling, of_ceiling): (f64, f64),
-        processors: usize,
-        write: Spread,
-    ) -> Self {
-        let idle_ratio = single.call.p50_us / (bare.total.p50_us / processors as f64 + write.p50_us);
-        Self { bare, single, throughput, ceiling, of_ceiling, idle_ratio }
-    }
-}
-
 impl fmt::Display for Rsa {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { bare, single, throughput, ceiling, of_ceiling, idle_ratio } = self;
-        writeln!(f, "  RSA-2048, bare arithmetic, one core")?;
+        let Self { bits, bare, single, throughput, ceiling, of_ceiling, idle_ratio } = self;
+        writeln!(f, "  RSA-{bits}, bare arithmetic, one core")?;
         line(f, "unsplit key's signature", bare.whole_key)?;
         line(f, "one partial signature", bare.part)?;
         line(f, "coordinator's arithmetic", bare.public_part)?;
         line(f, "combination", bare.combination)?;
         line(f, "total", bare.total)?;
         writeln!(f, "    {:.1} times a signature with an unsplit key", bare.of_whole_key)?;
-        writeln!(f, "  RSA-2048, end to end")?;
+        writeln!(f, "  RSA-{bits}, end to end")?;
         line(f, "call", single.call)?;
         writeln!(f, "    {idle_ratio:.2} times the arithmetic on all processors and one durable write")?;
         for one in throughput {
@@ -167,7 +159,7 @@ mod tests {
 
     #[test]
     fn every_part_is_counted_and_the_whole_has_them_in_it() {
-        let bare = bare(&Trial::new(5, 3).expect("a key"), b"a message", 2).expect("signs");
+        let bare = bare(&Trial::new(KeySize::Rsa2048, 5, 3).expect("a key"), b"a message", 2).expect("signs");
         assert_eq!((bare.total.count, bare.part.count, bare.combination.count, bare.whole_key.count), (2, 6, 2, 2));
         assert!(bare.total.p50_us >= 2.0 * bare.part.p50_us && bare.of_whole_key > 1.0, "{bare:?}");
     }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::task::block_in_place;
 use warifu_measure::plot::{escaped, page};
-use warifu_measure::{Memory, durable_writes, load_average, processors};
+use warifu_measure::{Memory, Spread, durable_writes, load_average, processors};
+use warifu_threshold::rsa::KeySize;
 
 use super::agent::by_agent;
 use super::bare::bare;
@@ -32,6 +33,9 @@ pub(super) const THROUGHPUT: [(u32, u32); 4] = [(16, 1), (1, 32), (4, 32), (4, 1
 /// How much rarer the bare arithmetic of RSA is measured than that of Ed25519.
 const RSA_COSTS: u32 = 10;
 
+/// How long the cluster signs between two measurements of the arithmetic alone.
+const TURN_TIME: Duration = Duration::from_secs(2);
+
 /// Durable writes that are timed: under a second on most disks.
 const DURABLE_WRITES: u32 = 200;
 
@@ -55,8 +59,6 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
     let count = options.bare;
     let floor_message = message.clone();
     let bare = tokio::task::spawn_blocking(move || bare(&message, NODES, THRESHOLD, count)).await??;
-    let rsa_trial = block_in_place(|| rsa::Trial::new(NODES, THRESHOLD))?;
-    let rsa_bare = block_in_place(|| rsa::bare(&rsa_trial, &floor_message, (options.bare / RSA_COSTS).max(1)))?;
     let place = directory.path().to_owned();
     let durable_write = tokio::task::spawn_blocking(move || durable_writes(&place, DURABLE_WRITES)).await??;
     PROGRESS.tell(&format!("{} documents, one after the other", options.documents))?;
@@ -83,7 +85,7 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell("the best of these, alternating with the arithmetic alone")?;
     let best = best_callers(&measured)?;
     let trial = Trial::new(&floor_message, NODES, THRESHOLD)?;
-    let (floor, of_floor) = saturated(&mut fixture, &|| trial.sign(&floor_message), best).await?;
+    let (floor, of_floor) = saturated(&mut fixture, &|| trial.sign(&floor_message), best, TURN_TIME).await?;
     PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
     PROGRESS.tell("documents on a schedule")?;
     let steady_batches = steady(&mut fixture, &floor_message, THROUGHPUT[2], options.turns).await?;
@@ -96,21 +98,12 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell("two nodes are killed")?;
     let away = away(&mut fixture, THROUGHPUT[2], time / 2).await?;
     PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
-    let rsa = if options.basic {
-        None
-    } else {
-        PROGRESS.tell("the same with an RSA key")?;
-        fixture.take_rsa_doctor().await?;
-        let single_rsa = sequential(&mut fixture.log_in().await?, options.documents).await?;
-        let mut measured_rsa = Vec::new();
-        for (clients, batch) in [THROUGHPUT[0], THROUGHPUT[2]] {
-            let sessions = fixture.log_in_often(1).await?;
-            measured_rsa.push(throughput(&fixture, sessions, (clients, batch), time).await?);
-        }
-        let sign = || rsa_trial.sign(&floor_message).map(drop);
-        let ceiling = saturated(&mut fixture, &sign, best_callers(&measured_rsa)?).await?;
-        Some(Rsa::new(rsa_bare, single_rsa, measured_rsa, ceiling, processors(), durable_write))
-    };
+    let mut rsa = None;
+    let mut rsa_3072 = None;
+    if !options.basic {
+        rsa = Some(with_rsa(&mut fixture, KeySize::Rsa2048, options, &floor_message, durable_write).await?);
+        rsa_3072 = Some(with_rsa(&mut fixture, KeySize::Rsa3072, options, &floor_message, durable_write).await?);
+    }
     fixture.cluster.check_processes()?;
     let mut memory: Vec<Memory> = children()?.into_iter().filter_map(|child| Memory::of(child).ok()).collect();
     memory.sort_unstable_by_key(|memory| std::cmp::Reverse(memory.rss_bytes));
@@ -136,6 +129,7 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
         logins,
         away,
         rsa,
+        rsa_3072,
         daemons: Daemons { memory },
         goals: Vec::new(),
     };
@@ -154,6 +148,34 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(report)
+}
+
+/// Measures the arithmetic, the latency and the throughput with RSA keys of one size.
+async fn with_rsa(
+    fixture: &mut Fixture,
+    size: KeySize,
+    options: &Options,
+    message: &[u8],
+    durable_write: Spread,
+) -> anyhow::Result<Rsa> {
+    let bits = size.bits();
+    PROGRESS.tell(&format!("the same with an RSA-{bits} key"))?;
+    let trial = block_in_place(|| rsa::Trial::new(size, NODES, THRESHOLD))?;
+    let bare = block_in_place(|| rsa::bare(&trial, message, (options.bare / RSA_COSTS).max(1)))?;
+    fixture.take_rsa_doctor_of(size).await?;
+    let single = sequential(&mut fixture.log_in().await?, options.documents).await?;
+    let idle_ratio = single.call.p50_us / (bare.total.p50_us / processors() as f64 + durable_write.p50_us);
+
+    // A measurement must span several calls, whose time grows with the cube of the key's size.
+    let stretched = |time: Duration| time.mul_f64((f64::from(bits) / 2048.0).powi(3));
+    let mut measured = Vec::new();
+    for callers in [THROUGHPUT[0], THROUGHPUT[2]] {
+        let sessions = fixture.log_in_often(1).await?;
+        measured.push(throughput(fixture, sessions, callers, stretched(Duration::from_secs(options.seconds))).await?);
+    }
+    let sign = || trial.sign(message).map(drop);
+    let (ceiling, of_ceiling) = saturated(fixture, &sign, best_callers(&measured)?, stretched(TURN_TIME)).await?;
+    Ok(Rsa { bits, bare, single, throughput: measured, ceiling, of_ceiling, idle_ratio })
 }
 
 /// The callers and size of calls that reached most.
