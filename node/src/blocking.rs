@@ -31,12 +31,17 @@ fn run_boxed<T: Send + 'static>(work: Box<dyn FnOnce() -> T + Send>) -> JoinHand
 
 /// As [`run`], for work that takes up to minutes, and that no signature waits for.
 pub(crate) fn run_behind_signing<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    // A thread cannot take its priority back, so it is none of the runtime's.
+    run(move || behind_signing(work))
+}
+
+/// Does the work at a low priority, and blocks until it is done.
+pub(crate) fn behind_signing<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    // A thread cannot take its priority back, so the work gets its own.
     let behind = move || {
         step_back(BEHIND_SIGNING);
         work()
     };
-    run(move || std::thread::spawn(behind).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    std::thread::scope(|scope| scope.spawn(behind).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
 }
 
 /// Turns [`step_back`] off for the rest of this process.

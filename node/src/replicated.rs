@@ -45,7 +45,7 @@ use crate::raft::{
 };
 use crate::recovery::PointSlot;
 use crate::service::{Announced, NodeContext, SnapshotVerifier};
-use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
+use crate::state::{AppliedBatch, EntryBytes, FrozenState, StateDatabase, applied_event};
 
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
@@ -67,6 +67,8 @@ const CHANGES_CLUSTER: [&str; 9] = [
 pub struct Progress {
     /// Last applied index.
     pub applied: u64,
+    /// The applied index when more than sessions last changed.
+    pub changed: u64,
     /// Snapshots installed since the start: each needs a new confirmation.
     pub snapshots: u64,
 }
@@ -143,7 +145,7 @@ impl NodeState {
         Self { points, ..self }
     }
 
-    /// Hears of applied entries and installed snapshots.
+    /// Hears of applied entries and installed snapshots. Logins and logouts wake nobody: no background work follows them.
     #[must_use]
     pub fn progress(&self) -> watch::Receiver<Progress> {
         self.progress.subscribe()
@@ -219,7 +221,7 @@ impl NodeState {
                 postcard::to_stdvec(&position).map_err(|error| StateError::new("writing its position", error))?;
             batch.push(EntryBytes { index: entry.position.index, payload, members, position });
         }
-        let (outcomes, mut evidence) =
+        let AppliedBatch { outcomes, mut evidence, is_only_sessions } =
             self.database.apply(batch.clone()).await.map_err(|error| StateError::new("applying", error))?;
         let starts = self.starts_if_needed(&outcomes).await?;
         let watcher = Watcher {
@@ -275,7 +277,13 @@ impl NodeState {
         let applied = position.position.map_or(0, |position| position.index);
         *self.position.lock() = Some(position);
         self.metrics.raft_applied.set(i64::try_from(applied).unwrap_or(i64::MAX));
-        self.progress.send_modify(|progress| progress.applied = applied);
+        self.progress.send_if_modified(|progress| {
+            progress.applied = applied;
+            if !is_only_sessions {
+                progress.changed = applied;
+            }
+            !is_only_sessions
+        });
         Ok(responses)
     }
 
@@ -399,6 +407,7 @@ impl ReplicatedState for NodeState {
         tracing::warn!(index, "a snapshot was installed; the node must be confirmed again before it signs");
         self.progress.send_modify(|progress| {
             progress.applied = index;
+            progress.changed = index;
             progress.snapshots += 1;
         });
         Ok(())

@@ -3,9 +3,9 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use redb::{ReadableTable as _, TableDefinition};
-use warifu_node::store::{Database, DatabaseOptions, StoreError, WriteDurability};
+use warifu_node::store::{Database, DatabaseOptions, StoreError};
 
 use super::stores::run_stores;
 
@@ -21,23 +21,16 @@ const VALUE_BYTES: usize = 10_000;
 /// path is a directory with a genesis, and what is written to are a node's own stores in it, by consensus of this node
 /// alone.
 pub fn run_writer(arguments: &[String]) -> anyhow::Result<()> {
-    let (path, durability) = match arguments {
-        [path] => (path, WriteDurability::Fsync),
-        [path, later] if later == "later" => (path, WriteDurability::Later),
+    let path = match arguments {
+        [path] => path,
+        [path, later] if later == "later" => return write_without_fsync(path),
         [directory, stores] if stores == "stores" => return run_stores(Path::new(directory)),
         _ => bail!("expected a path, optionally followed by `later` or `stores`"),
     };
     let database = Database::open(Path::new(path), DatabaseOptions { cache_bytes: 1 << 20 })?;
     let mut out = std::io::stdout().lock();
     for number in numbers(&database)?.len() as u64.. {
-        let write = move |transaction: &redb::WriteTransaction| {
-            transaction.open_table(NUMBERS)?.insert(number, vec![number as u8; VALUE_BYTES].as_slice())?;
-            Ok(())
-        };
-        let (answer, waiting) = std::sync::mpsc::channel();
-        let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-        runtime.block_on(database.submit(durability, write, move |outcome| drop(answer.send(outcome))))?;
-        match waiting.recv().context("the store's writer is gone")? {
+        match database.write_blocking(move |transaction| insert(transaction, number)) {
             Ok(()) => writeln!(out, "{number}")?,
             Err(error) => {
                 writeln!(out, "failed")?;
@@ -45,6 +38,23 @@ pub fn run_writer(arguments: &[String]) -> anyhow::Result<()> {
             }
         }
     }
+    Ok(())
+}
+
+fn write_without_fsync(path: &str) -> anyhow::Result<()> {
+    let database = redb::Database::create(path)?;
+    for number in 0.. {
+        let mut transaction = database.begin_write()?;
+        transaction.set_durability(redb::Durability::None)?;
+        insert(&transaction, number)?;
+        transaction.commit()?;
+        writeln!(std::io::stdout().lock(), "{number}")?;
+    }
+    Ok(())
+}
+
+fn insert(transaction: &redb::WriteTransaction, number: u64) -> Result<(), StoreError> {
+    transaction.open_table(NUMBERS)?.insert(number, vec![number as u8; VALUE_BYTES].as_slice())?;
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use crate::command::ClusterOptions;
 /// program's proxies. The exit code is 1 if an invariant was violated, if a document was not signed while at most n - t
 /// nodes were down, or if a time exceeds three times its goal. The goals are 1 s without a signature, 3 s for a log
 /// write, and 5 s from a node's start to its first share. They scale up when documents take longer than 0.1 s without
-/// faults.
+/// faults. Behind a slow link, a write may also wait for the leader to send one piece of a CRL to its followers.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "torment", version)]
 #[command(

@@ -54,6 +54,8 @@ const RSA_RATE: u32 = 2;
 const CONDEMNED_SIGNATURES: u32 = 20;
 /// Longest that rounds take beyond the time in which they are begun: those of every kind, once.
 const OVERTIME: Duration = Duration::from_secs(900);
+/// What a round usually takes beside its fault.
+const ROUND_RECOVERY: Duration = Duration::from_secs(12);
 /// What a generated key adds to a round: a silent attempt, the pause after it, and a search behind signing.
 const GENERATION_TIME: Duration = Duration::from_secs(400);
 
@@ -132,6 +134,13 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         keep: options.keep,
         html: options.html.as_deref(),
     };
+    course.progress.tell(&format!(
+        "this run will outlast {} s: each of {} kinds of faults runs at least once, for about {} s, and all disks are \
+         checked afterwards; --only selects fewer kinds",
+        length.as_secs(),
+        kinds.len(),
+        (course.hold * 2 + ROUND_RECOVERY + for_keys / kinds.len() as u32).as_secs(),
+    ))?;
     course.run().await
 }
 
@@ -451,6 +460,7 @@ impl Struck {
             unknown: attempts.unanswered(*from, *until),
             longest_gap: attempts.longest_gap(*from, *until).as_secs_f64(),
             longest_write: meanwhile.map(|one| one.ended - one.began).max().map(|time| time.as_secs_f64()),
+            link_busy: injection.link_busy.as_secs_f64(),
             recovery: injection.recoveries.iter().map(|(_, time)| *time).max().map(|time| time.as_secs_f64()),
             healed: injection.healed.map(|time| time.as_secs_f64()),
             signed_in_the_dark: attempts.signed_within(&injection.dark),

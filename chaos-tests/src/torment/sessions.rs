@@ -1,11 +1,12 @@
 //! Sessions that are opened, used once, closed and tried again, one after the other: the writes of the log under
 //! torment.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep};
 use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
 use warifu_client::clock::now;
@@ -60,7 +61,7 @@ impl Sessions {
         std::fs::create_dir_all(&directory)?;
         let opener = Opener { genesis: cluster.genesis().clone(), directory, holder, platform, oracle };
         let (stop, stopped) = watch::channel(false);
-        Ok(Self { stop, running: tokio::spawn(opener.run(stopped)) })
+        Ok(Self { stop, running: tokio::spawn(Arc::new(opener).run(stopped)) })
     }
 
     /// Opens no more and waits until all that were opened are closed. The writes, in order.
@@ -71,14 +72,13 @@ impl Sessions {
 }
 
 impl Opener {
-    async fn run(self, stopped: watch::Receiver<bool>) -> anyhow::Result<Vec<Written>> {
+    async fn run(self: Arc<Self>, stopped: watch::Receiver<bool>) -> anyhow::Result<Vec<Written>> {
         let (mut writes, mut closings, mut number) = (Vec::new(), JoinSet::new(), 0);
         while !*stopped.borrow() {
             number += 1;
-            let began = Instant::now();
             let opened = self.open(number, stopped.clone()).await;
-            let session = opened.with_context(|| format!("session {number} cannot be opened"))?;
-            writes.push(Written { began, ended: Instant::now() });
+            let (session, written) = opened.with_context(|| format!("session {number} cannot be opened"))?;
+            writes.push(written);
             self.oracle.opened(session.session());
             // Whether it is signed is in the oracle; here it only has to be used.
             let _ = self.platform.sign(&session, 1).await;
@@ -95,7 +95,25 @@ impl Opener {
     }
 
     /// Opens a session; what cannot be known to have failed is asked for and tried again.
-    async fn open(&self, number: usize, stopped: watch::Receiver<bool>) -> anyhow::Result<OpenSession> {
+    async fn open(
+        self: &Arc<Self>,
+        number: usize,
+        stopped: watch::Receiver<bool>,
+    ) -> anyhow::Result<(OpenSession, Written)> {
+        let opener = Arc::clone(self);
+        let (opening, secret) = spawn_blocking(move || opener.sign_with_card()).await??;
+        let path = self.directory.join(format!("session-{number}.json"));
+        SessionFile::create(&path, &secret)?;
+        let began = Instant::now();
+        let client = self.written(&opening, &secret, number, stopped).await?;
+        let written = Written { began, ended: Instant::now() };
+        let anchors = trust_anchors(&secret.anchors)?;
+        Ok((OpenSession { file: SessionFile::open(&path)?, path, client, anchors }, written))
+    }
+
+    /// A trial card takes about a second to check its PIN. That is no part of a write, and must not block a thread that
+    /// also carries the cluster's datagrams.
+    fn sign_with_card(&self) -> anyhow::Result<(SessionOpening, SessionSecret)> {
         let terms = LoginTerms {
             cluster: self.genesis.cluster(),
             credential: self.holder.credential,
@@ -108,11 +126,7 @@ impl Opener {
         let opening =
             prepare(&terms, &self.holder.terminal, &key, &mut self.holder.card()?, &self.holder.pin()?, Vec::new())?;
         let secret = SessionSecret::new(opening.statement.clone(), key, &ClusterRecord::founded(&self.genesis));
-        let path = self.directory.join(format!("session-{number}.json"));
-        SessionFile::create(&path, &secret)?;
-        let client = self.written(&opening, &secret, number, stopped).await?;
-        let anchors = trust_anchors(&secret.anchors)?;
-        Ok(OpenSession { file: SessionFile::open(&path)?, path, client, anchors })
+        Ok((opening, secret))
     }
 
     /// The client that was told of it.

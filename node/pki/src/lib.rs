@@ -5,6 +5,7 @@
 //! is outside it is refused.
 
 mod alternative_name;
+mod authorities;
 pub mod card;
 pub mod certificate;
 pub mod certificate_key;
@@ -28,6 +29,7 @@ pub mod signing_certificate;
 mod tests;
 
 pub use alternative_name::{alternative_names, names_and_serial};
+pub use authorities::parse_authority;
 pub use card::{CardAlgorithm, CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signature};
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};

@@ -46,14 +46,18 @@ fn text(value: &Any) -> Option<String> {
 
 /// Case folded, normalized, and with one space for all that separate two words.
 fn prepared_text(text: &str) -> String {
+    let normalized = if text.is_ascii() { text.to_ascii_lowercase() } else { folded(text) };
+    let words =
+        normalized.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn folded(text: &str) -> String {
     let is_dropped =
         |letter: &char| matches!(letter, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{2063}' | '\u{feff}');
     let mapped = text.chars().filter(|letter| !is_dropped(letter)).flat_map(char::to_lowercase);
     // Normalizing may make capitals of letters in other forms.
-    let normalized: String = mapped.nfkc().flat_map(char::to_lowercase).nfkc().collect();
-    let words =
-        normalized.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
-    words.collect::<Vec<_>>().join(" ")
+    mapped.nfkc().flat_map(char::to_lowercase).nfkc().collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use const_oid::ObjectIdentifier;
 use const_oid::db::{rfc5280, rfc5912};
 use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, SpkiHash, UnixMillis, limits};
 
+use super::authorities::{parse_authority, verify_signature};
 use super::certificate::{Certificate, CertificateError};
 use super::certificate_key::SignatureError;
 use super::extensions::KeyUsage;
@@ -174,7 +175,7 @@ impl TrustAnchor {
     ///
     /// As [`Self::from_entry`].
     pub fn from_entry_in(profile: Profile, entry: &AnchorEntry) -> Result<Self, AnchorError> {
-        let certificate = Certificate::parse_in(profile, entry.certificate.as_ref())
+        let certificate = parse_authority(profile, entry.certificate.as_ref())
             .map_err(|source| AnchorError::Certificate { source })?;
         let policies = entry
             .policies
@@ -393,8 +394,7 @@ fn check_issuer(subject: &Certificate, issuer: &Certificate, below: u8, now: Uni
         }
         Some(_) | None => {}
     }
-    subject
-        .verify_signature(issuer.key())
+    verify_signature(subject, issuer.key())
         .map_err(|source| PathError::Signature { certificate: subject.hash(), source })
 }
 

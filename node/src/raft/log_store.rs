@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 use super::config::APPEND_BYTES_MAX;
 use super::types::{Entry, LogId, TypeConfig, Vote};
 use crate::metrics::RaftWrites;
-use crate::store::{Database, DatabaseOptions, StoreError, WriteDurability};
+use crate::store::{Database, DatabaseOptions, StoreError};
 
 /// Index to postcard entry.
 const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries");
@@ -180,9 +180,17 @@ impl RaftLog {
             .map_err(io_error)
     }
 
-    async fn put<T: Serialize + Sync>(&self, name: &'static str, new: &T) -> Result<(), StoreError> {
-        let bytes = encode(new);
-        self.database.write(move |transaction| set(transaction, name, &bytes)).await
+    /// Lets a write take the commit index along. That needs no transaction of its own, because the leader repeats it
+    /// after a crash.
+    fn with_commit_index<F>(&self, write: F) -> impl Fn(&WriteTransaction) -> Result<(), StoreError> + use<F>
+    where
+        F: Fn(&WriteTransaction) -> Result<(), StoreError>,
+    {
+        let committed = self.cache.lock().committed.as_ref().map(encode);
+        move |transaction| {
+            write(transaction)?;
+            committed.as_ref().map_or(Ok(()), |bytes| set(transaction, COMMITTED, bytes))
+        }
     }
 }
 
@@ -304,21 +312,18 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.put(VOTE, vote).await.map_err(io_error)?;
+        let bytes = encode(vote);
+        self.database
+            .write(self.with_commit_index(move |transaction| set(transaction, VOTE, &bytes)))
+            .await
+            .map_err(io_error)?;
         self.cache.lock().vote = Some(*vote);
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<TypeConfig>>) -> Result<(), io::Error> {
         self.cache.lock().committed = committed;
-        let Some(committed) = committed else { return Ok(()) };
-        let bytes = encode(&committed);
-        // The leader tells again after a crash, so this can wait for the next fsync; a failed one is reported to
-        // whoever needs it.
-        self.database
-            .submit(WriteDurability::Later, move |transaction| set(transaction, COMMITTED, &bytes), drop)
-            .await
-            .map_err(io_error)
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogIdOf<TypeConfig>>, io::Error> {
@@ -361,7 +366,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
             }
             callback.io_completed(outcome.map_err(io_error));
         };
-        self.database.submit(WriteDurability::Fsync, write, done).await.map_err(io_error)
+        self.database.submit(self.with_commit_index(write), done).await.map_err(io_error)
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogIdOf<TypeConfig>>) -> Result<(), io::Error> {
@@ -380,7 +385,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
             transaction.open_table(ENTRIES)?.retain_in(end.., |_, _| false)?;
             Ok(())
         };
-        self.database.write(write).await.map_err(io_error)
+        self.database.write(self.with_commit_index(write)).await.map_err(io_error)
     }
 
     async fn purge(&mut self, log_id: LogIdOf<TypeConfig>) -> Result<(), io::Error> {
@@ -399,6 +404,6 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
             transaction.open_table(ENTRIES)?.retain_in(..end, |_, _| false)?;
             set(transaction, PURGED, &bytes)
         };
-        self.database.write(write).await.map_err(io_error)
+        self.database.write(self.with_commit_index(write)).await.map_err(io_error)
     }
 }

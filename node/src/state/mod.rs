@@ -1,5 +1,6 @@
 //! The replicated registry on this node's disk.
 
+mod apply;
 mod census;
 mod directory;
 mod evidence;
@@ -7,6 +8,7 @@ mod recovery;
 mod snapshot;
 mod store;
 
+pub(crate) use apply::AppliedBatch;
 pub(crate) use evidence::EntryEvidence;
 pub use snapshot::{FrozenState, PairWriter, SnapshotError};
 pub use store::StateView;
@@ -18,18 +20,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use redb::TableDefinition;
-use warifu_core::directory::changed_credentials;
-use warifu_core::registry::{
-    self, ApplyError, EntryOutcome, Overlay, PlanMember, Registry as _, StateStoreError, VerifiedCard, state_root,
-};
-use warifu_core::site::MapItems as _;
+use warifu_core::registry::{self, Overlay, PlanMember, Registry as _, StateStoreError, state_root};
 use warifu_protocol::health::KeyGroup;
 use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256};
 
-use self::census::{Census, Counts};
+use self::census::Census;
 use self::directory::Directory;
 use self::evidence::EVIDENCE;
-use crate::service::AllCores;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
 /// The position that Raft stores beside the registry, as bytes that only Raft interprets.
@@ -79,8 +76,7 @@ impl StateDatabase {
     /// # Errors
     /// When it cannot be opened or belongs to another cluster.
     pub fn open(path: &Path, options: DatabaseOptions, genesis: Arc<Genesis>) -> Result<Self, StoreError> {
-        // Signing reads what was applied and never waits for more, while one ceremony changes hundreds of records.
-        let database = Database::open_nice(path, options, crate::blocking::BEHIND_SIGNING)?;
+        let database = Database::open(path, options)?;
         let founder = Arc::clone(&genesis);
         database.write_blocking(move |transaction| {
             transaction.open_table(POSITION)?;
@@ -191,85 +187,6 @@ impl StateDatabase {
             Ok(found)
         })
     }
-
-    /// Applies entries in order, durably and together with consensus's position. Returns the outcome of each that has a
-    /// payload, and their evidence by index.
-    ///
-    /// # Errors
-    /// When the store fails: then none of them is applied.
-    pub(crate) async fn apply(
-        &self,
-        entries: Vec<EntryBytes>,
-    ) -> Result<(Vec<Option<EntryOutcome>>, BTreeMap<u64, EntryEvidence>), StoreError> {
-        let census = Arc::downgrade(&self.census);
-        let (applied, difference, changed, deleted) = self
-            .database
-            .write(move |transaction| {
-                let mut view = store::WriteView::open(transaction)?;
-                view.census.clone_from(&census);
-                let mut overlay = Overlay::new(&view);
-                let (mut outcomes, mut all_evidence) = (Vec::with_capacity(entries.len()), BTreeMap::new());
-                let mut marks = transaction.open_table(MARKS)?;
-                // Whoever applies has recorded what came before.
-                transaction.delete_table(OUTCOMES)?;
-                let mut recent = transaction.open_table(OUTCOMES)?;
-                transaction.delete_table(EVIDENCE)?;
-                let mut kept = transaction.open_table(EVIDENCE)?;
-                let cards =
-                    AllCores.map_items(entries.iter().collect(), |entry| VerifiedCard::of(entry.payload.as_ref()?));
-                for (entry, card) in entries.iter().zip(&cards) {
-                    if let Some((voters, nodes)) = &entry.members {
-                        registry::membership_applied(&mut overlay, voters, nodes).map_err(corrupt)?;
-                    }
-                    let outcome = entry
-                        .payload
-                        .as_ref()
-                        .map(|payload| registry::apply_verified(&mut overlay, entry.index, payload, card.as_ref()));
-                    let outcome = outcome.transpose().map_err(not_applied)?;
-                    let root = outcome
-                        .as_ref()
-                        .map_or_else(|| state_root::root(&overlay), |outcome| Ok(outcome.root))
-                        .map_err(corrupt)?;
-                    marks.insert(entry.index, mark(&entry.position, root).as_bytes().as_slice())?;
-                    if let Some(old) = entry.index.checked_sub(MARKS_KEPT) {
-                        marks.remove(old)?;
-                    }
-                    if let (Some(outcome), Some(payload)) = (&outcome, &entry.payload) {
-                        let event = postcard::to_stdvec(&applied_event(entry.index, payload, outcome))
-                            .expect("audit events serialize to postcard");
-                        recent.insert(entry.index, event.as_slice())?;
-                        if let Some(evidence) = EntryEvidence::of(&overlay, payload, outcome).map_err(corrupt)? {
-                            let bytes = postcard::to_stdvec(&evidence).expect("evidence serializes to postcard");
-                            kept.insert(entry.index, bytes.as_slice())?;
-                            all_evidence.insert(entry.index, evidence);
-                        }
-                    }
-                    outcomes.push(outcome);
-                }
-                let changes = overlay.into_changes();
-                let difference = Counts::difference(&view, &changes).map_err(corrupt)?;
-                let (changed, mut deleted) = (changed_credentials(&view, &changes).map_err(corrupt)?, Vec::new());
-                for id in &changed {
-                    if changes.get(&registry::key(registry::table::CREDENTIAL, &[id.as_ref()])) == Some(&None) {
-                        deleted.extend(view.credential(*id).map_err(corrupt)?.map(|record| (*id, record.holder)));
-                    }
-                }
-                view.write(&changes)?;
-                if let Some(last) = entries.last() {
-                    transaction.open_table(POSITION)?.insert(APPLIED, last.position.as_slice())?;
-                }
-                Ok(((outcomes, all_evidence), difference, changed, deleted))
-            })
-            .await?;
-        for (credential, holder) in deleted {
-            tracing::warn!(%holder, %credential, "a credential got no key and is deleted");
-        }
-        self.directory.note(changed);
-        if let Some(census) = &mut *self.census.lock() {
-            census.add(difference);
-        }
-        Ok(applied)
-    }
 }
 
 impl store::WriteView<'_> {
@@ -279,13 +196,6 @@ impl store::WriteView<'_> {
             Some(_) => Ok(Some(self.cluster().map_err(corrupt)?.cluster)),
             None => Ok(None),
         }
-    }
-}
-
-fn not_applied(error: ApplyError) -> StoreError {
-    match error {
-        ApplyError::Store(error) => corrupt(error),
-        ApplyError::Outdated(error) => StoreError::declined(error.to_string()),
     }
 }
 

@@ -15,7 +15,7 @@ use crate::store::{Database, StoreError};
 pub(super) const REGISTRY: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("registry");
 
 /// Weak, because a census that is still counting holds a view.
-type WeakCensus = Weak<Mutex<Option<Census<StateView>>>>;
+pub(super) type WeakCensus = Weak<Mutex<Option<Census<StateView>>>>;
 
 /// A consistent view for reading. Open one per request or batch: it keeps old pages alive.
 pub struct StateView {

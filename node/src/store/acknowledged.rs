@@ -20,7 +20,7 @@ use warifu_protocol::canonical::sha256;
 
 use super::error::StoreError;
 
-/// The number of the last commit that was awaited, in the store itself.
+/// The number of the last commit, in the store itself.
 const COMMITS: TableDefinition<'static, (), u64> = TableDefinition::new("commits");
 
 /// Between two fsyncs of the file. Each takes the disk from the next commit for as long as a commit takes.
@@ -79,7 +79,7 @@ pub(super) fn last_acknowledged(store: &Path) -> io::Result<u64> {
     Ok(numbers.max().unwrap_or(0))
 }
 
-/// The last awaited commit that a store has; 0 in one that was written before commits were counted.
+/// The last commit that a store has; 0 in one that was written before commits were counted.
 pub(super) fn last_commit(transaction: &ReadTransaction) -> Result<u64, redb::Error> {
     match transaction.open_table(COMMITS) {
         Ok(table) => Ok(table.get(())?.map_or(0, |commit| commit.value())),

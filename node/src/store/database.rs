@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::acknowledged::{Acknowledged, last_commit};
 use super::error::StoreError;
 use super::verify::verify;
-use super::writer::{self, Commits, JOBS_WAITING_MAX, Job, Latch, Queued, StoreHealth, WriteDurability};
+use super::writer::{self, Commits, JOBS_WAITING_MAX, Job, Latch, StoreHealth};
 
 /// Settings of one store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,7 +37,7 @@ pub struct Database {
 #[derive(Debug)]
 struct Inner {
     database: Arc<redb::Database>,
-    jobs: Option<mpsc::Sender<Queued>>,
+    jobs: Option<mpsc::Sender<Box<dyn Job>>>,
     latch: Arc<Latch>,
     writer: Option<std::thread::JoinHandle<()>>,
 }
@@ -49,15 +49,6 @@ impl Database {
     /// # Errors
     /// [`StoreError::Damaged`], [`StoreError::Open`].
     pub fn open(path: &Path, options: DatabaseOptions) -> Result<Self, StoreError> {
-        Self::open_nice(path, options, 0)
-    }
-
-    /// [`Database::open`] with a writer that leaves the processor to threads of normal priority as far as `niceness`
-    /// says (`nice(2)`, 0 to 19): for what may wait for them.
-    ///
-    /// # Errors
-    /// As [`Database::open`].
-    pub fn open_nice(path: &Path, options: DatabaseOptions, niceness: i32) -> Result<Self, StoreError> {
         verify(path)?;
         let open = |error: redb::Error| StoreError::Open { path: path.to_owned(), source: Arc::new(error) };
         let database = redb::Builder::new()
@@ -65,7 +56,7 @@ impl Database {
             .create(path)
             .map_err(|error| open(error.into()))?;
         let acknowledged = Acknowledged::open(path).map_err(|error| open(error.into()))?;
-        Self::with(database, Some(acknowledged), niceness)
+        Self::with(database, Some(acknowledged))
     }
 
     /// A store on any medium, such as memory or one that fails on purpose.
@@ -78,10 +69,10 @@ impl Database {
             .set_cache_size(options.cache_bytes)
             .create_with_backend(backend)
             .map_err(|error| open(error.into()))?;
-        Self::with(database, None, 0)
+        Self::with(database, None)
     }
 
-    fn with(database: redb::Database, acknowledged: Option<Acknowledged>, niceness: i32) -> Result<Self, StoreError> {
+    fn with(database: redb::Database, acknowledged: Option<Acknowledged>) -> Result<Self, StoreError> {
         let commits = Commits { last: last_commit(&database.begin_read()?)?, acknowledged };
         let database = Arc::new(database);
         let latch = Arc::new(Latch::new());
@@ -89,7 +80,6 @@ impl Database {
         let writer = {
             let (database, latch) = (Arc::clone(&database), Arc::clone(&latch));
             std::thread::Builder::new().name("store-writer".into()).spawn(move || {
-                crate::blocking::step_back(niceness);
                 writer::run(&database, commits, &latch, &mut queue);
             })
         }
@@ -131,7 +121,7 @@ impl Database {
         F: FnMut(&WriteTransaction) -> Result<T, StoreError> + Send + 'static,
     {
         let (answer, waiting) = oneshot::channel();
-        self.submit(WriteDurability::Fsync, f, move |outcome| {
+        self.submit(f, move |outcome| {
             // A caller that has gone away does not want it.
             let _ = answer.send(outcome);
         })
@@ -144,14 +134,13 @@ impl Database {
     ///
     /// # Errors
     /// [`StoreError::Closed`]; `done` is not called then.
-    pub async fn submit<T, F, D>(&self, durability: WriteDurability, f: F, done: D) -> Result<(), StoreError>
+    pub async fn submit<T, F, D>(&self, f: F, done: D) -> Result<(), StoreError>
     where
         T: Send + 'static,
         F: FnMut(&WriteTransaction) -> Result<T, StoreError> + Send + 'static,
         D: FnOnce(Result<T, StoreError>) + Send + 'static,
     {
-        let queued = Queued { job: Box::new(Closure { f, done, value: None }), durability };
-        self.jobs().send(queued).await.map_err(|_| StoreError::Closed)
+        self.jobs().send(Box::new(Closure { f, done, value: None })).await.map_err(|_| StoreError::Closed)
     }
 
     /// [`Database::write`] from a thread that may block.
@@ -183,8 +172,7 @@ impl Database {
             // A caller that has gone away does not want it.
             let _ = answer.send((outcome, since.elapsed()));
         };
-        let queued = Queued { job: Box::new(Closure { f, done, value: None }), durability: WriteDurability::Fsync };
-        let sent = self.jobs().blocking_send(queued);
+        let sent = self.jobs().blocking_send(Box::new(Closure { f, done, value: None }));
         let made = meanwhile();
         let written = sent.ok().and_then(|()| waiting.blocking_recv().ok());
         let (outcome, took) = written.unwrap_or_else(|| (Err(StoreError::Closed), since.elapsed()));
@@ -197,7 +185,7 @@ impl Database {
         self.inner.latch.health()
     }
 
-    fn jobs(&self) -> &mpsc::Sender<Queued> {
+    fn jobs(&self) -> &mpsc::Sender<Box<dyn Job>> {
         self.inner.jobs.as_ref().expect("taken only while dropping")
     }
 }

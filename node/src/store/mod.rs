@@ -9,4 +9,4 @@ mod writer;
 pub use database::{Database, DatabaseOptions, compact};
 pub use error::StoreError;
 pub use verify::{open_unchanged, verify};
-pub use writer::{JOBS_PER_COMMIT_MAX, JOBS_WAITING_MAX, StoreHealth, WriteDurability};
+pub use writer::{JOBS_PER_COMMIT_MAX, JOBS_WAITING_MAX, StoreHealth};

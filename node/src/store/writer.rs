@@ -15,16 +15,6 @@ pub const JOBS_WAITING_MAX: usize = 1024;
 /// Jobs in one commit. More would lengthen the wait of the first without saving a noticeable part of an fsync each.
 pub const JOBS_PER_COMMIT_MAX: usize = 512;
 
-/// The durability that a caller is promised.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum WriteDurability {
-    /// On disk before the answer.
-    Fsync,
-    /// In the file's order, but on disk only with the next [`WriteDurability::Fsync`] job; lost in a crash before it.
-    /// For what can be worked out again.
-    Later,
-}
-
 /// Whether a store still takes writes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StoreHealth {
@@ -44,11 +34,6 @@ pub(super) trait Job: Send {
 
     /// Answers the caller: with what the last run gave, or with the error that kept it from being committed.
     fn finish(self: Box<Self>, outcome: Result<(), StoreError>);
-}
-
-pub(super) struct Queued {
-    pub(super) job: Box<dyn Job>,
-    pub(super) durability: WriteDurability,
 }
 
 /// Shared with readers of the health.
@@ -77,14 +62,19 @@ impl Latch {
 /// The commit counter.
 #[derive(Debug)]
 pub(super) struct Commits {
-    /// The number of the last one that was awaited.
+    /// The number of the last one.
     pub(super) last: u64,
     /// Where their numbers go; a store that is no file has none.
     pub(super) acknowledged: Option<Acknowledged>,
 }
 
 /// Takes jobs until every sender is gone.
-pub(super) fn run(database: &Database, mut commits: Commits, latch: &Arc<Latch>, queue: &mut mpsc::Receiver<Queued>) {
+pub(super) fn run(
+    database: &Database,
+    mut commits: Commits,
+    latch: &Arc<Latch>,
+    queue: &mut mpsc::Receiver<Box<dyn Job>>,
+) {
     while let Some(first) = queue.blocking_recv() {
         let mut batch = vec![first];
         while batch.len() < JOBS_PER_COMMIT_MAX
@@ -93,8 +83,8 @@ pub(super) fn run(database: &Database, mut commits: Commits, latch: &Arc<Latch>,
             batch.push(next);
         }
         if let StoreHealth::Failed { reason } = latch.health() {
-            for queued in batch {
-                queued.job.finish(Err(StoreError::Latched { reason: reason.clone() }));
+            for job in batch {
+                job.finish(Err(StoreError::Latched { reason: reason.clone() }));
             }
             continue;
         }
@@ -103,12 +93,12 @@ pub(super) fn run(database: &Database, mut commits: Commits, latch: &Arc<Latch>,
 }
 
 /// Commits what does not decline: all of it, or nothing.
-fn commit(database: &Database, commits: &mut Commits, latch: &Latch, mut batch: Vec<Queued>) {
+fn commit(database: &Database, commits: &mut Commits, latch: &Latch, mut batch: Vec<Box<dyn Job>>) {
     while !batch.is_empty() {
         match attempt(database, commits, &mut batch) {
             Ok(()) => {
-                for queued in batch {
-                    queued.job.finish(Ok(()));
+                for job in batch {
+                    job.finish(Ok(()));
                 }
                 if let Some(Err(error)) = commits.acknowledged.as_mut().map(Acknowledged::sync_at_times) {
                     latch.fail(&redb::Error::Io(error).into());
@@ -117,12 +107,12 @@ fn commit(database: &Database, commits: &mut Commits, latch: &Latch, mut batch: 
             }
             // The transaction was given up with what the others wrote into it, so they run again without it.
             Err(Failed { job: Some(index), error }) if !error.is_engine_failure() => {
-                batch.remove(index).job.finish(Err(error))
+                batch.remove(index).finish(Err(error))
             }
             Err(Failed { error, .. }) => {
                 latch.fail(&error);
-                for queued in batch {
-                    queued.job.finish(Err(error.clone()));
+                for job in batch {
+                    job.finish(Err(error.clone()));
                 }
                 return;
             }
@@ -136,21 +126,16 @@ struct Failed {
     error: StoreError,
 }
 
-fn attempt(database: &Database, commits: &mut Commits, batch: &mut [Queued]) -> Result<(), Failed> {
+fn attempt(database: &Database, commits: &mut Commits, batch: &mut [Box<dyn Job>]) -> Result<(), Failed> {
     let engine = |error: StoreError| Failed { job: None, error };
     let mut transaction = database.begin_write().map_err(|error| engine(error.into()))?;
-    let is_awaited = batch.iter().any(|queued| queued.durability == WriteDurability::Fsync);
-    let durability = if is_awaited { Durability::Immediate } else { Durability::None };
-    transaction.set_durability(durability).map_err(|error| engine(error.into()))?;
-    for (index, queued) in batch.iter_mut().enumerate() {
-        if let Err(error) = queued.job.run(&transaction) {
+    transaction.set_durability(Durability::Immediate).map_err(|error| engine(error.into()))?;
+    for (index, job) in batch.iter_mut().enumerate() {
+        if let Err(error) = job.run(&transaction) {
             // If giving up fails too the disk is bad, and the next transaction says so.
             let _ = transaction.abort();
             return Err(Failed { job: Some(index), error });
         }
-    }
-    if !is_awaited {
-        return transaction.commit().map_err(|error| engine(error.into()));
     }
     let number = commits.last + 1;
     count(&transaction, number).map_err(engine)?;

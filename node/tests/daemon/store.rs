@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use redb::backends::InMemoryBackend;
 use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition, WriteTransaction};
 use tokio::task::JoinHandle;
-use warifu_node::store::{Database, StoreError, StoreHealth, WriteDurability};
+use warifu_node::store::{Database, StoreError, StoreHealth};
 
 use super::disk::{Disk, Fate};
 use super::support::OPTIONS;
@@ -55,20 +55,8 @@ async fn a_job_owns_nothing_any_more_when_its_caller_is_answered() {
     let (owned, (answer, answered)) = (Arc::new(0), channel());
     let watched = Arc::downgrade(&owned);
     let done = move |_| answer.send(watched.strong_count()).unwrap();
-    database.submit(WriteDurability::Fsync, move |_| Ok(*owned), done).await.unwrap();
+    database.submit(move |_| Ok(*owned), done).await.unwrap();
     assert_eq!(answered.recv(), Ok(0));
-}
-
-#[tokio::test]
-async fn a_writer_steps_back_as_far_as_it_is_told_and_only_it() {
-    let dir = tempfile::tempdir().unwrap();
-    let priority = || rustix::process::getpriority_process(None).unwrap();
-    let own = priority();
-    for (name, niceness) in [("first.redb", 0), ("later.redb", 5)] {
-        let database = Database::open_nice(&dir.path().join(name), OPTIONS, niceness).unwrap();
-        assert_eq!(database.write(move |_| Ok(priority())).await.unwrap(), (own + niceness).min(19), "{name}");
-        assert_eq!(priority(), own, "the process keeps its own");
-    }
 }
 
 #[tokio::test]

@@ -111,6 +111,8 @@ pub(super) struct Injection {
     /// The longest time from its end until whoever it had hit served again, where that took no start of a node on its
     /// own disk.
     pub(super) healed: Option<Duration>,
+    /// How long one entry occupies the leader's link, if that was slowed down.
+    pub(super) link_busy: Duration,
     /// When fewer than t nodes were there.
     pub(super) dark: Vec<(Instant, Instant)>,
     /// When documents may fail: from the beginning of the dark until t nodes gave shares again.
@@ -226,7 +228,7 @@ impl Planned {
         let Some(kind) = self.second else { return self.nemesis.strike(cluster).await };
         let second = Second::begin(cluster, kind).await?;
         let mut injection = self.nemesis.strike(cluster).await?;
-        let Injection { times, recoveries, healed, notes, second_times: _, dark: _, excused: _ } =
+        let Injection { times, recoveries, healed, notes, second_times: _, link_busy: _, dark: _, excused: _ } =
             second.end(cluster).await?;
         injection.second_times = Some(times);
         injection.recoveries.extend(recoveries);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
+use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_testkit::Wait;
 use warifu_testkit::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
 
@@ -97,6 +98,9 @@ pub(super) async fn slow_sites(cluster: &mut Cluster) -> anyhow::Result<Injectio
 /// One node has the slowest link that the manual allows, and a CRL has to cross it.
 pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let node = if cluster.dice.permille(500) { cluster.leader().await? } else { cluster.draw_one()? };
+    let leads = cluster.status(node).await.is_some_and(|status| status.leader == Some(node));
+    let copies = if leads { cluster.taken.all().len() - 1 } else { 0 };
+    let link_busy = Duration::from_secs((8 * CRL_CHUNK_BYTES * copies) as u64) / SLOW_BITS_PER_SECOND;
     cluster.mesh.link_faults().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
     let since = Instant::now();
     let outcome = match bring_large_crl(&cluster.fixture.cluster, CRL_BYTES).await {
@@ -105,7 +109,8 @@ pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection
         Err(error) if cluster.is_restless => format!("a CRL upload failed: {error}"),
         Err(error) => return Err(error.context(format!("a CRL, with node {node} on a slow link"))),
     };
-    over(cluster, format!("node {node}; {outcome}")).await
+    let role = if leads { "leader" } else { "node" };
+    Ok(Injection { link_busy, ..over(cluster, format!("{role} {node}; {outcome}")).await? })
 }
 
 /// Each directed pair has faults of its own, and some are cut: nobody promises that enough nodes hear each other

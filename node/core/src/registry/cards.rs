@@ -8,7 +8,9 @@ use super::crl::lookup::covering;
 use super::crl::serials::is_listed;
 use super::store::StateStore;
 pub(super) use warifu_pki::serial_digest;
-use warifu_pki::{Certificate, ListedAt, TrustAnchor, VerifiedPath, verify_card_signature, verify_path};
+use warifu_pki::{
+    Certificate, ListedAt, TrustAnchor, VerifiedPath, parse_authority, verify_card_signature, verify_path,
+};
 use warifu_protocol::printable::error_chain;
 
 /// A card's signature with all that is needed to check it.
@@ -150,7 +152,5 @@ pub(super) fn parse_all(
             limit: INTERMEDIATES_MAX as u64,
         });
     }
-    ders.iter()
-        .map(|der| Certificate::parse_in(context.profile(), der.as_slice()).map_err(|error| refused(&error)))
-        .collect()
+    ders.iter().map(|der| parse_authority(context.profile(), der.as_slice()).map_err(|error| refused(&error))).collect()
 }

@@ -84,6 +84,7 @@ pub use replacements::{
     LoggedConsents, applied_consents, consent_rule, logged_consents, replacement_consents, roster_consents,
 };
 pub use roster::{check_rsa_fits, rsa_misfit};
+pub use sessions::are_only_sessions;
 pub(crate) use stops::is_stopped;
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};

@@ -1,5 +1,7 @@
 //! Typed reads of applied state.
 
+use std::sync::{PoisonError, RwLock};
+
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_protocol::limits::{DEALING_KEYS_MAX, REPAIRS_OPEN_MAX, SESSIONS_OPEN_MAX};
@@ -54,9 +56,10 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails or holds no genesis.
     fn cluster(&self) -> Result<ClusterRecord, StateStoreError> {
-        let record: ClusterRecord = read(self, &key(table::CLUSTER, &[]))?
+        let bytes = self
+            .get(&[table::CLUSTER])?
             .ok_or_else(|| StateStoreError { reason: "the state has no genesis".to_owned() })?;
-        Ok(ClusterRecord { strict: super::strict::strictness(self)?, ..record })
+        Ok(ClusterRecord { strict: super::strict::strictness(self)?, ..decode_cluster(bytes)? })
     }
 
     /// The orders that changed the cluster after a revision, in the order in which they were applied.
@@ -615,6 +618,19 @@ const REPAIRS_MAX: usize = REPAIRS_OPEN_MAX * NodeId::MAX as usize;
 
 pub(super) fn workplaces_key(credential: CredentialId) -> Vec<u8> {
     key(table::WORKPLACES, &[credential.as_ref()])
+}
+
+/// Keeps the last result, because nearly every entry and request reads this record, and its keys are slow to decode.
+fn decode_cluster(bytes: Vec<u8>) -> Result<ClusterRecord, StateStoreError> {
+    static LAST: RwLock<Option<(Vec<u8>, ClusterRecord)>> = RwLock::new(None);
+    if let Some((known, record)) = &*LAST.read().unwrap_or_else(PoisonError::into_inner)
+        && *known == bytes
+    {
+        return Ok(record.clone());
+    }
+    let record: ClusterRecord = decode(&bytes)?;
+    *LAST.write().unwrap_or_else(PoisonError::into_inner) = Some((bytes, record.clone()));
+    Ok(record)
 }
 
 /// Key of a helper's commitments.

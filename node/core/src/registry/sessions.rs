@@ -138,6 +138,15 @@ fn replace<S: StateStore>(state: &mut Overlay<'_, S>, statement: &Statement) -> 
     Ok(())
 }
 
+/// Returns true if these changes touch nothing but what logins and logouts write.
+#[must_use]
+pub fn are_only_sessions(changes: &Changes) -> bool {
+    use table::{CARD_VALIDITY, OPEN_SESSION, SESSION, SESSION_CARD_LISTED, SESSION_EXPIRY, TIME, WORKPLACES};
+    let own = [TIME, SESSION, OPEN_SESSION, SESSION_EXPIRY, SESSION_CARD_LISTED, WORKPLACES, CARD_VALIDITY];
+    let mut tables = changes.range(vec![table::HASHED_FROM]..).filter_map(|(changed, _)| changed.first());
+    tables.all(|changed| own.contains(changed))
+}
+
 /// The sessions that are closed by these changes.
 pub(super) fn closed_in(changes: &Changes) -> Result<Vec<SessionId>, StateStoreError> {
     let mut closed = Vec::new();

@@ -14,8 +14,9 @@ use super::support::{
     CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, assert_refused, card_params, policies, resign, resign_crl,
     set_validity, signing_params,
 };
+use crate::authorities::verify_signature;
 use crate::path::{AnchorError, INTERMEDIATES_MAX};
-use crate::{Certificate, Crl, PathError as E, Profile, TrustAnchor, verify_path};
+use crate::{Certificate, Crl, PathError as E, Profile, TrustAnchor, parse_authority, verify_path};
 
 const MNC: AnchorKind = AnchorKind::JpkiUserAuthentication;
 
@@ -44,6 +45,19 @@ fn a_card_chains_in_one_or_two_steps() {
     assert_eq!((direct.issuer(), direct.intermediate()), (&anchors[0].certificate, None));
     let through = verify_path(&issue(&ca, |_| {}), &intermediates, &anchors, MNC, NOW).unwrap();
     assert_eq!((through.issuer(), through.anchor()), (&intermediates[0], &anchors[0]));
+}
+
+#[test]
+fn a_cached_ca_answers_for_no_other_bytes_key_or_profile() {
+    let roots = [TestCa::root("Root"), TestCa::root("Root")];
+    let cas = roots.each_ref().map(|root| root.under("CA", |_| {}).certificate());
+    for profile in [Profile::Current, Profile::Current, Profile::First] {
+        for (ca, root) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+            let cached = parse_authority(profile, cas[ca].der()).unwrap();
+            assert_eq!(cached, Certificate::parse_in(profile, cas[ca].der()).unwrap());
+            assert_eq!(verify_signature(&cached, roots[root].certificate().key()).is_ok(), ca == root);
+        }
+    }
 }
 
 #[test]
