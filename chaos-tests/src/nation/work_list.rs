@@ -8,7 +8,7 @@ use warifu_core::registry::CredentialRecord;
 use warifu_measure::median;
 use warifu_protocol::career::Duty;
 use warifu_protocol::wire::CredentialState;
-use warifu_testkit::Wait;
+use warifu_testkit::{DAY, Wait};
 
 use super::desk::{self, Console};
 use super::population::{self, Population};
@@ -17,10 +17,12 @@ use super::{PROGRESS, sites};
 use crate::command::ClusterOptions;
 use crate::commands::Commands;
 use crate::fixture::Fixture;
+use crate::site::peak_bytes_of;
 
 const NODES: u8 = 3;
 const ORIGINALS: u32 = 2;
 /// One of this many holders has no card, one is suspended, and one is revoked. That fills the page at both sizes.
+/// All others have a certificate to renew, as when they were imported together.
 const OWED_ONE_IN: u32 = 100;
 const VIEWS: u32 = 101;
 const SETTLING: Duration = Duration::from_secs(600);
@@ -37,6 +39,7 @@ pub(super) async fn run(options: &ClusterOptions, holders: u32) -> anyhow::Resul
         let commands = Commands::of(&fixture.cluster, &program);
         desk::import(&fixture.cluster, &commands, "original", ORIGINALS).await?;
         Population::copy(&mut fixture, holders, owe).await?;
+        PROGRESS.tell("starting the nodes")?;
         sites::start_all(&mut fixture.cluster).await?;
         // After a start the nodes make a snapshot and check all shares, and may answer too late.
         let wait = Wait::at_most(SETTLING).every(Duration::from_secs(5));
@@ -54,6 +57,7 @@ pub(super) async fn run(options: &ClusterOptions, holders: u32) -> anyhow::Resul
     let figures = |place: usize| {
         let mut figures = Figures::new(sizes[place], NODES);
         figures.judge("console: work list, ms", median(&millis[place]), Aim::Flat("growth of the work list"))?;
+        figures.note("peak memory of a node, MB", peak_bytes_of(&desks[place].1.cluster)? as f64 / 1e6)?;
         anyhow::Ok(figures)
     };
     Ok(Report::new(Some(figures(0)?), figures(1)?))
@@ -64,7 +68,7 @@ fn owe(holder: u32, record: &mut CredentialRecord) {
         0 => record.authenticators.clear(),
         1 => record.suspended_by_order = true,
         2 => record.state = CredentialState::Revoked,
-        _ => {}
+        _ => record.certificate.iter_mut().for_each(|certificate| certificate.not_after = now().plus(60 * DAY)),
     }
     record.settle();
 }

@@ -8,6 +8,8 @@ use crate::{AuthenticatorKind, CertificateHash, CredentialId, UnixMillis};
 
 /// Careers in the answers to one query. One has about 1 kB, and 2 kB more for each former key.
 pub const CAREERS_MAX: u16 = 256;
+/// A duty's list is counted up to this many rows, so that a page costs the same however long the list is.
+pub const DUE_TOTAL_MAX: u64 = 10_000;
 
 /// A credential with its keys, certificates, cards and names, including those that have ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -123,7 +125,7 @@ pub enum Duty {
     CertificateEnd,
     /// She has a next key. The time is that of its order.
     NextKey,
-    /// The CA has still to revoke certificates of ended keys. The time is the last of their ends.
+    /// The CA has still to revoke certificates of ended keys. The time is the end of the first of those keys.
     Revocation,
     /// Her credential is revoked. The time is that of the planned destruction, or else of the revocation.
     Destruction,
@@ -171,7 +173,7 @@ pub struct DuePlace {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DuePage {
     pub rows: Vec<DueRow>,
-    /// The number of rows on all pages.
+    /// The number of rows on all pages, or 10,000 if there are more.
     pub total: u64,
     /// The position after this page, if there are more rows.
     pub next: Option<DuePlace>,

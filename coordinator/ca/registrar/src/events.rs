@@ -201,7 +201,8 @@ impl Registrar {
             if stage == Stage::Done {
                 dossier.standing.hindrance = Some(Hindrance::Unknown);
             }
-            live.extend(matches!(stage, Stage::Done | Stage::Withdrawal).then_some(dossier));
+            let awaits_crl = stage == Stage::Refused && dossier.findings.unused.is_some();
+            live.extend((awaits_crl || matches!(stage, Stage::Done | Stage::Withdrawal)).then_some(dossier));
         }
         let stored = Vec::from_iter(live.iter().map(|dossier| (**dossier).clone()));
         let follow = async { self.follow(&stored, &self.cluster().await?).await };
@@ -227,10 +228,10 @@ pub(crate) fn record(
         false => Ok(()),
     };
     if !Stage::DECIDED.contains(&stage) {
-        // A read must not prolong the retention, so only a new stage is stored.
+        // A read must not prolong the retention, so only a new stage or a revocation is stored.
         let mut shown = seen.clone();
         follow(&mut shown)?;
-        if shown.standing.stage == stage {
+        if shown.standing.stage == stage && shown.findings.unused == seen.findings.unused {
             return Ok(shown);
         }
     }

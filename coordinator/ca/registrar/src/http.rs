@@ -67,6 +67,7 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
         .routes(routes!(credential_of))
         .routes(routes!(dossiers))
         .routes(routes!(dossier))
+        .routes(routes!(unused_certificates))
         .routes(routes!(original))
         .routes(routes!(originals))
         .routes(routes!(checks))
@@ -185,6 +186,22 @@ async fn dossiers(
         page.applications.iter_mut().for_each(Dossier::for_released_client);
         page.damaged.clear();
     }
+    Ok(Json(page))
+}
+
+/// Lists the applications with an unused certificate that the CA has still to revoke, oldest first.
+#[utoipa::path(get, path = "/v1/unused-certificates", tag = "desk",
+    params(("after" = Option<i64>, Query, description = "`next` of the previous page.")),
+    responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
+async fn unused_certificates(
+    State(registrar): App,
+    _: Desk,
+    page: Result<Query<PageQuery>, QueryRejection>,
+) -> Reply<DossierPage> {
+    let after = page.map_err(malformed)?.0.after;
+    let mut page = registrar.store(|store| store.with_unused(after))?;
+    registrar.bring_up_to_date(&mut page.applications).await;
+    page.applications.retain(|one| one.findings.unused.is_some());
     Ok(Json(page))
 }
 

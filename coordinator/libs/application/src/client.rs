@@ -97,6 +97,19 @@ fn refusal_in(problem: &Problem, document: &Value) -> Option<Refusal> {
     Some(Refusal::deserialize(&document["refusal"]).unwrap_or_else(from_detail))
 }
 
+async fn gather<F: Future<Output = Result<DossierPage, RegistrarError>>>(
+    after: i64,
+    enough: usize,
+    page: impl Fn(i64) -> F,
+) -> Result<DossierPage, RegistrarError> {
+    let mut all = DossierPage { next: Some(after), ..DossierPage::default() };
+    while let Some(after) = all.next.filter(|_| all.applications.len() < enough) {
+        all.append(page(after).await?);
+        all.next.take_if(|next| *next <= after);
+    }
+    Ok(all)
+}
+
 impl RegistrarClient {
     /// Creates the client without connecting. The connection's URL and CA are the registrar's.
     pub fn new(connection: &Connection) -> Result<Self, RegistrarError> {
@@ -168,12 +181,20 @@ impl RegistrarClient {
         after: i64,
         enough: usize,
     ) -> Result<DossierPage, RegistrarError> {
-        let mut all = DossierPage { next: Some(after), ..DossierPage::default() };
-        while let Some(after) = all.next.filter(|_| all.applications.len() < enough) {
-            all.append(self.search(stages, text, after).await?);
-            all.next.take_if(|next| *next <= after);
-        }
-        Ok(all)
+        gather(after, enough, |after| self.search(stages, text, after)).await
+    }
+
+    /// As [`Self::search_all`], for the applications with an unused certificate.
+    pub async fn with_unused_certificates(&self, enough: usize) -> Result<DossierPage, RegistrarError> {
+        gather(0, enough, |after| self.unused_page(after)).await
+    }
+
+    async fn unused_page(&self, after: i64) -> Result<DossierPage, RegistrarError> {
+        Ok(match self.0.get(&format!("/v1/unused-certificates?after={after}")).await {
+            // A registrar before version 0.5.0 has no next key certified.
+            Err(error) if error.is(ProblemCode::NotFound) => DossierPage::default(),
+            page => page?,
+        })
     }
 
     /// As [`Self::all`], without the damaged records.

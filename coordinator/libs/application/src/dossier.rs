@@ -323,6 +323,7 @@ impl Dossier {
         self.findings.key = None;
         self.findings.had_card = false;
         self.findings.earlier_recovery = None;
+        self.findings.unused = None;
     }
 
     /// Removes what a client before version 4 does not know. A doubt stays a doubt.

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_pages::{Text, messages, text};
-use warifu_protocol::UnixMillis;
 use warifu_protocol::directory::HolderRow;
+use warifu_protocol::{Blob, UnixMillis};
 
 use crate::doubt::Doubt;
 use crate::refusal::Refusal;
@@ -31,6 +31,18 @@ pub struct Findings {
     /// The cluster's latest recovery before the application was done, which cannot have undone it. Since version 5.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier_recovery: Option<UnixMillis>,
+    /// It stays at any stage, until a CRL lists it or it expires. Since version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unused: Option<UnusedCertificate>,
+}
+
+/// The certificate of a next key that was cancelled or lost. The cluster never had it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct UnusedCertificate {
+    pub certificate: Blob,
+    pub intermediates: Vec<Blob>,
+    /// The time at which the registrar saw that the key had ended.
+    pub since: UnixMillis,
 }
 
 impl Findings {

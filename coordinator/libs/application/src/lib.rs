@@ -25,7 +25,7 @@ pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError}
 pub use client::{RegistrarClient, RegistrarError};
 pub use dossier::{Dossier, DossierPage, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
 pub use doubt::Doubt;
-pub use findings::{Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey};
+pub use findings::{Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey, UnusedCertificate};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
     CHECKS_MAX, Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicenceFinding, LicencePage, LicenceRow,

@@ -30,6 +30,8 @@ impl Basis {
 }
 
 /// Returns the credentials whose entries these changes affect. `before` does not have the changes yet.
+///
+/// It reads the changed blocks of a CRL, and at most one record for each serial that came or went.
 pub fn changed_credentials(before: &impl StateStore, changes: &Changes) -> Result<Vec<CredentialId>, StateStoreError> {
     let keys_in = |table: u8| changes.range(vec![table]..vec![table + 1]).map(|(key, _)| key);
     let own = [table::CREDENTIAL, table::HOLDER_NAMES, table::CREDENTIAL_KEYS, table::HISTORY];

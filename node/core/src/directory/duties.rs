@@ -1,5 +1,6 @@
 //! What is or will be owed to a credential, and when. Nothing here reads the clock, so the index can keep the result.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use warifu_pki::folding::is_same_name;
@@ -41,32 +42,30 @@ impl CardEnds {
     }
 }
 
-/// Returns the times at which a duty is on its list.
-pub(super) const fn window(duty: Duty, now: UnixMillis, horizon: UnixMillis) -> Range<UnixMillis> {
+/// Returns the time before which a duty must be to be on its list.
+pub(super) const fn listed_before(duty: Duty, now: UnixMillis, horizon: UnixMillis) -> UnixMillis {
     match duty {
-        Duty::CertificateEnd | Duty::CardEnd => ALREADY..horizon,
-        Duty::NoCard => ALREADY..now,
-        Duty::Revocation => now..NEVER,
+        Duty::CertificateEnd | Duty::CardEnd => horizon,
+        Duty::NoCard => now,
         Duty::FirstCertificate
+        | Duty::Revocation
         | Duty::NextKey
         | Duty::Destruction
         | Duty::CardUnknown
         | Duty::Binding
         | Duty::Suspension
-        | Duty::Rename => ALREADY..NEVER,
+        | Duty::Rename => NEVER,
     }
 }
 
+/// Returns the duties but [`revocations`], each with its time.
 pub(super) fn duties(
     state: &impl StateStore,
     records: &Records<'_>,
     cards: &CardEnds,
 ) -> Result<Box<[(Duty, UnixMillis)]>, StateStoreError> {
     let record = records.record;
-    let mut all = vec![
-        (Duty::Revocation, unrevoked_until(state, records)?),
-        (Duty::Binding, record.pending.iter().map(|pending| pending.effective_at).min()),
-    ];
+    let mut all = vec![(Duty::Binding, record.pending.iter().map(|pending| pending.effective_at).min())];
     if has_ended(record.state) {
         let at = record.destroy_at.or_else(|| records.ended_at()).unwrap_or(ALREADY);
         all.push((Duty::Destruction, (record.state == CredentialState::Revoked).then_some(at)));
@@ -87,15 +86,34 @@ pub(super) fn duties(
     Ok(all.into_iter().filter_map(|(duty, at)| Some((duty, at?))).collect())
 }
 
-/// Returns the last end of the certificates that the CA should revoke.
-fn unrevoked_until(state: &impl StateStore, records: &Records<'_>) -> Result<Option<UnixMillis>, StateStoreError> {
-    let mut last = None;
-    for (key, certificate) in records.certificates().filter(|(key, _)| records.revocation_due_since(*key).is_some()) {
-        if records.certificate_row(state, key, certificate)?.listing != CrlListing::Revoked {
-            last = last.max(Some(certificate.not_after));
+/// A period in which the oldest revocation that the CA owes a credential stays the same. It ends with that certificate.
+pub(super) struct Revocation {
+    pub(super) since: UnixMillis,
+    pub(super) during: Range<UnixMillis>,
+}
+
+/// Returns the periods in sequence. They do not overlap, so a list has each credential once.
+pub(super) fn revocations(
+    state: &impl StateStore,
+    records: &Records<'_>,
+) -> Result<Box<[Revocation]>, StateStoreError> {
+    let mut owed = Vec::new();
+    for (key, certificate) in records.certificates() {
+        if let Some(since) = records.revocation_due_since(key)
+            && records.certificate_row(state, key, certificate)?.listing != CrlListing::Revoked
+        {
+            owed.push((since, Reverse(certificate.not_after)));
         }
     }
-    Ok(last)
+    owed.sort_unstable();
+    let mut periods = Vec::<Revocation>::new();
+    for (since, Reverse(end)) in owed {
+        let from = periods.last().map_or(ALREADY, |last| last.during.end);
+        if from <= end {
+            periods.push(Revocation { since, during: from..end.plus(1) });
+        }
+    }
+    Ok(periods.into())
 }
 
 fn suspended_at(records: &Records<'_>) -> UnixMillis {

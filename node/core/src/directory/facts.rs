@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::career::{CAREERS_MAX, DuePage, DueQuery, DueRow};
+use warifu_protocol::career::{CAREERS_MAX, DUE_TOTAL_MAX, DuePage, DueQuery, DueRow};
 use warifu_protocol::facts::{Answer, Cards, CrlIssue, NEXT_KEYS_MARK, Question};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::{CredentialChange, CredentialId, Name, Sha256};
@@ -96,18 +96,17 @@ pub fn due_page(
     if !index.is_complete() {
         return Ok(None);
     }
-    let (policy, limit) = (state.cluster()?.policy, usize::from(query.limit.clamp(1, CAREERS_MAX)));
-    let (mut page, mut last) = (DuePage::default(), None);
-    for (place, _) in index.due(query.duty, query.now, query.horizon) {
-        page.total += 1;
-        if page.rows.len() == limit {
-            page.next = last;
-        } else if Some(place) > query.after {
-            page.rows.extend(career(state, &policy, place.credential)?.map(|career| DueRow { at: place.at, career }));
-            last = Some(place);
-        }
+    let policy = state.cluster()?.policy;
+    let list = |after| index.due(query.duty, query.now, query.horizon, after);
+    let mut following = list(query.after);
+    let mut rows = Vec::new();
+    let mut last = None;
+    for (place, _) in following.by_ref().take(query.limit.clamp(1, CAREERS_MAX).into()) {
+        rows.extend(career(state, &policy, place.credential)?.map(|career| DueRow { at: place.at, career }));
+        last = Some(place);
     }
-    Ok(Some(page))
+    let total = list(None).take(DUE_TOTAL_MAX as usize).count() as u64;
+    Ok(Some(DuePage { rows, total, next: following.next().and(last) }))
 }
 
 fn credentials_of(

@@ -6,7 +6,7 @@
 //! replicated state. It also has the duties in the order of their times, so their lists pass over nobody else.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use warifu_pki::folding::{bare_number, fold, fold_romaji};
 use warifu_pki::names_and_serial;
@@ -19,7 +19,7 @@ use warifu_threshold::Suite;
 
 use super::careers::{Records, has_ended};
 use super::changes::Basis;
-use super::duties::{CardEnds, NEVER, duties, window};
+use super::duties::{CardEnds, NEVER, Revocation, duties, listed_before, revocations};
 use super::slots::Slots;
 use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError};
 
@@ -51,6 +51,8 @@ pub struct HolderIndex {
     /// The end of each slot's last usable card.
     card_ends: Vec<UnixMillis>,
     duties: BTreeMap<(Duty, DuePlace), usize>,
+    /// Each with the period in which it is listed, and its slot.
+    revocations: BTreeMap<DuePlace, (Range<UnixMillis>, usize)>,
     /// The prefixes of hashes, with their slots.
     prefixes: BTreeSet<(u64, usize)>,
     basis: Basis,
@@ -94,6 +96,7 @@ pub(super) struct Entry {
     next_key: NextKeyStage,
     has_former_key: bool,
     duties: Box<[(Duty, UnixMillis)]>,
+    revocations: Box<[Revocation]>,
     is_past_2030: bool,
 }
 
@@ -145,10 +148,17 @@ impl HolderIndex {
         duty: Duty,
         now: UnixMillis,
         horizon: UnixMillis,
+        after: Option<DuePlace>,
     ) -> impl Iterator<Item = (DuePlace, usize)> {
-        let (times, bound) = (window(duty, now, horizon), |at| (duty, DuePlace { at, credential: FIRST_ID }));
-        let found = self.duties.range(bound(times.start)..bound(times.end)).map(|((_, place), slot)| (*place, *slot));
-        found.filter(move |(_, slot)| duty != Duty::CardEnd || self.card_ends[*slot] >= now)
+        let [start, end] =
+            [UnixMillis(0), listed_before(duty, now, horizon)].map(|at| DuePlace { at, credential: FIRST_ID });
+        let from = after.map_or(start, |after| after.min(end));
+        let timed = self.duties.range((duty, from)..(duty, end)).map(|((_, place), slot)| (*place, *slot));
+        let timed = timed.filter(move |(_, slot)| duty != Duty::CardEnd || self.card_ends[*slot] >= now);
+        let revoked = self.revocations.range(from..).take_while(move |_| duty == Duty::Revocation);
+        let revoked =
+            revoked.filter_map(move |(place, (during, slot))| during.contains(&now).then_some((*place, *slot)));
+        timed.chain(revoked).skip_while(move |(place, _)| Some(*place) <= after)
     }
 
     /// Returns all credentials that have this holder's identifier.
@@ -229,7 +239,7 @@ impl HolderIndex {
     }
 
     fn owing_revocation(&self, now: UnixMillis) -> Slots {
-        self.due(Duty::Revocation, now, now).map(|(_, slot)| slot).collect()
+        self.due(Duty::Revocation, now, now, None).map(|(_, slot)| slot).collect()
     }
 
     /// Returns the destroyed credentials, or the others, whose identifier, serial number or name is this text.
@@ -315,6 +325,9 @@ impl HolderIndex {
         self.ends[slot] = entry.certificate_ends;
         self.card_ends[slot] = entry.cards_end;
         self.duties.extend(entry.places().map(|place| (place, slot)));
+        for Revocation { since, during } in &entry.revocations {
+            self.revocations.insert(DuePlace { at: *since, credential: entry.credential }, (during.clone(), slot));
+        }
         self.prefixes.extend(entry.prefixes.iter().map(|prefix| (*prefix, slot)));
         if entry.is_live() {
             self.live_ends.insert((entry.certificate_ends, slot));
@@ -329,6 +342,9 @@ impl HolderIndex {
         self.live_ends.remove(&(entry.certificate_ends, slot));
         for place in entry.places() {
             self.duties.remove(&place);
+        }
+        for revocation in &entry.revocations {
+            self.revocations.remove(&DuePlace { at: revocation.since, credential: entry.credential });
         }
         for prefix in &entry.prefixes {
             self.prefixes.remove(&(*prefix, slot));
@@ -372,6 +388,7 @@ impl Entry {
             next_key: NextKeyStage::from(keys),
             has_former_key: !keys.former.is_empty(),
             duties: duties(state, &records, &cards)?,
+            revocations: revocations(state, &records)?,
             is_past_2030: record
                 .suite()
                 .zip(certificate)
@@ -493,6 +510,7 @@ mod tests {
                 next_key: NextKeyStage::Absent,
                 has_former_key: false,
                 duties: Box::default(),
+                revocations: Box::default(),
                 is_past_2030: false,
             });
         }

@@ -4,13 +4,13 @@ use std::cell::Cell;
 
 use warifu_core::directory::{HolderIndex, answer, answer_all, changed_credentials};
 use warifu_core::registry::{
-    Changes, CredentialRecord, MemoryStore, Pairs, StateStore, StateStoreError, encode, table,
+    Changes, CredentialRecord, MemoryStore, Pairs, StateStore, StateStoreError, encode, key, table,
 };
 use warifu_protocol::career::Duty::{
     Binding, CardEnd, CardUnknown, CertificateEnd, Destruction, FirstCertificate, NextKey, NoCard, Rename, Revocation,
     Suspension,
 };
-use warifu_protocol::career::{CAREERS_MAX, Career, CrlListing, DuePage, DueQuery, Duty};
+use warifu_protocol::career::{CAREERS_MAX, Career, CrlListing, DUE_TOTAL_MAX, DuePage, DuePlace, DueQuery, Duty};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Naming, Search};
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::{Challenge, Command, CredentialId, OrderCommand, SubjectFields, UnixMillis};
@@ -47,10 +47,7 @@ impl Watch {
     }
 
     fn follow(&mut self, world: &World) {
-        let (old, new) = (&self.seen.0, &world.store.0);
-        let differing = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
-        let changes = Changes::from_iter(differing.map(|key| (key.clone(), new.get(key).cloned())));
-        for id in changed_credentials(&self.seen, &changes).unwrap() {
+        for id in changed_credentials(&self.seen, &changes(&self.seen, &world.store)).unwrap() {
             self.index.update(&world.store, id).unwrap();
         }
         self.index.build(&world.store).unwrap();
@@ -79,6 +76,11 @@ impl Watch {
         let Some(DirectoryAnswer::Holders(page)) = found.unwrap() else { panic!("no page") };
         page.holders.iter().any(|row| row.credential == self.credential)
     }
+}
+
+fn changes(MemoryStore(old): &MemoryStore, MemoryStore(new): &MemoryStore) -> Changes {
+    let differing = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
+    Changes::from_iter(differing.map(|key| (key.clone(), new.get(key).cloned())))
 }
 
 fn query(duty: Duty, limit: u16) -> DueQuery {
@@ -173,6 +175,29 @@ fn only_a_routine_switch_lets_a_certificate_expire() {
     let certificates = career(&world, credential).certificates;
     let owed = Vec::from_iter(certificates.iter().map(|one| (one.key, one.is_revocation_owed(world.now))));
     assert_eq!(owed, [(credential, false), (second, true), (third, false)]);
+}
+
+#[test]
+fn revocations_are_sorted_by_the_oldest_that_is_still_owed() {
+    let (mut world, credential) = with_rsa_key();
+    let mut record = world.credential(credential);
+    let first_ends = world.now.plus(9_000);
+    record.certificate.as_mut().unwrap().not_after = first_ends;
+    world.put_credential(credential, &record);
+    world.next_key_as_if(credential, CredentialId::new([0x4b; 16]), 1);
+    world.must_order(OrderCommand::Suspend { credential });
+    let switch = world.switch_command(credential);
+    world.must_order(switch);
+    world.now = world.now.plus(1_000);
+    world.must_order(OrderCommand::Destroy { credential });
+    let certificates = career(&world, credential).certificates;
+    let ended = [0, 1].map(|place| vec![certificates[place].revocation_due_since.unwrap()]);
+    assert!(ended[0] < ended[1]);
+    let times = |now| {
+        let found = page(&world.store, &index_of(&world), DueQuery { now, ..query(Revocation, 9) });
+        Vec::from_iter(found.rows.iter().map(|row| row.at))
+    };
+    assert_eq!([first_ends, first_ends.plus(1)].map(times), ended);
 }
 
 #[test]
@@ -289,7 +314,7 @@ impl StateStore for Counting<'_> {
     }
 
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Pairs, StateStoreError> {
-        self.0.scan(from, to, limit).inspect(|pairs| self.1.set(self.1.get() + pairs.len()))
+        self.0.scan(from, to, limit).inspect(|pairs| self.1.set(self.1.get() + pairs.len().max(1)))
     }
 }
 
@@ -311,6 +336,33 @@ fn pages_have_each_row_once_and_read_nothing_of_other_holders() {
     let among_few = reads(&world);
     (4..300).for_each(|number| world.put_credential(id(number), &record));
     assert_eq!(reads(&world), among_few);
+}
+
+#[test]
+fn a_long_list_is_counted_up_to_a_bound_and_read_to_its_end() {
+    let (mut world, credential) = with_rsa_key();
+    let record = CredentialRecord { certificate: None, key: None, ..world.credential(credential) };
+    let id = |number: u64| CredentialId::new(u128::from(number).to_be_bytes());
+    let pair = |number| (key(table::CREDENTIAL, &[id(number).as_ref()]), encode(&record));
+    world.store.0.extend((0..DUE_TOTAL_MAX + 2).map(pair));
+    let index = index_of(&world);
+    for (at, rows) in [(0, 1), (u64::MAX, 0)] {
+        let after = Some(DuePlace { at: UnixMillis(at), credential: id(DUE_TOTAL_MAX) });
+        let last = page(&world.store, &index, DueQuery { after, ..query(FirstCertificate, 2) });
+        assert_eq!((last.rows.len(), last.total, last.next), (rows, DUE_TOTAL_MAX, None));
+    }
+}
+
+#[test]
+fn the_index_follows_a_long_crl_by_its_changes_alone() {
+    let (mut world, credential) = with_rsa_key();
+    world.must_order(OrderCommand::Destroy { credential });
+    world.must_load_list(&world.signing_ca.crl(2, world.now, &Vec::from_iter(0x47..700)), 2);
+    let before = world.store.clone();
+    world.must_load_list(&world.signing_ca.crl(3, world.now, &Vec::from_iter(0x46..700)), 3);
+    let state = Counting(&before, Cell::new(0));
+    assert_eq!(changed_credentials(&state, &changes(&before, &world.store)).unwrap(), [credential]);
+    assert_eq!(state.1.get(), 2, "one block, and the owner of one serial");
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! A sitting for rows of the work list: applications at any stage, and batches of the inbox.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use warifu_application::{Dossier, DossierPage, RegistrarError, Stage, Verdict};
+use warifu_application::{Dossier, DossierPage, Stage, Verdict};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out};
 use warifu_pages::{Explain as _, Text, text};
@@ -19,6 +20,11 @@ use super::survey::Survey;
 use crate::inbox::{Inbox, Item, Scope};
 use crate::progress::Silent;
 
+/// The time for each of the two steps that need the registrar, if the sitting also has a stop.
+const BESIDE_STOP_DEADLINE: Duration = Duration::from_secs(10);
+
+type Failure = (ErrorKind, Text);
+
 /// The rows that an officer wants to do.
 #[derive(Clone, Debug, Default)]
 pub struct Choice {
@@ -27,8 +33,9 @@ pub struct Choice {
 }
 
 impl Choice {
-    /// Stops and their reasons carry no application out, and must not wait for a registrar that hangs.
-    fn has_only_stops(&self, items: &[Item]) -> bool {
+    /// Returns true if it has only stops and their reasons. They carry no application out, so they need no registrar.
+    #[must_use]
+    pub fn has_only_stops(&self, items: &[Item]) -> bool {
         let mut commands = items.iter().filter(|item| self.batches.contains(&item.batch)).filter_map(Item::command);
         self.applications.is_empty()
             && commands.all(|one| one.is_stopping() || matches!(one, OrderCommand::AnnotateAll { .. }))
@@ -40,14 +47,14 @@ impl Choice {
 struct Open {
     by_credential: BTreeMap<CredentialId, Vec<Dossier>>,
     damaged: Vec<CredentialId>,
-    failure: Option<RegistrarError>,
+    failure: Option<Failure>,
 }
 
 impl Open {
-    async fn read(registrar: Option<&Registrar>) -> Self {
+    async fn read(registrar: Option<&Registrar>, has_stop: bool) -> Self {
         let mut open = Self::default();
         let Some(registrar) = registrar else { return open };
-        match registrar.client.all(&Stage::OPEN).await {
+        match in_time(has_stop, Box::pin(registrar.client.all(&Stage::OPEN))).await {
             Ok(DossierPage { applications, damaged_credentials, .. }) => {
                 open.damaged = damaged_credentials;
                 for dossier in applications {
@@ -102,14 +109,15 @@ impl Sitting {
         let mut listed = inbox.list(if choice.batches.is_empty() { Scope::Open } else { Scope::All }).await?;
         let items = Vec::from_iter(listed.iter().filter(|item| item.state.is_open()).cloned());
         let registrar = registrar.filter(|_| !choice.has_only_stops(&items));
-        let open = Open::read(registrar.as_ref()).await;
+        let has_stop = items.iter().any(|item| choice.batches.contains(&item.batch) && item.is_stop_for(officer));
+        let open = Open::read(registrar.as_ref(), has_stop).await;
         let chosen = open.chosen(choice, &items);
         let mut sitting = Self::new(inbox.clone(), None, Vec::new(), Agenda::default());
         if let Some(registrar) = registrar.filter(|_| !chosen.is_empty()) {
-            match Box::pin(Self::of_applications(inbox, registrar, &chosen, officer)).await {
+            match in_time(has_stop, Box::pin(Self::of_applications(inbox, registrar, &chosen, officer))).await {
                 Ok(prepared) => sitting = prepared,
-                Err(error) => {
-                    sitting.left_out.extend(chosen.iter().map(|one| LeftOut::new(one, error.text(), error.kind())))
+                Err((kind, text)) => {
+                    sitting.left_out.extend(chosen.iter().map(|one| LeftOut::new(one, text.clone(), kind)))
                 }
             }
         }
@@ -164,7 +172,7 @@ impl Sitting {
         for id in choice.applications.difference(&found) {
             let mut row = Row::of_application(*id, None);
             match &open.failure {
-                Some(error) => row.fail(error.kind(), error.text()),
+                Some((kind, text)) => row.fail(*kind, text.clone()),
                 None => row.note(RowState::Waiting, not_open()),
             }
             self.rows.insert(*id, row);
@@ -220,6 +228,22 @@ impl Sitting {
 
     fn batch_row(&mut self, batch: Sha256) -> &mut Row {
         self.rows.entry(batch).or_insert_with(|| Row::of_batch(batch, None))
+    }
+}
+
+async fn in_time<T, E: Into<ApplicationError>>(
+    has_stop: bool,
+    step: impl Future<Output = Result<T, E>>,
+) -> Result<T, Failure> {
+    match tokio::time::timeout(if has_stop { BESIDE_STOP_DEADLINE } else { Duration::MAX }, step).await {
+        Ok(result) => result.map_err(Into::into).map_err(|error: ApplicationError| (error.kind(), error.text())),
+        Err(_) => Err((
+            ErrorKind::Unknown,
+            text!(
+                "申請の確認が間に合わないため、停止を先に進めます。この行は、後でやり直してください。",
+                "it could not be checked in time, and the stop goes first; do this row again afterwards"
+            ),
+        )),
     }
 }
 

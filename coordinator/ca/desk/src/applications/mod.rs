@@ -30,6 +30,7 @@ pub use checks::{hold_back, hold_back_unverified};
 pub use choice::Choice;
 pub use error::ApplicationError;
 pub use grounds::purpose;
+pub(crate) use orders::may_be_replayed;
 pub use outcome::{LeftOut, Outcome, Row, RowState};
 pub use registrar::Registrar;
 pub use sitting::Sitting;

@@ -126,6 +126,20 @@ fn is_for(item: &Item, dossier: &Dossier) -> bool {
     item.state.is_open() && item.command().is_some_and(|command| carries_out(command, dossier))
 }
 
+fn is_spare(item: &Item) -> bool {
+    matches!(&item.state, InboxState::Declined { reason, .. } if reason.as_str() == ORDER_SPARE)
+}
+
+/// The registrar could present a finished application again after its card was lost and unbound. A handover works only
+/// once. `items` are the orders for its credential, the oldest first.
+pub(crate) fn may_be_replayed(dossier: &Dossier, need: &Need, items: &[&Item]) -> bool {
+    let is_under_way = items.iter().any(|item| is_for(item, dossier))
+        || items.iter().rfind(|item| !is_spare(item)).is_some_and(|item| item.state == InboxState::Expired);
+    matches!(need, Need::Orders(Changes { bind: true, annotate: false, .. }))
+        && dossier.application.handover.is_none()
+        && !is_under_way
+}
+
 fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Request {
     match terms.suite {
         Suite::Ed25519 => Request::GenerateEd25519(enrolments),
@@ -139,8 +153,6 @@ fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Req
 impl<'a> Planner<'a> {
     pub(super) fn new(inbox: &'a Inbox, officer: &'a OfficerEntry, listed: &'a [Item], selection: Selection) -> Self {
         let mut items = BTreeMap::<_, Vec<_>>::new();
-        let is_spare =
-            |item: &Item| matches!(&item.state, InboxState::Declined { reason, .. } if reason.as_str() == ORDER_SPARE);
         for item in listed.iter().filter(|item| !is_spare(item)) {
             item.credentials().into_iter().for_each(|credential| items.entry(credential).or_default().push(item));
         }
@@ -403,12 +415,7 @@ impl<'a> Planner<'a> {
             self.wait(dossier, Obstacle::OtherLicence.text());
             return Ok(());
         }
-        // The registrar could present a finished application again after its card was lost and unbound. A handover
-        // works only once.
-        if matches!(need, Need::Orders(Changes { bind: true, annotate: false, .. }))
-            && self.selection != Selection::Named
-            && application.handover.is_none()
-            && !self.is_under_way(dossier)
+        if self.selection != Selection::Named && may_be_replayed(dossier, need, &Vec::from_iter(self.items_of(dossier)))
         {
             self.wait(dossier, Obstacle::CarriedOut.text());
             return Ok(());
@@ -446,12 +453,6 @@ impl<'a> Planner<'a> {
             }
         }
         Ok(())
-    }
-
-    /// Returns true if an order for the application is open, or the latest for its credential has expired.
-    fn is_under_way(&self, dossier: &Dossier) -> bool {
-        self.items_of(dossier).any(|item| is_for(item, dossier))
-            || self.items_of(dossier).last().is_some_and(|item| item.state == InboxState::Expired)
     }
 
     fn join(&mut self, dossier: &Dossier, item: &Item) {

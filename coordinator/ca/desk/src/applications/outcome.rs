@@ -17,7 +17,7 @@ pub struct Outcome {
     /// The orders, as the inbox shows them afterwards.
     pub items: Vec<Item>,
     pub left_out: Vec<LeftOut>,
-    /// One line for each refusal that the officer has signed for and that is unfinished, with who must act.
+    /// One line for each refusal that is unfinished, with who must act. A sitting for rows has only those that she signed for.
     pub unfinished: Vec<Text>,
     /// The result of each application and batch, the worst first.
     pub rows: Vec<Row>,

@@ -151,7 +151,8 @@ impl Sitting {
         Ok(rejected)
     }
 
-    /// Describes the refusals that the officer has signed for, unless both the sites and the registrar show them finished.
+    /// Describes the refusals, unless both the sites and the registrar show them finished. Only those that the officer has
+    /// signed for count against their rows.
     async fn unfinished(
         &mut self,
         registrar: &Registrar,
@@ -159,8 +160,9 @@ impl Sitting {
     ) -> Result<Vec<Text>, ApplicationError> {
         let is_hers =
             |one: &Dossier| self.verdicts.contains_key(&one.id()) || touched.contains(&one.standing.credential);
-        let mut refused =
-            Vec::from_iter(self.dossiers.iter().filter(|one| self.withdraws(one) && is_hers(one)).cloned());
+        let mut refused = Vec::from_iter(
+            self.dossiers.iter().filter(|one| self.withdraws(one) && (!self.isolates || is_hers(one))).cloned(),
+        );
         let mut lines = Vec::new();
         if refused.is_empty() {
             return Ok(lines);
@@ -182,7 +184,9 @@ impl Sitting {
                 _ => Text { ja, en },
             };
             lines.push(about(dossier, line.clone()));
-            self.update(dossier.id(), |row| row.note(RowState::Unfinished, line));
+            if is_hers(dossier) {
+                self.rows.entry(dossier.id()).and_modify(|row| row.note(RowState::Unfinished, line));
+            }
         }
         Ok(lines)
     }

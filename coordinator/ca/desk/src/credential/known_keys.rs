@@ -109,7 +109,7 @@ impl KnownKeys {
         let counts = async { Ok((self.take_arrivals(client).await?, count(client, &rsa).await?)) };
         let (arrived, total) = match counts.await {
             // A listing has no former keys.
-            Err(error) if lacks_directory(&error) && !sites.has_next_keys().await? => {
+            Err(error) if lacks_directory(&error) && may_lack_former_keys(sites).await? => {
                 return Ok(each_credential(client, |view| self.add(&view)).await?);
             }
             counts => counts?,
@@ -210,6 +210,11 @@ impl KnownKeys {
     }
 }
 
+/// Without facts the officer has been told that the result is unverified. A cluster that is so old has no next keys.
+async fn may_lack_former_keys(sites: &Sites) -> Result<bool, CredentialError> {
+    Ok(sites.has_next_keys().await? != Some(true))
+}
+
 /// Returns the moduli of imported keys that their holders have switched from. They stay public, so they still reveal a key
 /// that shares a prime with them. The number of `credentials` bounds the pages.
 async fn former_imports(sites: &Sites, credentials: usize) -> Result<BTreeMap<KeyId, Vec<u8>>, CredentialError> {
@@ -219,7 +224,7 @@ async fn former_imports(sites: &Sites, credentials: usize) -> Result<BTreeMap<Ke
     for _ in 0..=credentials {
         let page = match find_keys(sites.client(), &Search::default(), &filter, after, KEY_ROWS_MAX).await {
             // Older nodes fail like an outage does.
-            Err(error) if lacks_directory(&error) && !sites.has_next_keys().await? => return Ok(moduli),
+            Err(error) if lacks_directory(&error) && may_lack_former_keys(sites).await? => return Ok(moduli),
             page => page?,
         };
         for former in page.rows.iter().flat_map(|row| &row.keys.former) {

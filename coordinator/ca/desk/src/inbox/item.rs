@@ -158,6 +158,12 @@ impl Item {
         self.may_approve(officer) || self.may_deal(officer)
     }
 
+    /// Returns true if it is a stop that waits for this officer.
+    #[must_use]
+    pub fn is_stop_for(&self, officer: &OfficerEntry) -> bool {
+        self.waits_for(officer) && self.command().is_some_and(OrderCommand::is_stopping)
+    }
+
     /// Describes the state in one line, with who must act.
     #[must_use]
     pub fn status(&self) -> String {

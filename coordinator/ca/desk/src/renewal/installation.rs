@@ -22,8 +22,8 @@ messages! {
             "加入者 {holder} の以前の鍵の証明書です。その鍵は二度と使いません。このファイルを除いてください。",
             "the certificate is for a former key of holder {holder}, which never signs again: leave the file out";
         CancelledKey { holder: Name } =>
-            "加入者 {holder} の、取り消された次の鍵の証明書です。新しい CSR から発行し直してください。",
-            "the certificate is for a next key of holder {holder} that was cancelled: have the CA issue one for a new CSR";
+            "加入者 {holder} の、取り消された次の鍵の証明書です。認証局で失効させ、新しい CSR から発行し直してください。",
+            "the certificate is for a next key of holder {holder} that was cancelled: have the CA revoke it, and issue one for a new CSR";
         OtherKey { holder: Name } =>
             "加入者 {holder} の現在の鍵の証明書でも、次の鍵の証明書でもありません。本人の CSR から発行してください。",
             "the certificate is for neither the present nor the next key of holder {holder}: have the CA issue one for \

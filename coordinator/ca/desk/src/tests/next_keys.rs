@@ -47,7 +47,7 @@ struct Office {
     operator: OfficerKey,
     coordinator: Coordinator,
     desk: Desk,
-    _tls: MockTls,
+    tls: MockTls,
 }
 
 fn id(number: u8) -> CredentialId {
@@ -104,7 +104,7 @@ impl Office {
         let coordinator = Coordinator::of(&world, &tls).with(|script| script.proofs = proofs.into());
         coordinator.script.lock().takes_posts = true;
         let desk = desk(&world, &tls, &[&coordinator]);
-        let mut office = Self { world, ca, operator, coordinator, desk, _tls: tls };
+        let mut office = Self { world, ca, operator, coordinator, desk, tls };
         for number in [1, 2] {
             let certificate = office.certificate_until(number, number, now().plus(u64::from(number) * 10 * DAY));
             office.order(OrderCommand::InstallCertificate {

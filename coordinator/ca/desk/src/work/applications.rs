@@ -1,16 +1,21 @@
-//! The rows of open applications.
+//! The rows of applications.
 
-use warifu_application::{Dossier, Doubt, Leftover, Outlook, Stage, Task};
+use warifu_application::{Dossier, Doubt, Leftover, Outlook, Stage, Task, Verdict};
 use warifu_facts::applications::{Need, Obstacle, Pause, carries_out, orders_for};
 use warifu_pages::{Explain as _, Text, text};
+use warifu_pki::names_and_serial;
 use warifu_protocol::career::Duty;
-use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand};
+use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand, UnixMillis};
+use warifu_report::facts::REVOCATION_MILLIS_MAX;
 
 use super::approvals;
 use super::row::{Party, Row, Target};
 use super::topic::Topic;
-use crate::applications::purpose;
+use crate::applications::{may_be_replayed, purpose};
 use crate::inbox::Item;
+
+/// The time for officers to accept or refuse an application.
+const DECISION_MILLIS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 /// An open application.
 pub(super) struct Case {
@@ -57,18 +62,23 @@ impl Case {
         }
     }
 
-    /// Returns its row, given the open orders that it owns, and its latest if that was declined.
-    pub(super) fn row(&self, items: &[&Item], declined: Option<&Item>, cluster: &ClusterRecord) -> Row {
+    /// Returns its row, given the orders for its credential, the oldest first.
+    pub(super) fn row(&self, all: &[&Item], cluster: &ClusterRecord) -> Row {
         let Dossier { standing, application, holder, .. } = &self.dossier;
+        let mut items = Vec::from_iter(all.iter().copied().filter(|item| self.owns(item)));
+        let declined = items.last().copied().filter(|item| approvals::is_objection(item));
+        items.retain(|item| item.state.is_open());
         let Turn { owed, detail, by, is_ready } = match &self.need {
             Some(_) if declined.is_some() && standing.stage != Stage::Withdrawal => {
                 Turn::waiting(check(), declined.map(|item| item.order_status().text()), deciders(cluster))
             }
-            Some(need) => self.next_step(need, items, cluster),
+            Some(need) if may_be_replayed(&self.dossier, need, all) => {
+                Turn::waiting(check(), Some(Obstacle::CarriedOut.text()), deciders(cluster))
+            }
+            Some(need) => self.next_step(need, &items, cluster),
             None if standing.stage == Stage::Review => self.review(cluster),
             None => Turn::waiting(standing.text(), None, Party::Unknown),
         };
-        let notice_ends = if let Some(Outlook::From(at)) = standing.outlook { Some(at) } else { None };
         Row {
             topic: Topic::Applications,
             target: Target::Application(standing.id),
@@ -77,8 +87,21 @@ impl Case {
             details: [self.heading()].into_iter().chain(detail).collect(),
             by,
             since: Some(standing.received_at),
-            due: items.iter().map(|item| item.not_after).chain(notice_ends).min(),
+            due: items.iter().map(|item| item.not_after).chain(self.deadline()).min(),
             is_ready,
+        }
+    }
+
+    fn deadline(&self) -> Option<UnixMillis> {
+        let Dossier { standing, decisions, .. } = &self.dossier;
+        match (standing.stage, standing.outlook) {
+            (Stage::Review, _) => Some(standing.received_at.plus(DECISION_MILLIS)),
+            (Stage::Withdrawal, _) => {
+                let refusal = decisions.iter().find(|one| matches!(one.decision.verdict, Verdict::Refuse { .. }))?;
+                Some(refusal.decision.at.plus(REVOCATION_MILLIS_MAX))
+            }
+            (_, Some(Outlook::From(notice_ends))) => Some(notice_ends),
+            _ => None,
         }
     }
 
@@ -168,6 +191,26 @@ impl Case {
         let orders = self.need.iter().flat_map(|need| orders_for(&self.dossier, need, is_first_card));
         orders.map(|(command, _)| command).collect()
     }
+}
+
+/// Returns the row of an application's unused certificate, which outlasts the application's own.
+pub(super) fn unused_row(dossier: &Dossier) -> Option<Row> {
+    let unused = dossier.findings.unused.as_ref()?;
+    let serial = names_and_serial(unused.certificate.as_slice()).1;
+    Some(Row {
+        topic: Topic::Applications,
+        target: Target::Application(dossier.id()),
+        person: Some((dossier.holder.clone(), dossier.application.name.to_string())),
+        owed: text!("証明書の失効", "Revoke the certificate"),
+        details: vec![text!(
+            "シリアル番号 {serial}（使われなかった次の鍵）",
+            "serial number {serial} (unused next key)"
+        )],
+        by: Party::Ca,
+        since: Some(unused.since),
+        due: Some(unused.since.plus(REVOCATION_MILLIS_MAX)),
+        is_ready: false,
+    })
 }
 
 fn check() -> Text {

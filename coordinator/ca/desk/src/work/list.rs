@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use warifu_application::Dossier;
 use warifu_facts::applications::carries_out;
 use warifu_protocol::career::{DueRow, Duty};
 use warifu_protocol::{ClusterRecord, CredentialId, Name, Sha256, UnixMillis};
 
-use super::applications::Case;
+use super::applications::{Case, unused_row};
 use super::row::Row;
 use super::topic::Gap;
 use super::{approvals, holders};
@@ -25,6 +26,8 @@ pub struct WorkList {
 #[derive(Default)]
 pub(super) struct Sources {
     pub(super) cases: Vec<Case>,
+    /// The applications with an unused certificate, open or not.
+    pub(super) unused: Vec<Dossier>,
     /// The open orders and the latest that have ended, the oldest first.
     pub(super) items: Vec<Item>,
     /// The holders whom those orders name first.
@@ -44,6 +47,7 @@ impl WorkList {
     pub(super) fn derive(sources: Sources, cluster: &ClusterRecord, now: UnixMillis) -> Self {
         let mut rows = Rows::default();
         rows.add_applications(&sources, cluster);
+        rows.all.extend(sources.unused.iter().filter_map(unused_row));
         rows.add_approvals(&sources, cluster);
         rows.add_duties(&sources, cluster, now);
         // A row that needs only a signature, or has no deadline, is for today.
@@ -71,14 +75,12 @@ impl Rows {
         }
         for case in &sources.cases {
             let credential = case.dossier.standing.credential;
-            let mut items = by_credential.get(&credential).cloned().unwrap_or_default();
-            items.retain(|item| case.owns(item));
-            let declined = items.last().copied().filter(|item| approvals::is_objection(item));
-            items.retain(|item| item.state.is_open());
-            let steps = items.iter().filter(|item| item.command().is_some_and(|one| carries_out(one, &case.dossier)));
+            let items = by_credential.get(&credential).cloned().unwrap_or_default();
+            let open = items.iter().filter(|item| item.state.is_open() && case.owns(item));
+            let steps = open.filter(|item| item.command().is_some_and(|one| carries_out(one, &case.dossier)));
             self.owned.extend(steps.map(|item| (item.digest, credential)));
             self.next_row_meets(credential, case.duties());
-            self.all.push(case.row(&items, declined, cluster));
+            self.all.push(case.row(&items, cluster));
         }
     }
 

@@ -39,11 +39,27 @@ pub enum Extent {
     /// More rows of one topic, from its start or after a place.
     Only(Topic, Option<DuePlace>),
     Whole,
+    /// The applications and approvals, of which a sitting is made. If a stop waits, they are bounded like [`Self::First`].
+    Signatures {
+        has_stop: bool,
+    },
 }
 
 impl Extent {
     fn has(self, topic: Topic) -> bool {
-        !matches!(self, Self::Only(only, _) if only != topic)
+        match self {
+            Self::First | Self::Whole => true,
+            Self::Only(only, _) => only == topic,
+            Self::Signatures { .. } => !matches!(topic, Topic::Holders(_)),
+        }
+    }
+
+    const fn is_bounded(self) -> bool {
+        !matches!(self, Self::Whole | Self::Signatures { has_stop: false })
+    }
+
+    const fn applications(self) -> usize {
+        if self.is_bounded() { APPLICATIONS_MAX } else { usize::MAX }
     }
 
     fn duties(self) -> Vec<Duty> {
@@ -53,7 +69,7 @@ impl Extent {
     }
 
     async fn ask<T, E: Explain>(self, read: BoxFuture<'_, Result<T, E>>) -> Result<T, Text> {
-        match tokio::time::timeout(if self == Self::Whole { WHOLE_DEADLINE } else { DEADLINE }, read).await {
+        match tokio::time::timeout(if self.is_bounded() { DEADLINE } else { WHOLE_DEADLINE }, read).await {
             Ok(result) => result.map_err(|error| error.text()),
             Err(_) => Err(text!(
                 "時間内に応答がありません。読み込み直しても続く場合は運用担当者に連絡してください。",
@@ -66,14 +82,16 @@ impl Extent {
 impl WorkList {
     /// Reads the list. It cannot fail: [`Self::gaps`] names what could not be read.
     pub async fn read(desk: &Desk, registrar: Option<&RegistrarClient>, extent: Extent) -> Self {
-        let (orders, dossiers, pages) = tokio::join!(
+        let (orders, dossiers, unused, pages) = tokio::join!(
             extent.ask(recent_orders(desk).boxed()),
             extent.ask(open_applications(registrar, extent).boxed()),
+            extent.ask(unused_certificates(registrar, extent).boxed()),
             extent.ask(due_pages(desk, extent).boxed()),
         );
         let mut sources = Sources::default();
         sources.take_duties(&extent.duties(), pages);
         sources.take_applications(dossiers);
+        sources.take_unused(unused);
         let cluster = match orders {
             Ok((inbox, items)) => {
                 // The sites are asked after the inbox, so an order that is applied meanwhile is not asked for again.
@@ -115,6 +133,20 @@ impl Sources {
         }
     }
 
+    pub(super) fn take_unused(&mut self, page: Result<DossierPage, Text>) {
+        match page {
+            Ok(page) => {
+                let more = Gap::More { topic: Topic::Applications, total: None, next: None };
+                let gaps = page.warnings().map(Gap::Registrar).chain(page.next.map(|_| more));
+                let new = Vec::from_iter(gaps.filter(|gap| !self.gaps.contains(gap)));
+                self.gaps.extend(new);
+                self.unused = page.applications;
+            }
+            Err(_) if self.gaps.iter().any(|gap| matches!(gap, Gap::Registrar(_))) => {}
+            Err(cause) => self.gaps.push(Gap::Registrar(cause)),
+        }
+    }
+
     pub(super) fn take_applications(&mut self, stages: Result<Option<Vec<DossierPage>>, Text>) {
         let stages = match stages {
             Ok(Some(stages)) => stages,
@@ -149,7 +181,7 @@ async fn open_applications(
     use Stage::{Certificate, Installation, Key, Notice, Review, Withdrawal};
 
     let Some(registrar) = registrar else { return Ok(None) };
-    let enough = if extent == Extent::Whole { usize::MAX } else { APPLICATIONS_MAX };
+    let enough = extent.applications();
     let all = registrar.search_all(&Stage::OPEN, "", 0, enough).await?;
     if all.next.is_none() {
         return Ok(Some(vec![all]));
@@ -161,6 +193,14 @@ async fn open_applications(
     Ok(Some(pages))
 }
 
+async fn unused_certificates(
+    registrar: Option<&RegistrarClient>,
+    extent: Extent,
+) -> Result<DossierPage, RegistrarError> {
+    let Some(registrar) = registrar else { return Ok(DossierPage::default()) };
+    registrar.with_unused_certificates(extent.applications()).await
+}
+
 /// Returns a page for each of the extent's duties, unless the nodes are too old.
 async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, OrderError> {
     let (sites, duties, now) = (desk.sites()?, extent.duties(), now());
@@ -168,6 +208,13 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, 
     let mut pages = Vec::new();
     if extent == Extent::Whole {
         for duty in duties {
+            // Only their number is shown, and after an upgrade they are everybody.
+            if duty == Duty::CardUnknown {
+                let query = DueQuery { duty, now, horizon, after: None, limit: 1 };
+                let Some(signed) = sites.due(&[query]).await? else { return Ok(None) };
+                pages.extend(signed.into_iter().map(Fact::into_inner));
+                continue;
+            }
             let Some(rows) = sites.all_due(duty, now, horizon).await? else { return Ok(None) };
             pages.push(DuePage {
                 total: rows.len() as u64,

@@ -1,7 +1,7 @@
 //! The rows of applications and their orders.
 
 use serde_json::json;
-use warifu_application::{Dossier, DossierPage, Doubt, Stage};
+use warifu_application::{Dossier, DossierPage, Doubt, Stage, UnusedCertificate};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::Text;
 use warifu_protocol::career::{DuePage, DuePlace, Duty};
@@ -130,4 +130,21 @@ fn a_read_that_fails_or_is_cut_short_leaves_a_gap() {
             Gap::UnknownCards(99)
         ]
     ));
+}
+
+#[test]
+fn a_decision_and_an_unused_certificate_are_each_due_in_a_week() {
+    let mut done = dossier(Stage::Done);
+    let certificate = cluster().anchors[0].certificate.clone();
+    let serial = warifu_pki::names_and_serial(certificate.as_slice()).1;
+    done.findings.unused = Some(UnusedCertificate { certificate, intermediates: Vec::new(), since: NOW.plus(DAY) });
+    let page = |one| DossierPage { applications: vec![one], ..DossierPage::default() };
+    let mut sources = Sources::default();
+    sources.take_applications(Ok(Some(vec![page(dossier(Stage::Review))])));
+    sources.take_unused(Ok(DossierPage { next: Some(1), ..page(done) }));
+    sources.take_unused(Err(Text::default()));
+    let WorkList { rows, gaps } = WorkList::derive(sources, &cluster(), NOW);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.due)), [7, 8].map(|days| Some(NOW.plus(days * DAY))));
+    assert_eq!(rows[1].details[0].en, format!("serial number {serial} (unused next key)"));
+    assert!(matches!(gaps[..], [Gap::More { .. }, Gap::Registrar(_)]));
 }

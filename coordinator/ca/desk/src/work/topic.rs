@@ -1,7 +1,7 @@
 //! The kinds of rows, and the reasons why some may be missing.
 
 use warifu_pages::{Text, text};
-use warifu_protocol::career::{DuePlace, Duty};
+use warifu_protocol::career::{DUE_TOTAL_MAX, DuePlace, Duty};
 
 /// A kind of row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -99,13 +99,16 @@ impl Gap {
                 "証明書、鍵、カードの行は表示できません。運用担当者に、全ノードとコーディネーターのバージョン 0.5.0 への更新を依頼してください。",
                 "Rows about certificates, keys and cards are missing until all nodes and the coordinator run version 0.5.0."
             ),
-            Self::UnknownCards(count) => text!(
-                "加入者 {count} 名のカードの期限は、次のログインまで未確認です。",
-                "The end of a card of {count} holder(s) is unknown until its next login."
-            ),
+            Self::UnknownCards(count) => {
+                let count = counted(*count);
+                text!(
+                    "加入者 {count} 名のカードの期限は、次のログインまで未確認です。",
+                    "The end of a card of {count} holder(s) is unknown until its next login."
+                )
+            }
             Self::More { topic, total, .. } => {
                 let Text { ja, en } = topic.title();
-                match total {
+                match total.map(counted) {
                     Some(total) => text!(
                         "{ja}：該当する {total} 名のうち、一部だけを表示しています。",
                         "{en}: only some of {total} holders are listed."
@@ -115,4 +118,8 @@ impl Gap {
             }
         }
     }
+}
+
+fn counted(total: u64) -> String {
+    format!("{total}{}", if total < DUE_TOTAL_MAX { "" } else { "+" })
 }

@@ -11,9 +11,10 @@
 
 use warifu_application::{
     Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Outlook, Reason, Refusal,
-    RenewedKey, SignedDecision, Signer, Stage, Task, Verdict,
+    RenewedKey, SignedDecision, Signer, Stage, Task, UnusedCertificate, Verdict,
 };
 use warifu_pages::{Explain, text};
+use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 
 use super::holder::{Existing, has_card, place};
@@ -59,6 +60,10 @@ pub enum Rejection {
 /// Applies an event. Only a decision can be rejected, and it then changes nothing.
 pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Result<(), Rejection> {
     let stage = dossier.standing.stage;
+    if let Event::Observed(observed, _) = &event {
+        let has_expired = |der: &[u8]| Certificate::parse(der).is_ok_and(|parsed| parsed.not_after() < now);
+        dossier.findings.unused.take_if(|one| observed.is_unused_revoked || has_expired(one.certificate.as_slice()));
+    }
     match event {
         Event::Decided(signed) => decide(dossier, signed)?,
         Event::Checked(checks) if stage == Stage::Review => check_before_acceptance(dossier, *checks, now),
@@ -187,7 +192,9 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
     dossier.standing.hindrance = None;
     // A withdrawal keeps the certificate, because it ends only when the CA has revoked that.
     if dossier.standing.stage != Stage::Withdrawal && has_lost_certified_key(dossier, observed) {
-        dossier.issued = None;
+        let unused =
+            |Issued { certificate, intermediates }| UnusedCertificate { certificate, intermediates, since: now };
+        dossier.findings.unused = dossier.issued.take().map(unused);
         dossier.findings.key = Some(RenewedKey::PresentAfterCancellation);
     }
     if dossier.issued.is_none() {

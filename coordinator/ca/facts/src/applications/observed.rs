@@ -12,7 +12,7 @@ use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
 use warifu_protocol::{
-    ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis,
+    Blob, ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis,
 };
 
 use super::orders::carries_out;
@@ -45,6 +45,8 @@ pub struct Observed {
     pub has_open_order: bool,
     /// Likewise: true if a CRL lists the certificate that the CA issued for it.
     pub is_issued_revoked: bool,
+    /// At any stage, on a coordinator's word: true if a CRL lists its unused certificate.
+    pub is_unused_revoked: bool,
 }
 
 const QUESTIONS: usize = 7;
@@ -129,8 +131,13 @@ pub async fn observe(
         }
         if withdraws(dossier) {
             observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
-            observed.is_issued_revoked =
-                revocations(client, &issued_queries(dossier, cluster)).await?.iter().any(|view| view.listed);
+            if let Some(issued) = &dossier.issued {
+                observed.is_issued_revoked =
+                    is_listed(client, cluster, &issued.certificate, &issued.intermediates).await?;
+            }
+        }
+        if let Some(unused) = &dossier.findings.unused {
+            observed.is_unused_revoked = is_listed(client, cluster, &unused.certificate, &unused.intermediates).await?;
         }
         all.push(observed);
     }
@@ -159,16 +166,23 @@ pub async fn revocations(client: &ApiClient, queries: &[RevocationQuery]) -> Res
     if all.len() == queries.len() { Ok(all) } else { Err(DirectoryError::Unexpected.into()) }
 }
 
-/// Returns a query of the issued certificate for each key of its CA.
-fn issued_queries(dossier: &Dossier, cluster: &ClusterRecord) -> Vec<RevocationQuery> {
-    let Some(issued) = &dossier.issued else { return Vec::new() };
-    let own = Certificate::parse(issued.certificate.as_slice());
-    let authorities = cluster.node_anchors().map(|anchor| &anchor.certificate).chain(&issued.intermediates);
-    authorities
+/// Asks about a certificate under each key of its CA.
+async fn is_listed(
+    client: &ApiClient,
+    cluster: &ClusterRecord,
+    certificate: &Blob,
+    intermediates: &[Blob],
+) -> Result<bool, FactsError> {
+    let own = Certificate::parse(certificate.as_slice());
+    let queries: Vec<_> = cluster
+        .node_anchors()
+        .map(|anchor| &anchor.certificate)
+        .chain(intermediates)
         .filter_map(|der| Certificate::parse(der.as_slice()).ok())
         .filter(|authority| own.as_ref().is_ok_and(|own| own.issuer() == authority.subject()))
-        .map(|issuer| RevocationQuery { certificate: issued.certificate.clone(), issuer: issuer.spki_hash() })
-        .collect()
+        .map(|issuer| RevocationQuery { certificate: certificate.clone(), issuer: issuer.spki_hash() })
+        .collect();
+    Ok(revocations(client, &queries).await?.iter().any(|view| view.listed))
 }
 
 /// Lists the open orders of the inbox, without verifying them.

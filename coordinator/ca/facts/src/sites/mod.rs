@@ -22,6 +22,7 @@ use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256, Uni
 
 use self::rosters::roster_of;
 pub use self::rosters::served_roster;
+use crate::directory::DirectoryError;
 use crate::error::{FactsError, Failure};
 use crate::memory::Memory;
 
@@ -243,8 +244,8 @@ impl Sites {
             match self.ask_patiently(&trust, part).await {
                 Ok(answers) => all.extend(answers),
                 Err(failures) if failures.iter().any(|(_, failure)| failure.may_be_outdated()) => {
-                    let is_upgraded =
-                        self.has_next_keys().await? || self.trust().is_some_and(|newest| newest.is_strict());
+                    let is_upgraded = self.has_next_keys().await? == Some(true)
+                        || self.trust().is_some_and(|newest| newest.is_strict());
                     return if is_upgraded { Err(self.error(failures)) } else { Ok(None) };
                 }
                 Err(failures) => return Err(self.error(failures)),
@@ -253,10 +254,14 @@ impl Sites {
         Ok(Some(all))
     }
 
-    /// Returns true if t nodes sign that some credential has a next or a former key. Nodes of version 4 can answer this.
-    pub async fn has_next_keys(&self) -> Result<bool, FactsError> {
-        let answers = self.ask_part(&[Question::Order(NEXT_KEYS_MARK)]).await?;
-        Ok(matches!(answers.as_deref(), Some([Answer::Order(mark)]) if mark.is_applied))
+    /// Returns whether t nodes sign that some credential has a next or a former key, which nodes of version 4 can do too.
+    /// It is `None` after a fallback.
+    pub async fn has_next_keys(&self) -> Result<Option<bool>, FactsError> {
+        match self.ask_part(&[Question::Order(NEXT_KEYS_MARK)]).await?.as_deref() {
+            None => Ok(None),
+            Some([Answer::Order(mark)]) => Ok(Some(mark.is_applied)),
+            Some(_) => Err(DirectoryError::Unexpected.into()),
+        }
     }
 
     async fn ask_patiently(

@@ -40,8 +40,10 @@ const SCHEMA_2: &str = "
     CREATE TABLE notices (id TEXT NOT NULL UNIQUE, queued_at INTEGER NOT NULL, due_at INTEGER, sealed BLOB);
     CREATE INDEX by_due ON notices (due_at);";
 
-/// Earlier releases ignore this table, so it needs no new version.
-const MARKS: &str = "CREATE TABLE IF NOT EXISTS marks (kind INTEGER PRIMARY KEY, at INTEGER NOT NULL);";
+/// Earlier releases ignore these tables, so they need no new version. `unused` has the applications with an unused certificate.
+const ADDITIONS: &str = "
+    CREATE TABLE IF NOT EXISTS marks (kind INTEGER PRIMARY KEY, at INTEGER NOT NULL);
+    CREATE TABLE IF NOT EXISTS unused (position INTEGER PRIMARY KEY);";
 
 impl Store {
     /// Opens the store in `data`. Without a store and a sealing key, it creates both.
@@ -99,7 +101,7 @@ pub(super) fn connect(path: &Path, sealer: &Sealer) -> Result<Connection, Box<dy
     if checked_version(&transaction, sealer)? == 1 {
         transaction.execute_batch(&format!("{SCHEMA_2} PRAGMA user_version = 2;"))?;
     }
-    transaction.execute_batch(MARKS)?;
+    transaction.execute_batch(ADDITIONS)?;
     transaction.commit()?;
     Ok(database)
 }

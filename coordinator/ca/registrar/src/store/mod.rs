@@ -139,6 +139,11 @@ impl Store {
                 "UPDATE applications SET stage = ?2, kept_from = max(kept_from, ?3), dossier = ?4 WHERE id = ?1",
                 params![id.to_string(), new.standing.stage.word(), number(kept_from), sealed],
             )?;
+            let listing = match new.findings.unused {
+                Some(_) => "INSERT OR IGNORE INTO unused SELECT position FROM applications WHERE id = ?1",
+                None => "DELETE FROM unused WHERE position = (SELECT position FROM applications WHERE id = ?1)",
+            };
+            self.database.execute(listing, [id.to_string()])?;
             self.announce(Some(&old), &new, now)?;
             transaction.commit()?;
         }
@@ -225,6 +230,12 @@ impl Store {
         let mut page = self.select(&format!("position > ?1 {filter} ORDER BY position LIMIT {PAGE_ROWS}"), [after])?;
         page.applications.retain(|dossier| text.is_empty() || is_found_by(dossier, text));
         Ok(page)
+    }
+
+    /// As [`Self::page`], for the applications with an unused certificate.
+    pub(crate) fn with_unused(&self, after: i64) -> Result<DossierPage, Failure> {
+        let listed = "SELECT position FROM unused WHERE position > ?1";
+        self.select(&format!("position IN ({listed}) ORDER BY position LIMIT {PAGE_ROWS}"), [after])
     }
 
     /// Counts the applications in one stage.

@@ -1,9 +1,11 @@
 //! The store, and the decisions in it.
 
 use warifu_api::ProblemCode;
-use warifu_application::{Application, Decision, Dossier, Issued, Reason, SignedDecision, Stage, Verdict};
+use warifu_application::{
+    Application, Decision, Dossier, Issued, Reason, SignedDecision, Stage, UnusedCertificate, Verdict,
+};
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
-use warifu_facts::applications::{Event, advance};
+use warifu_facts::applications::{Event, Observed, Rules, advance};
 use warifu_protocol::{Blob, ClusterId, OfficerRole};
 use warifu_testkit::{DAY, NOW, name};
 
@@ -207,4 +209,27 @@ async fn a_notice_survives_a_restart_and_is_tried_until_it_is_delivered() {
     assert_eq!([next(NOW), next(NOW.plus(DAY))], [None, Some(id.clone())]);
     store.delivered(&id).unwrap();
     assert_eq!(next(NOW.plus(2 * DAY)), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_finished_application_is_listed_until_its_unused_certificate_is_revoked() {
+    let office = Office::new();
+    let mut store = open(&office).unwrap();
+    let application = office.application(100);
+    let id = store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap().id();
+    let finish = |dossier: &mut Dossier| {
+        let certificate = application.card_certificate.clone();
+        dossier.findings.unused = Some(UnusedCertificate { certificate, intermediates: Vec::new(), since: NOW });
+        dossier.standing.stage = Stage::Done;
+        Ok(())
+    };
+    let mut done = store.update(id, NOW, finish).unwrap();
+    let rules = Rules::new(&office.cluster, "rsa-2048".parse().unwrap());
+    for (is_unused_revoked, listed) in [(false, 1), (true, 0)] {
+        let observed = Observed { is_unused_revoked, ..Observed::default() };
+        crate::events::record(&mut store, &done, &observed, &rules, NOW).unwrap();
+        assert_eq!(store.with_unused(0).unwrap().applications.len(), listed);
+    }
+    done.for_version_4();
+    assert_eq!(done.findings.unused, None);
 }

@@ -9,7 +9,7 @@ use warifu_application::{Dossier, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::applications::{self, LeftOut, Registrar, Sitting};
+use warifu_desk::applications::{self, LeftOut, Registrar, RowState, Sitting};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
@@ -185,11 +185,12 @@ impl OfficerArgs {
         (outcome.decided, outcome.orders, outcome.left_out) = (done.decided, done.items, ids(&done.left_out));
         outcome.unfinished = done.unfinished.into_iter().map(|line| line.en).collect();
         console.data(&outcome, || format!("{}\n{}", view::results(&done.rows), summary(&outcome)));
+        let has_unfinished_row = done.rows.iter().any(|row| row.state <= RowState::Unfinished);
         done.left_out
             .iter()
             .skip(known)
             .map(|one| &one.text.en)
-            .chain(&outcome.unfinished)
+            .chain(outcome.unfinished.iter().filter(|_| has_unfinished_row))
             .for_each(|line| console.warn(line));
         check_none(&done.left_out)?;
         if !decided.is_empty() && !outcome.unfinished.is_empty() {

@@ -4,8 +4,8 @@ use serde::Serialize;
 use warifu_application::ReceiptNumber;
 use warifu_client::error::ErrorKind;
 use warifu_desk::applications::{Choice, Row, RowState, Sitting};
-use warifu_desk::inbox::{Inbox, is_whole_batch};
-use warifu_desk::work::{Extent, Target, WorkList};
+use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
+use warifu_desk::work::{Extent, Gap, Target, WorkList};
 use warifu_protocol::{Name, Reference, Sha256};
 
 use super::decide::{OfficerArgs, print_grounds, warn_unverified};
@@ -63,11 +63,21 @@ impl SitArgs {
     pub(crate) async fn run(&self, console: Console) -> Result<Exit, CommandError> {
         let registrar = self.officer.optional_registrar()?;
         let (inbox, officer) = self.officer.open_inbox().await?;
-        let list = WorkList::read(inbox.desk(), registrar.as_ref().map(|one| &one.client), Extent::Whole).await;
+        let items = inbox.list(Scope::Open).await?;
+        let mut list = WorkList::default();
+        let stops = self.named_stops(&items);
+        if stops.is_none() {
+            let is_chosen = |item: &Item| {
+                self.rows.is_empty() || self.rows.iter().any(|text| is_named(Target::Batch(item.batch), text))
+            };
+            let has_stop = items.iter().any(|item| item.is_stop_for(&officer) && is_chosen(item));
+            let client = registrar.as_ref().map(|one| &one.client);
+            list = WorkList::read(inbox.desk(), client, Extent::Signatures { has_stop }).await;
+        }
         let missing = Vec::from_iter(list.gaps.iter().map(|gap| gap.text().en));
         missing.iter().for_each(|line| console.warn(line));
-        let is_whole = !list.gaps.iter().any(|gap| gap.is_failure());
-        let choice = self.choose(&list, &officer.id, is_whole)?;
+        let is_whole = list.gaps.iter().all(|gap| *gap == Gap::NoRegistrar);
+        let choice = stops.map_or_else(|| self.choose(&list, &officer.id, is_whole), Ok)?;
         let sitting = Sitting::of_rows(inbox.clone(), registrar, &choice, &officer).await?;
         if !sitting.is_empty() {
             show(&inbox, &sitting, console).await?;
@@ -91,12 +101,21 @@ impl SitArgs {
         }
     }
 
+    /// Returns the named rows if they are all stops, for which the list need not be read.
+    fn named_stops(&self, items: &[Item]) -> Option<Choice> {
+        let batch = |text: &String| match only_named(items.iter().map(|item| Target::Batch(item.batch)), text) {
+            Some(Target::Batch(id)) => Some(id),
+            _ => None,
+        };
+        let choice = Choice { batches: self.rows.iter().map(batch).collect::<Option<_>>()?, ..Choice::default() };
+        (!self.rows.is_empty() && choice.has_only_stops(items)).then_some(choice)
+    }
+
     fn choose(&self, list: &WorkList, officer: &Name, is_whole: bool) -> Result<Choice, CommandError> {
         let own = list.rows.iter().filter(|row| self.rows.is_empty() && row.is_ready && row.is_for(officer));
         let mut targets = Vec::from_iter(own.map(|row| row.target));
         for text in &self.rows {
-            let mut found = list.rows.iter().map(|row| row.target).filter(|target| is_named(*target, text));
-            let first = found.next().filter(|first| found.all(|other| other == *first));
+            let first = only_named(list.rows.iter().map(|row| row.target), text);
             let kind = if is_whole { ErrorKind::Usage } else { ErrorKind::Unknown };
             targets.push(first.ok_or_else(|| CommandError::NoSuchRow { text: text.clone(), kind })?);
         }
@@ -123,6 +142,11 @@ impl SitArgs {
         }
         Ok(())
     }
+}
+
+fn only_named(targets: impl Iterator<Item = Target>, text: &str) -> Option<Target> {
+    let mut found = targets.filter(|target| is_named(*target, text));
+    found.next().filter(|first| found.all(|other| other == *first))
 }
 
 fn is_named(target: Target, text: &str) -> bool {

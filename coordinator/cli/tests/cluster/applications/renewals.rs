@@ -25,6 +25,14 @@ use crate::cluster::generation::generated;
 use crate::cluster::recovery::sites::with_journals;
 
 impl Office {
+    async fn with_next_keys() -> anyhow::Result<Self> {
+        let office = Self::open(1).await?;
+        for file in [&office.files.config_file, &office.files.anchors_file] {
+            fs::write(file, fs::read_to_string(file)?.replace("[keys]", "[keys]\nnext_keys = true"))?;
+        }
+        Ok(office)
+    }
+
     /// Turns notices on, and takes dentist 1 with the card `old` through her first application.
     async fn first_holder(&mut self) -> anyhow::Result<Holder> {
         let settings = fs::read_to_string(&self.files.config_file)?;
@@ -177,10 +185,7 @@ async fn without_a_handover_she_is_told_the_end_of_the_notice_period() -> anyhow
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn a_renewal_gets_a_next_key() -> anyhow::Result<()> {
-    let mut office = Office::open(1).await?;
-    for file in [&office.files.config_file, &office.files.anchors_file] {
-        fs::write(file, fs::read_to_string(file)?.replace("[keys]", "[keys]\nnext_keys = true"))?;
-    }
+    let mut office = Office::with_next_keys().await?;
     let holder = office.first_holder().await?;
     let id = text(&office.json(&apply("old", 1, ""))?, "id")?;
     ensure_eq!(office.signs(SECURITY_OFFICERS[0], "accept --all")?, 1);
@@ -196,6 +201,32 @@ async fn a_renewal_gets_a_next_key() -> anyhow::Result<()> {
     office.run.sign_as(&holder, "after").await?;
     office.run.proves("before").await?;
     office.run.proves("after").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
+async fn the_certificate_of_a_cancelled_next_key_is_on_the_work_list_until_a_crl_has_it() -> anyhow::Result<()> {
+    let mut office = Office::with_next_keys().await?;
+    let credential = office.first_holder().await?.credential;
+    let id = text(&office.json(&apply("old", 1, ""))?, "id")?;
+    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+    office.signs(SECURITY_OFFICERS[1], "continue")?;
+    generated(&office.run, 1).await?;
+    let issued = eventually(async || office.desk.dossier(&id).await?.issued.context("no certificate")).await?;
+    let serial = warifu_pki::names_and_serial(issued.certificate.as_slice()).1;
+    let (inbox, _) = office.parts().await?;
+    let next = inbox.desk().sites()?.keys_of(credential).await?.and_then(|row| row.keys.next).context("no next key")?;
+    office.run.cluster.order(OrderCommand::CancelNextKey { credential, key: next.handle }, None).await?;
+    until("the present key is certified", async || Ok(office.signs(OPERATORS[0], "continue")? > 0)).await?;
+    office.all_are_done().await?;
+    office.crash().await?;
+    let is_listed = || anyhow::Ok(office.json("work")?.to_string().contains(&format!("{serial} (unused next key)")));
+    until("it is listed", async || is_listed()).await?;
+    office.json(&format!(
+        "trial-ca crl --kind hpki --dir cluster/trial-hpki --number 2 --revoke {serial} --out hpki.crl"
+    ))?;
+    office.load_crl(pem::parse(fs::read(office.path("hpki.crl"))?)?.contents()).await?;
+    until("its row is gone", async || Ok(!is_listed()?)).await
 }
 
 /// The keys are imported, which leaves the same records as `replace-key` without a generation.

@@ -133,6 +133,9 @@ async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::
     ensure_contains!(office.work(OPERATORS[1], &receipt, 0)?, "signed");
     office.has_at(Stage::Done, 1).await?;
     office.work(OPERATORS[1], "0000", 2)?;
+    // Scripts read there every refusal that is unfinished, whoever has signed for it.
+    let continued = office.json(&office.by(OPERATORS[1], "continue"))?;
+    ensure_contains!(continued["unfinished"].to_string(), "the CA must revoke");
 
     let enrolment = office.post_enrolment(FIRST, 1).await?;
     ensure_contains!(office.work(OPERATORS[1], "", 2)?, "only if you name it");
@@ -143,7 +146,8 @@ async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::
     let stop = OrderCommand::Destroy { credential: dossiers[0].standing.credential };
     let order = OrderFile::draft(inbox.desk().cluster.cluster, stop, ObjectVersion(0), now(), HOUR);
     let batch = inbox.post(&[order], office.key_of(OPERATORS[0]), &Silent).await?[0].batch;
-    ensure_contains!(office.work(SECOND, &Reference::of(batch).to_string(), 3)?, "waits for 1 approval");
+    // It would exit with 3 if it had asked the registrar.
+    ensure_contains!(office.work(SECOND, &Reference::of(batch).to_string(), 1)?, "waits for 1 approval");
     Ok(())
 }
 

@@ -13,6 +13,7 @@ use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{Anchors, Sitting, hold_back};
 use warifu_desk::inbox::Inbox;
+use warifu_desk::work::{Extent, WorkList};
 use warifu_desk::{Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OrderCommand, SubjectFields};
@@ -220,6 +221,10 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
     until("the card is unbound", async || Ok(!office.has_result(Step::Bind, real).await?)).await?;
     show(office, real, real, &[reopened, ("/licence/source", json!("command"))]).await?;
     believed.unless(office.prepare(Step::Install, real).await, "it was carried out before");
+    let extent = Extent::Signatures { has_stop: false };
+    let list = Box::pin(WorkList::read(office.true_inbox.desk(), Some(&office.registrar.client), extent)).await;
+    let rows = Vec::from_iter(list.rows.iter().filter(|row| !row.is_ready));
+    ensure_contains!(format!("{rows:?}"), "it was carried out before");
     office.desk_to_registrar.be_honest();
     Ok(())
 }

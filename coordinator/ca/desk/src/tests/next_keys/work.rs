@@ -1,11 +1,17 @@
 //! The work list of a real registry.
 
+use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
-use warifu_protocol::OrderCommand;
+use warifu_client::connection::Connection;
 use warifu_protocol::career::{DuePlace, Duty};
+use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
 use warifu_testkit::DAY;
 
 use super::{Office, id, next_keys, switch_to};
+use crate::Silent;
+use crate::applications::{Choice, Registrar, Sitting};
+use crate::inbox::Inbox;
+use crate::orders::OrderFile;
 use crate::renewal::OwedRevocation;
 use crate::tests::coordinator::Facts;
 use crate::work::{Extent, Gap, Party, Topic, WorkList};
@@ -77,4 +83,35 @@ async fn sites_that_sign_no_list_leave_a_gap_and_the_approvals() {
     assert!(matches!(OwedRevocation::all(office.sites()).await, Ok(None)));
     office.coordinator.script.lock().facts = Facts::OfAnotherNonce;
     assert!(matches!(office.work().await.gaps[0], Gap::Sites(_)));
+}
+
+#[tokio::test]
+async fn next_keys_are_unknown_without_facts() {
+    let office = Office::open();
+    for (facts, expected) in [(Facts::Unknown, None), (Facts::Relayed, Some(false))] {
+        office.coordinator.script.lock().facts = facts;
+        assert_eq!(office.sites().has_next_keys().await.expect("an answer"), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_stop_goes_ahead_of_a_registrar_that_hangs() {
+    let office = Office::open();
+    let cluster = &office.desk.cluster;
+    let officer = cluster.officers.iter().find(|one| one.role == OfficerRole::SecurityOfficer).expect("an officer");
+    let inbox = Inbox::of(&office.desk).expect("an inbox");
+    let stop =
+        OrderFile::draft(cluster.cluster, OrderCommand::Destroy { credential: id(1) }, ObjectVersion(0), now(), DAY);
+    let batch = inbox.post(&[stop], &office.operator, &Silent).await.expect("an item")[0].batch;
+    let url = Some(office.tls.serve(axum::Router::new().fallback(std::future::pending::<()>)));
+    let client = RegistrarClient::new(&Connection { url, ..office.desk.connection.clone() }).expect("a client");
+    let choice = Choice { applications: [Sha256::new([1; 32])].into(), batches: [batch].into() };
+    let (list, sitting) = tokio::join!(
+        Box::pin(WorkList::read(&office.desk, Some(&client), Extent::Signatures { has_stop: true })),
+        Box::pin(Sitting::of_rows(inbox, Some(Registrar { client: client.clone(), anchors: None }), &choice, officer)),
+    );
+    assert!(matches!(&list.gaps[0], Gap::Registrar(cause) if cause.en.contains("no answer came in time")));
+    let sitting = sitting.expect("a sitting");
+    assert_eq!(sitting.orders().len(), 1);
+    assert!(sitting.rows()[0].notes[0].en.contains("the stop goes first"));
 }

@@ -162,6 +162,12 @@ fn a_next_key_that_ends_after_its_certificate_gives_way_to_the_present_key() {
         model.round();
         model.round();
         assert!(model.is_shown_ready() && model.can_log_in());
+        for (is_unused_revoked, days, is_owed) in [(false, 0, true), (true, 0, false), (false, 9_999, false)] {
+            let mut done = model.dossier.clone();
+            let observed = Observed { is_unused_revoked, ..model.observe() };
+            advance(&mut done, Event::Observed(&observed, &model.rules), model.world.now.plus(days * DAY)).unwrap();
+            assert_eq!(done.findings.unused.is_some(), is_owed);
+        }
     }
 }
 
