@@ -6,7 +6,9 @@ use futures::future::join_all;
 use tokio::task::block_in_place;
 use warifu_application::{CHECKS_MAX, Dossier, Hindrance, Hold, Licence, Reason, RegistrationNumber, Stage};
 use warifu_client::clock::now;
-use warifu_facts::applications::{Checks, Event, Existing, Need, Observed, Rules, advance, need, observe, revocations};
+use warifu_facts::applications::{
+    Checks, Event, Existing, Need, Observed, Rules, advance, has_card, need, observe, revocations,
+};
 use warifu_facts::directory::Lookup;
 use warifu_pages::text;
 use warifu_protocol::wire::RevocationQuery;
@@ -142,6 +144,11 @@ impl Registrar {
                 .pop()
                 .unwrap_or_default();
         }
+        if let Some(existing) = existing.as_mut().filter(|one| !has_card(&one.row, application.binding.card)) {
+            let careers = self.sites.careers(&[existing.row.credential]).await.map_err(Failure::unavailable)?;
+            existing.former_cards =
+                careers.iter().flatten().flat_map(|career| &career.ended_cards).map(|one| one.card).collect();
+        }
         let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
         Ok((existing, named.map_err(Failure::unavailable)?.iter().any(|rows| !rows.is_empty())))
     }
@@ -186,11 +193,21 @@ impl Registrar {
         Ok(followed)
     }
 
+    /// Tells a reader if an application waits for an earlier one. That is not stored, so it ends with that one.
+    pub(crate) fn show_turn(&self, dossier: &mut Dossier) {
+        if let Err(failure) = self.store(|store| store.check_turn(dossier)) {
+            let hold = Hold::from(failure);
+            dossier.set_problem(Some(hold.text()));
+            dossier.findings.hold = Some(hold);
+        }
+    }
+
     /// Adds for a reader what the store does not know: whether a login would work, whether a refusal is finished, and what
     /// the worker waits for.
     pub(crate) async fn bring_up_to_date(&self, dossiers: &mut [Dossier]) {
         let mut live = Vec::new();
         for dossier in dossiers {
+            self.show_turn(dossier);
             let stage = dossier.standing.stage;
             if let Some(reason) = self.stall.lock().as_ref().filter(|_| Stage::RUNNING.contains(&stage)) {
                 dossier.set_problem(Some(text!(

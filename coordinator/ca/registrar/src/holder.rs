@@ -47,6 +47,7 @@ pub(crate) async fn existing(
     };
     Ok(Some(Existing {
         cards: sites.cards(row.credential).await.map_err(Failure::unavailable)?,
+        former_cards: Vec::new(),
         handovers: Handovers::default(),
         row,
         how,

@@ -216,6 +216,7 @@ async fn checks(State(registrar): App, _: Desk, version: Version, body: Body) ->
     let stored =
         registrar.store(|store| applications.iter().map(|id| store.find(&id.to_string())).collect::<Result<_, _>>())?;
     let mut applications = Vec::from_iter(registrar.refresh(stored).await?.into_iter().map(|(dossier, _)| dossier));
+    applications.iter_mut().for_each(|dossier| registrar.show_turn(dossier));
     if version.0 < InterfaceVersion::V5 {
         applications.iter_mut().for_each(Dossier::for_version_4);
     }

@@ -163,6 +163,7 @@ impl Registrar {
         }
         let waiting = self.store(|store| store.find(&id.to_string()))?;
         if matches!(signed.decision.verdict, Verdict::Accept { .. }) && Stage::OPEN.contains(&waiting.standing.stage) {
+            self.store(|store| store.check_turn(&waiting))?;
             let checked = self.check(vec![waiting.clone()], &cluster).await?.remove(0);
             if let Some(refusal) = checked.standing.refusal {
                 return Err(refusal.into());

@@ -57,8 +57,16 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     };
 
     let table = search(&run, 0, &security, "--holder sato --from yesterday --to today")?.out;
-    let parts =
-        [NAME, "dealing-ordered", "authenticator-bound", "approved by operator-1", "session-opened", "signature"];
+    let parts = [
+        NAME,
+        "dealing-ordered",
+        "authenticator-bound",
+        "approved by operator-1",
+        "; serial ",
+        "; card ",
+        "session-opened",
+        "signature",
+    ];
     ensure!(parts.iter().all(|part| table.contains(part)) && !table.contains("suzuki"), "{table}");
     let csv = search(&run, 0, &security, "--facility 1310000001 --kind signature --csv")?.out;
     ensure!(csv.lines().count() == 4 && csv.matches(",signature,").count() == 3, "{csv}");

@@ -319,6 +319,9 @@ impl Dossier {
     /// Removes what a client before version 5 does not know.
     pub fn for_version_4(&mut self) {
         self.standing.for_version_4();
+        let had_former_card = self.doubts.contains(&Doubt::FormerCard);
+        self.doubts.retain(|doubt| *doubt != Doubt::FormerCard);
+        self.add_doubts(had_former_card.then_some(Doubt::CredentialSuspended));
         self.application.handover = None;
         self.findings.key = None;
         self.findings.had_card = false;

@@ -25,6 +25,8 @@ pub enum Doubt {
     SubjectTaken,
     SignerRevoked,
     LicenceDenied,
+    // Since version 5.
+    FormerCard,
 }
 
 impl Doubt {
@@ -81,6 +83,10 @@ impl Doubt {
             Self::LicenceDenied => (
                 "現在の資格名簿では、この登録番号は該当なしか、別人のものです",
                 "the register now lacks this number, or has it for another person",
+            ),
+            Self::FormerCard => (
+                "紛失などでひも付けを解除したカードによる申請です（本人の手元にあるか確認してください）",
+                "IT WAS MADE WITH A CARD THAT WAS UNBOUND, as after a loss: ask the holder whether she has it",
             ),
             Self::SignerRevoked => {
                 ("署名用電子証明書が受理後に失効しました", "the signature certificate was revoked after the acceptance")

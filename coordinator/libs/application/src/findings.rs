@@ -7,7 +7,7 @@ use warifu_protocol::directory::HolderRow;
 use warifu_protocol::{Blob, UnixMillis};
 
 use crate::doubt::Doubt;
-use crate::refusal::Refusal;
+use crate::refusal::{Reason, Refusal};
 
 /// The part of a dossier that version 4 has added.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -67,6 +67,10 @@ impl Hold {
     #[must_use]
     pub fn text(&self) -> Text {
         match self {
+            Self::Failed(Refusal { reason: Reason::ApplicationOpen, .. }) => text!(
+                "この方の以前の申請が残っています。先にそちらを却下し、取り消しを終えてから受理してください。",
+                "her earlier application is still open; refuse that one and finish its refusal, then accept this one"
+            ),
             Self::Failed(refusal) => {
                 let (ja, en) = (refusal.japanese(), refusal.english());
                 text!(

@@ -17,7 +17,8 @@ use warifu_protocol::{Challenge, Command, CredentialId, OrderCommand, SubjectFie
 use warifu_testkit::{Card, NOW, World, bytes16, japanese_name, name, trial_key_pair};
 
 use crate::directory::index_of;
-use crate::recovery_orders::{revocation_of, with_rsa_key};
+use crate::recovery::Disaster;
+use crate::recovery_orders::{derive, revocation_of, with_rsa_key};
 use crate::support::{enrolment, install};
 
 const DUTIES: [Duty; 11] = [
@@ -267,6 +268,33 @@ fn a_person_is_found_by_all_that_she_has_had() {
         assert!(finds(text), "{text}");
     }
     assert!(!finds("佐藤") && !finds("0123456789ab"));
+}
+
+#[test]
+fn a_recovery_keeps_what_she_had_at_the_point_and_what_later_orders_took() {
+    let (mut world, credential) = with_rsa_key();
+    let card = bind(&mut world, credential).hash();
+    for (kanji, latin, serial) in [("山田 花子", "Hanako Yamada", 0x5a_bcde), ("鈴木 花子", "Hanako Suzuki", 0x6a_bcde)]
+    {
+        record_names(&mut world, credential, kanji, None);
+        rename(&mut world, credential, latin, "300101");
+        renew(&mut world, credential, serial);
+    }
+    world.next_key_as_if(credential, CredentialId::new([0x4b; 16]), 1);
+    let mut disaster = Disaster::after(world);
+    disaster.order(OrderCommand::UnbindAuthenticator { credential, card });
+    let switch = disaster.world.switch_command(credential);
+    disaster.order(switch);
+    let before = career(&disaster.world, credential);
+    disaster.world.store = derive(&disaster, &disaster.signed(disaster.body(|_| {}))).0;
+
+    let after = career(&disaster.world, credential);
+    assert_eq!((after.former_names, after.certificates), (before.former_names, before.certificates));
+    assert_eq!(after.ended_cards[0].card, card);
+    let mut watch = Watch::of(&disaster.world, credential);
+    for text in ["山田", "yamada", "5A:BC:DE", "6A:BC:DE", &card.to_string()] {
+        assert!(watch.finds(&disaster.world, Search { text: text.to_owned(), ..Search::default() }), "{text}");
+    }
 }
 
 #[test]

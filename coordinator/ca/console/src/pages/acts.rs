@@ -24,6 +24,7 @@ pub(super) fn view<'a>(page: &Page, acts: impl Iterator<Item = &'a Act<'a>>) -> 
             },
             html! { @for officer in &labels.officers { div { (whole(officer)) } } },
             html! {
+                @if let Some(change) = &event.change { div.name { (page.say(change)) } }
                 div.name { (detail(page, event)) }
                 @if let Some(facility) = &labels.facility { div { (page.t("施設 ", "facility ")) (whole(facility)) } }
                 @if let Some(id) = &event.document_id { div.quiet { (plain(&id.to_string())) } }

@@ -1,7 +1,7 @@
 //! Renders applications: what was checked, and what a person must check.
 
 use maud::{Markup, html};
-use warifu_application::{Date, Dossier, LicenceVerdict, Outlook, Refusal, Stage, Task, Verdict};
+use warifu_application::{Date, Dossier, Doubt, LicenceVerdict, Outlook, Refusal, Stage, Task, Verdict};
 use warifu_desk::applications::purpose;
 use warifu_desk::facts::applications::Obstacle;
 use warifu_pages::{Explain as _, Language, Text, notes};
@@ -139,6 +139,8 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
         || dossier.problem_text() == Some(Obstacle::CardSuspended.text())
     {
         badge(Tone::Bad, page.t("一時停止中（紛失など）", "suspended, as after a loss"))
+    } else if dossier.doubts.contains(&Doubt::FormerCard) && dossier.acceptance().is_none() {
+        badge(Tone::Bad, page.t("ひも付け解除済み（紛失など）", "unbound, as after a loss"))
     } else {
         valid(dossier.is_card_invalid())
     };

@@ -9,18 +9,18 @@ use maud::{Markup, html};
 use warifu_api::{CredentialEvent, CredentialView, Open};
 use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
 use warifu_desk::generation::OriginNote;
-use warifu_desk::person::PersonRecord;
+use warifu_desk::person::{PersonRecord, Related};
 use warifu_desk::renewal::KeySummary;
 use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
 
-use super::{audit, holder_actions, holder_record};
+use super::{audit, holder_actions, holder_record, inbox};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::page::{Page, Tab};
-use crate::widgets::{Paging, Tone, badge, banner, day, empty, facts, joined, plain, short, table, time};
+use crate::widgets::{Paging, Tone, badge, banner, day, empty, facts, joined, plain, remarks, short, table, time};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -34,7 +34,7 @@ pub(super) struct Holder {
     pub(super) origin: Option<OriginNote>,
     pub(super) keys: KeySummary,
     pub(super) validity: Vec<CardStatus>,
-    pub(super) history: Vec<CredentialEvent>,
+    pub(super) related: Related,
     pub(super) sessions: Vec<OpenSession>,
     /// Absent if the sites have not signed for it.
     pub(super) record: Option<PersonRecord>,
@@ -54,33 +54,32 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
         Some(_) | None => named,
     };
     let (client, id) = (&app.client, row.credential);
-    let (keys, validity, credential, latest, sessions) = tokio::join!(
+    let earlier = careers.iter().map(|career| career.keys.holder.credential).filter(|one| *one != id);
+    let credentials = Vec::from_iter(earlier.chain([id]));
+    let desk = app.known_desk();
+    let (keys, validity, credential, related, sessions) = tokio::join!(
         KeySummary::ask(&app.sites, id),
         app.sites.cards_to_show(id),
         client.credential(id),
-        client.history(id),
+        Related::ask(&desk, client, &row, &credentials),
         client.open_sessions(id)
     );
-    let (credential, mut history) = (credential?, Vec::new());
-    for earlier in careers {
-        if earlier.keys.holder.credential != id {
-            history.extend(client.history(earlier.keys.holder.credential).await?);
-        }
-    }
-    history.extend(latest?);
+    let credential = credential?;
     let origin = OriginNote::of(&credential, || Ok::<_, Failure>(app.sites.clone())).await?;
-    let holder = Holder { row, credential, origin, keys, validity, history, sessions: sessions?, record, trail };
+    let holder = Holder { row, credential, origin, keys, validity, related, sessions: sessions?, record, trail };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
 pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
-    let Holder { row, credential, keys, history, sessions, record, trail, .. } = holder;
+    let Holder { row, credential, keys, related, sessions, record, trail, .. } = holder;
     html! {
         div #retirement { (holder_record::owed(page, record.as_ref())) }
         (outdated_name(page, holder))
         @if let Some(at) = credential.destroy_at {
             (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で廃棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
         }
+        (remarks(Tone::Warning, page.language, &related.gaps))
+        (open_orders(page, related))
         div.columns {
             section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, holder)) }
             @if page.officer.role != OfficerRole::Auditor {
@@ -93,12 +92,51 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
         @if let Some(record) = record { (holder_record::keys(page, record, keys)) }
         h2 #cards { (page.t("カード", "Cards")) }
         (cards(page, holder))
+        (similar(page, &related.similar))
         h2 { (page.t("セッション", "Open sessions")) }
         (open_sessions(page, sessions))
         h2 { (page.t("最近の監査記録", "Recent audit trail")) }
         (trail)
         h2 { (page.t("履歴", "History")) }
-        (events(page, history))
+        (events(page, &related.history))
+    }
+}
+
+fn open_orders(page: &Page, related: &Related) -> Markup {
+    let batches = inbox::batches(related.open_orders.clone());
+    let rows = batches.iter().map(|batch| {
+        let lead = inbox::leading(batch);
+        vec![
+            html! { a href={ "/inbox/" (lead.batch) } { (page.say(&inbox::title(batch))) } },
+            page.say(&lead.order_status().text()),
+            time(lead.not_after),
+        ]
+    });
+    html! {
+        @if !batches.is_empty() {
+            h2 #orders { (page.t("処理中の指示", "Open orders")) }
+            (table(&page.t(["指示", "状態", "期限"], ["Order", "State", "Expires"]), rows))
+        }
+    }
+}
+
+fn similar(page: &Page, others: &[HolderRow]) -> Markup {
+    let rows = others.iter().map(|other| {
+        vec![
+            html! { a.whole href={ "/holders/" (other.credential) } { (other.holder) } },
+            plain(other.name()),
+            plain(other.subject.serial_number()),
+        ]
+    });
+    html! {
+        @if !others.is_empty() {
+            h2 #similar { (page.t("番号か氏名が同じ別の ID", "Other identifiers with this number or name")) }
+            p { (page.t(
+                "本人の別の資格や以前の登録の場合も、別人の場合もあります。このページの操作は、これらの ID には及びません。",
+                "Each may be her second licence, her earlier enrolment, or another person. No action on this page affects them.",
+            )) }
+            (table(&page.t(["ID", "氏名", "登録番号"], ["Identifier", "Name", "Number"]), rows))
+        }
     }
 }
 

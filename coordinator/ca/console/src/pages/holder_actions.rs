@@ -63,7 +63,7 @@ async fn act(
         "next-csr" => {
             let row = app.sites.keys_of(credential).await?.ok_or(RenewalFault::Unsupported)?;
             let bytes = app.sites.next_csr(&row).await?.pem.into();
-            return Ok(download(Download { name: format!("{}.csr", row.holder.holder), bytes }));
+            return Ok(download(Download { name: format!("{}-next.csr", row.holder.holder), bytes }));
         }
         "rename" => return person::rename(&app, credential, &form).await,
         "destroy" => OrderCommand::Destroy { credential },

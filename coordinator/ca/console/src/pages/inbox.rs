@@ -414,7 +414,7 @@ fn state_badge(page: &Page, item: &Item) -> Markup {
 }
 
 /// Returns the item whose state needs the most attention. The batch must not be empty.
-fn leading(batch: &[Item]) -> &Item {
+pub(super) fn leading(batch: &[Item]) -> &Item {
     batch.iter().min_by_key(|item| orders::state(&item.state).0).expect("a batch has an item")
 }
 

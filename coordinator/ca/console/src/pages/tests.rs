@@ -22,7 +22,7 @@ use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Per
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
-use warifu_desk::person::PersonRecord;
+use warifu_desk::person::{PersonRecord, Related};
 use warifu_desk::renewal::{CountNote, KeyNote, KeySummary};
 use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
@@ -210,7 +210,12 @@ fn holder_of(rows: usize) -> Holder {
         origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
         row,
         credential,
-        history: (0..rows.max(1)).map(event).collect(),
+        related: Related {
+            open_orders: (0..rows.min(2)).map(item).collect(),
+            similar: (1..rows.min(3)).map(self::row).collect(),
+            history: (0..rows.max(1)).map(event).collect(),
+            gaps: Vec::new(),
+        },
         sessions: Vec::new(),
         trail: html! {},
     }
@@ -274,6 +279,7 @@ fn events(rows: usize) -> SearchResult {
         digest: None,
         refusal: (number == 1).then(|| "session-closed".to_owned()),
         detail: "prescription".to_owned(),
+        change: None,
         sources: logs().take(3).map(|log| Source { log, position: 0 }).collect(),
     };
     let heard = logs().map(|log| HeardLog { log, checkpoint: Checkpoint { size: 0, root: id(0) }, gaps: Vec::new() });

@@ -118,6 +118,7 @@ mod tests {
             digest: None,
             refusal: None,
             detail: String::new(),
+            change: None,
             sources: sites.iter().map(source).collect(),
         }));
         let acts = Act::all(&rows, Threshold(2));

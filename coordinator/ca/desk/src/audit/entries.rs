@@ -52,6 +52,14 @@ pub struct FoundEntry {
     pub record: Record,
 }
 
+/// Returns the Raft entry that came with an audit entry.
+pub(super) fn kept(found: &FoundEntry) -> Option<LogEntry> {
+    match &found.record {
+        Record::Kept(bytes) => LogEntry::decode(bytes.as_slice()).ok(),
+        Record::NotAsked | Record::Missing { .. } => None,
+    }
+}
+
 /// The progress of one log.
 #[derive(Default)]
 struct Reading {

@@ -3,6 +3,7 @@
 
 mod acts;
 mod auditor;
+mod changes;
 mod copies;
 mod coverage;
 mod entries;

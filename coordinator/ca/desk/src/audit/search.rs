@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use warifu_pages::Text;
 use warifu_protocol::audit_query::{
     AuditCall, AuditReply, Filter, KIND_CERTIFICATE_LISTED, Labels, PAGE_ROWS_MAX, Records, kind_of, refusal_of,
 };
@@ -16,6 +17,7 @@ use warifu_report::japan_time;
 use warifu_sheet::to_csv;
 
 use super::auditor::Auditor;
+use super::changes::change;
 use super::coverage::Coverage;
 use super::entries::{Found, FoundEntry};
 use super::error::AuditError;
@@ -49,6 +51,9 @@ pub struct EventRow {
     pub refusal: Option<String>,
     /// Further facts, in words.
     pub detail: String,
+    /// The name, certificate or card that its order changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub change: Option<Text>,
     /// The entries that record it.
     pub sources: Vec<Source>,
 }
@@ -78,7 +83,9 @@ impl Auditor {
         limit: usize,
         progress: &dyn Progress,
     ) -> Result<SearchResult, AuditError> {
-        let mut result = SearchResult::merge(self.entries(filter, Records::Omit, limit, progress).await?, limit);
+        let mut found = self.entries(filter, Records::Omit, limit, progress).await?;
+        self.add_orders(filter, &mut found.entries).await;
+        let mut result = SearchResult::merge(found, limit);
         let listings = self.listings(filter).await.into_iter();
         result.rows.extend(listings.filter(|row| result.cut_at.is_none_or(|cut| row.at < cut)));
         result.rows.sort_by_key(|row| row.at);
@@ -98,8 +105,9 @@ impl Auditor {
         let (mut part, mut page, mut open) = (filter.clone(), PAGE_ROWS_MAX as usize, Vec::new());
         let (mut listings, mut worst) = (self.listings(filter).await, None::<Coverage>);
         loop {
-            let Found { entries, coverage, cut_at: next, unknown } =
+            let Found { mut entries, coverage, cut_at: next, unknown } =
                 self.entries(&part, Records::Omit, page, progress).await?;
+            self.add_orders(&part, &mut entries).await;
             let coverage = worst.into_iter().fold(coverage, Coverage::and);
             worst = Some(coverage.clone());
             open.extend(entries.into_iter().filter(|found| next.is_none_or(|next| found.entry.at < next)));
@@ -162,6 +170,7 @@ impl Auditor {
                     digest: None,
                     refusal: None,
                     detail: format!("a CRL revoked certificate {certificate}, {effect}"),
+                    change: None,
                     sources: Vec::new(),
                 });
             }
@@ -257,7 +266,7 @@ impl SearchResult {
                 cell(facility.as_ref()),
                 cell(row.document_id.as_ref()),
                 cell(row.refusal.as_ref()),
-                row.detail.clone(),
+                row.full_detail(),
                 row.sites(),
                 cell(credential.as_ref()),
                 cell(terminal.as_ref()),
@@ -277,6 +286,12 @@ impl EventRow {
     #[must_use]
     pub fn nodes(&self) -> BTreeSet<NodeId> {
         self.sources.iter().map(|source| source.log.node).collect()
+    }
+
+    /// Returns the detail and the change in one line.
+    #[must_use]
+    pub fn full_detail(&self) -> String {
+        joined([&self.detail].into_iter().chain(self.change.iter().map(|change| &change.en)), "; ")
     }
 
     /// Formats [`Self::nodes`].
@@ -304,6 +319,7 @@ impl EventRow {
             digest: request(event).map(|request| request.digest),
             refusal: refusal_of(event).map(Refusal::code),
             detail: detail(event, &labels),
+            change: change(entries, labels.credential),
             labels,
             sources,
         }

@@ -79,6 +79,9 @@ fn order_for(
         if row.holder.suspended_by_order { line.refuse(&reason) } else { line.skip(&reason) }
     } else {
         line.action = text!("次の鍵を生成（{present} → rsa-{bits}）", "queue a next key: {present} → rsa-{bits}");
+        if let Some(note) = KeyNote::of_next_size(row, bits) {
+            line.warn(&note);
+        }
         let key = KeyHandle::new(rand::random());
         let keys = vec![NextKeyOrder { credential: row.holder.credential, holder: row.holder.holder.clone(), key }];
         match OrderFile::draft_next_keys(&draft.desk.cluster, keys, bits, now(), draft.desk.life_millis()) {

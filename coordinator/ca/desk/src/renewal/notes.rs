@@ -57,6 +57,10 @@ messages! {
              それまでに RSA-3072 の次の鍵へ切り替えてください。",
             "this RSA-2048 certificate runs past 2030, when CRYPTREC ends such signatures: switch to a next key of \
              rsa-3072 before then";
+        Still2048 =>
+            "現在の証明書は 2030 年末より後まで有効ですが、次の鍵は RSA-2048 です。RSA-3072 にしないと、それまでにもう一度切り替えが必要です。",
+            "her certificate runs past 2030, and the next key is RSA-2048: unless it is rsa-3072, she needs \
+             another switch before then";
     }
 }
 
@@ -73,6 +77,11 @@ impl KeyNote {
         let next = row.keys.next?;
         let suite = suite_name(Some(next.bits));
         Some(if next.generated.is_some() { Self::Generated { suite } } else { Self::Ordered { suite } })
+    }
+
+    /// Warns if a next key of this length would have to be replaced again by the end of 2030.
+    pub(crate) fn of_next_size(row: &KeysRow, bits: u16) -> Option<Self> {
+        runs_past_2030(&suite_name(Some(bits)), row.holder.certificate_ends?).then_some(Self::Still2048)
     }
 
     /// Returns the credentials whose keys an order changes.
@@ -139,6 +148,7 @@ impl KeyNote {
                 let is_false = |one: &&NextKeyOrder| one.credential == row.holder.credential && one.holder != *holder;
                 let named = other.next_keys().iter().filter(is_false).map(|one| one.holder.clone());
                 notes.extend(named.map(|named| Self::OtherHolder { named, holder: holder.clone() }));
+                notes.extend(other.generated_bits().and_then(|bits| Self::of_next_size(row, bits)));
             }
         }
         notes

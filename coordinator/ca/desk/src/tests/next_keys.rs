@@ -1,5 +1,6 @@
 //! Next keys: their orders, CSRs and switches, and the other workflows after a switch.
 
+mod person;
 mod work;
 
 use std::time::Duration;
@@ -352,6 +353,13 @@ async fn only_the_next_keys_certificate_switches() {
     let long = office.certificate_until(1, 4, RSA_2048_ENDS.max(now()).plus(2 * DAY));
     assert_lines(&office.run(install(&long)).await, &[(Done, "past 2030")]);
     assert!(KeySummary::ask(office.sites(), id(1)).await.notes.contains(&KeyNote::Past2030));
+    for bits in [2048, 3072] {
+        let keys = vec![NextKeyOrder { credential: id(1), holder: holder(1).holder, key: handle(5) }];
+        let text = office.review(OrderCommand::GenerateNextKeys { keys, bits }).await;
+        assert_eq!(text.contains("another switch"), bits == 2048, "{text}");
+    }
+    let batch = office.desk.plan_batch(next_keys(&[1], None), &Silent).await.expect("a plan");
+    assert_lines(&batch.lines, &[(Planned, "another switch")]);
     office.coordinator.script.lock().proofs.pop();
     assert!(office.sites().csr_of(id(1)).await.is_err(), "her key is no longer an imported one");
 }

@@ -24,6 +24,8 @@ const PREDECESSORS_MAX: u16 = 32;
 pub struct Existing {
     pub row: HolderRow,
     pub cards: Vec<CardStatus>,
+    /// The cards that were unbound from her, if the application brings a card that she lacks.
+    pub former_cards: Vec<CertificateHash>,
     /// Her handovers, if the application has one.
     pub handovers: Handovers,
     pub how: Match,
@@ -138,7 +140,7 @@ pub fn place(
     let application = &dossier.application;
     let (named, card) = (application.binding.credential, application.binding.card);
     dossier.findings.existing = existing.as_ref().map(|one| one.row.clone());
-    let Existing { row, cards: validity, handovers, how } = match existing {
+    let Existing { row, cards: validity, former_cards, handovers, how } = match existing {
         // The owner of a revoked credential may be another person, which only an officer can tell.
         Some(Existing { row, how: Match::Licence, .. })
             if row.state == CredentialState::Revoked
@@ -184,6 +186,8 @@ pub fn place(
     }
     let (task, doubts) = placement(dossier, &row, how == Match::Licence, now);
     dossier.add_doubts((how != Match::Licence).then_some(Doubt::HolderUncertain).into_iter().chain(doubts));
+    // It is not refused, because she may have found it again, and a refused application's card is unbound too.
+    dossier.add_doubts(former_cards.contains(&card).then_some(Doubt::FormerCard));
     (dossier.task, dossier.holder) = (task, row.holder);
     Ok(())
 }

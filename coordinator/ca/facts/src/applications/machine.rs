@@ -34,6 +34,8 @@ pub enum Event<'a> {
     Certified(Result<Issued, String>),
     /// The sites have failed for a long time to sign the CSR of this credential's next key.
     NextCsrFailed(&'a HolderRow),
+    /// It has given way to a later application of its holder.
+    Superseded,
     /// The cluster was read in its present stage.
     Observed(&'a Observed, &'a Rules),
 }
@@ -70,6 +72,11 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
         Event::Checked(checks) if Stage::RUNNING.contains(&stage) => {
             dossier.findings.hold = hold_after_acceptance(dossier, *checks)
         }
+        Event::Superseded if stage == Stage::Review => {
+            dossier.standing.stage = Stage::Refused;
+            dossier.standing.refusal =
+                Some(Reason::CardRefused.because("it was unbound, and the holder has applied with another"));
+        }
         Event::Certified(Ok(issued)) => {
             if stage == Stage::Refused {
                 // The CA was at work while the refusal was finished.
@@ -90,7 +97,7 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             dossier.standing.hindrance = hindrance(&dossier.application, observed, now)
         }
         Event::Observed(observed, rules) if Stage::DECIDED.contains(&stage) => follow(dossier, observed, rules, now),
-        Event::Checked(_) | Event::Observed(..) | Event::NextCsrFailed(_) => {}
+        Event::Checked(_) | Event::Observed(..) | Event::NextCsrFailed(_) | Event::Superseded => {}
     }
     if dossier.standing.stage >= Stage::Done {
         dossier.standing.outlook = None;

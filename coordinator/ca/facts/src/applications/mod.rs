@@ -12,6 +12,7 @@ mod next_key;
 mod observed;
 mod obstacle;
 mod orders;
+mod rivals;
 #[cfg(test)]
 mod tests;
 mod withdrawal;
@@ -24,4 +25,5 @@ pub use next_key::{is_handle_of, mark_of, new_handle};
 pub use observed::{Observed, observe, open_entries, revocations};
 pub use obstacle::Obstacle;
 pub use orders::{carries_out, credentials_of, orders_for};
+pub use rivals::gives_way;
 pub use withdrawal::{is_cluster_clear, leftovers};

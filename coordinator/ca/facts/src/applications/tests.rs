@@ -158,7 +158,13 @@ impl Model {
             card: if is_revoked { Err(Hold::Failed(Reason::CardRefused.into())) } else { Ok(()) },
             licence: LicenceAnswer { verdict: self.licence, ..self.dossier.licence.clone() },
             holder: Some((
-                row.map(|row| Existing { row: row.into_inner(), cards: cards.cards, handovers, how: Match::Licence }),
+                row.map(|row| Existing {
+                    row: row.into_inner(),
+                    cards: cards.cards,
+                    former_cards: Vec::new(),
+                    handovers,
+                    how: Match::Licence,
+                }),
                 is_used,
             )),
         };

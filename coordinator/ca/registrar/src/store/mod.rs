@@ -11,7 +11,7 @@ use warifu_application::{
 };
 use warifu_client::files::FileLock;
 use warifu_core::directory::has_words;
-use warifu_facts::applications::is_cluster_clear;
+use warifu_facts::applications::{Event, advance, gives_way, is_cluster_clear};
 use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, Name, Sha256, UnixMillis};
 
@@ -81,7 +81,8 @@ impl Store {
                 return Ok(dossier);
             }
         } else {
-            if self.select("holder = ?1", [&holder])?.applications.iter().any(is_open) {
+            let rivals = self.rivals(&dossier)?;
+            if !rivals.iter().all(|earlier| gives_way(earlier, &dossier)) {
                 return Err(Reason::ApplicationOpen.into());
             }
             let others = self.select("credential = ?1 AND holder != ?2", params![credential, holder])?.applications;
@@ -90,6 +91,10 @@ impl Store {
             }
             if self.select("card = ?1", [&card])?.applications.iter().any(is_open) {
                 return Err(Reason::CardInUse.into());
+            }
+            let now = standing.received_at;
+            for earlier in rivals {
+                self.update(earlier.id(), now, |earlier| Ok(advance(earlier, Event::Superseded, now)?))?;
             }
         }
         let transaction = self.database.unchecked_transaction()?;
@@ -118,6 +123,19 @@ impl Store {
         self.announce(None, &dossier, standing.received_at)?;
         transaction.commit()?;
         Ok(dossier)
+    }
+
+    /// Checks that no earlier application of its holder must end before this one is accepted.
+    pub(crate) fn check_turn(&self, dossier: &Dossier) -> Result<(), Failure> {
+        let must_wait = dossier.standing.stage == Stage::Review && !self.rivals(dossier)?.is_empty();
+        if must_wait { Err(Reason::ApplicationOpen.into()) } else { Ok(()) }
+    }
+
+    /// Returns the other open applications of its holder.
+    fn rivals(&self, dossier: &Dossier) -> Result<Vec<Dossier>, Failure> {
+        let holder = self.holder_tag(&dossier.application.holder());
+        let others = self.select("holder = ?1 AND id != ?2", params![holder, dossier.id().to_string()])?;
+        Ok(others.applications.into_iter().filter(is_open).collect())
     }
 
     /// Changes an application. Its retention then counts from `now`, or from the end of its certificate if that is later.

@@ -189,6 +189,7 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
             row.map(|row| Existing {
                 row,
                 cards: Vec::new(),
+                former_cards: Vec::new(),
                 handovers: Handovers::default(),
                 how: if is_certain { Match::Licence } else { Match::Number },
             }),

@@ -205,7 +205,7 @@ fn text(result: &SearchResult) -> String {
             cell(labels.facility.as_ref()),
             cell(row.document_id.as_ref()),
             row.sites(),
-            row.detail.clone(),
+            row.full_detail(),
         ]
     };
     let header = ["time (JST)", "event", "holder", "name", "facility", "document", "sites", "detail"];

@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context as _, ensure};
-use warifu_application::{Dossier, Doubt, Leftover, Licence, Stage, Task};
+use warifu_application::{Dossier, Doubt, Leftover, Licence, SignedDecision, Stage, Task, Verdict};
 use warifu_client::card::{Card as _, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::KeyKind;
@@ -12,7 +12,7 @@ use warifu_desk::applications::{Registrar, Sitting};
 use warifu_desk::crl::crl_command;
 use warifu_desk::inbox::Inbox;
 use warifu_pki::{Certificate, CertificateSerial};
-use warifu_protocol::DocumentKind;
+use warifu_protocol::{DocumentKind, OrderCommand};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, ensure_matches, eventually, until};
 use warifu_trial::cluster::Holder;
 use warifu_trial::pki::list_times;
@@ -36,6 +36,7 @@ async fn only_the_right_people_sign() -> anyhow::Result<()> {
     office.crash().await?;
     let first = facts_change_between_steps(&office).await.context("week 1")?;
     an_impostor_and_a_namesake(&office, &first).await.context("week 2")?;
+    a_lost_card(&office, &first).await.context("week 2")?;
     office.crash().await?;
     let married = a_new_name_and_a_new_card(&office, &first).await.context("week 3")?;
     the_register_against_the_holders(&office, &married).await.context("week 4")?;
@@ -155,6 +156,38 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     Ok(())
 }
 
+async fn a_lost_card(office: &Office, first: &Person) -> anyhow::Result<()> {
+    let credential = first.holder.credential;
+    let spare = office.applicant("j", 1, "--bound-card a/card.json --bound-pin-file a/pin")?;
+    office.signs(OPERATORS[0], &format!("accept {}", spare.id))?;
+    office.signs(OPERATORS[1], "continue")?;
+    let card = office.reaches(&spare, Stage::Done).await?.application.binding.card;
+    office.run.cluster.order(OrderCommand::UnbindAuthenticator { credential, card }, None).await?;
+    let (inbox, _) = office.parts().await?;
+    until("it is unbound", async || Ok(inbox.sites().cards(credential).await?.len() == 1)).await?;
+    let finder = Person { id: text(&office.json(&apply("j", 1, ""))?, "id")?, ..spare };
+    ensure_eq!(office.reaches(&finder, Stage::Review).await?.doubts, [Doubt::FormerCard]);
+    let second = office.applicant("k", 1, "")?;
+    let outdone = office.desk.dossier(&finder.id).await?;
+    ensure_eq!(outdone.standing.stage, Stage::Refused);
+
+    // She loses that card too, while its application is carried out.
+    office.signs(OPERATORS[0], &format!("accept {}", second.id))?;
+    office.all_continue(&[OPERATORS[1], SECURITY_OFFICERS[0], SECURITY_OFFICERS[1]])?;
+    let card = office.reaches(&second, Stage::Notice).await?.application.binding.card;
+    office.run.cluster.order(OrderCommand::SuspendBinding { credential, card }, None).await?;
+    until("it has stopped", async || Ok(office.desk.fresh_dossier(&second.id).await?.problem.is_some())).await?;
+    let third = office.applicant("l", 1, "")?;
+    office.refused(&office.by(OPERATORS[0], &format!("accept {}", third.id)), &["her earlier application"])?;
+    let accept = Verdict::Accept { checked: None };
+    let key = &office.run.cluster.officers.keys[OPERATORS[0]];
+    let early = SignedDecision::new(outdone.application.cluster, third.id.parse()?, accept, key, now())?;
+    ensure!(office.desk.decide(&early).await.is_err());
+    office.signs(OPERATORS[0], &format!("refuse {} --reason lost", second.id))?;
+    until("it can be accepted", async || Ok(office.desk.dossier(&third.id).await?.has_passed())).await?;
+    office.signs(OPERATORS[0], &format!("refuse {} --reason unwanted", third.id)).map(drop)
+}
+
 async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::Result<Person> {
     let register = fs::read_to_string(&office.files.register_file)?;
     let register = register.replace(&format!(",1,{NAME},{BORN}"), &format!(",1,{MARRIED},{BORN}"));
@@ -225,7 +258,7 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
     .await?;
     ensure_eq!(
         office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?["applications"],
-        10
+        14
     );
     // An order may have the longest life, and an officer may post what only others approve.
     let desk = Desk { run: &office.run };

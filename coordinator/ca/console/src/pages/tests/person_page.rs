@@ -2,7 +2,7 @@
 
 use warifu_desk::directory::HolderRow;
 use warifu_desk::person::PersonRecord;
-use warifu_pages::Language;
+use warifu_pages::{Language, text};
 use warifu_protocol::career::{Career, CertificateRow, CrlListing, EndedCard, FormerName, NameKind};
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::renewal::{CredentialKeys, GeneratedKey, NextKey};
@@ -10,7 +10,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Origin, Threshold};
 use warifu_testkit::{NOW, World, name};
 
-use super::{HOUR, Holder, audit, events, holder, holder_of, id, japanese_text, page, row};
+use super::{HOUR, Holder, audit, events, holder, holder_of, id, item, japanese_text, page, row};
 
 pub(super) fn career(holder: HolderRow) -> Career {
     let ended_at = matches!(holder.state, CredentialState::Revoked | CredentialState::Destroyed).then_some(NOW);
@@ -105,8 +105,23 @@ fn a_trail_shows_officers_and_refused_logins_in_japanese() {
         (row.kind, row.refusal) = (kind.to_owned(), None);
     }
     found.rows[0].labels.officers = vec![name("operator-2")];
+    found.rows[0].change = Some(text!("カード 0707", "card 0707"));
     "session-opened: card-revoked".clone_into(&mut found.rows[2].detail);
     let text = japanese_text(&audit::view(&page(Language::Japanese, ""), &Ok(Some(found)), Threshold(3)).0);
-    assert!(["operator-2", "ログインの拒否", "このカードは失効"].iter().all(|part| text.contains(part)), "{text}");
+    assert!(
+        ["operator-2", "カード 0707", "ログインの拒否", "このカードは失効"].iter().all(|part| text.contains(part)),
+        "{text}"
+    );
     assert!(!text.contains("stop-held"), "{text}");
+}
+
+#[test]
+fn a_persons_page_links_her_open_orders_and_similar_holders_and_names_its_gaps() {
+    let mut person = holder_of(2);
+    person.related.gaps.push(text!("履歴を読めません", "no history"));
+    let text = holder::view(&page(Language::Japanese, ""), &person).0;
+    for part in [&format!("/inbox/{}", item(1).batch), &format!("/holders/{}", row(1).credential), "履歴を読めません"]
+    {
+        assert!(text.contains(part), "{part}");
+    }
 }

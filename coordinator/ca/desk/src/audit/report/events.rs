@@ -12,7 +12,8 @@ use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind
 use warifu_report::plot::Buckets;
 
 use super::error::ReportError;
-use super::reader::{Reader, holder_of, kept, of_kinds, shortened};
+use super::reader::{Reader, holder_of, of_kinds, shortened};
+use crate::audit::entries::kept;
 use crate::audit::evidence::BINDINGS;
 use crate::audit::revisions::Revisions;
 use crate::audit::{AuditError, FoundEntry};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use warifu_pages::{Text, text};
-use warifu_protocol::audit_query::{Filter, Gap, Labels, Record, Records};
-use warifu_protocol::{LogEntry, LogId, NodeId};
+use warifu_protocol::audit_query::{Filter, Gap, Labels, Records};
+use warifu_protocol::{LogId, NodeId};
 use warifu_report::facts::{Holder, Unread};
 use warifu_report::{Period, japan_time};
 
@@ -149,14 +149,6 @@ fn described(gap: &Gap) -> Text {
 
 pub(super) fn of_kinds(kinds: &[&str]) -> Filter {
     Filter { kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..Filter::default() }
-}
-
-/// Returns the Raft entry that came with an audit entry.
-pub(super) fn kept(found: &FoundEntry) -> Option<LogEntry> {
-    match &found.record {
-        Record::Kept(bytes) => LogEntry::decode(bytes.as_slice()).ok(),
-        Record::NotAsked | Record::Missing { .. } => None,
-    }
 }
 
 pub(super) fn holder_of(labels: &Labels) -> Holder {

@@ -11,8 +11,9 @@ use warifu_protocol::{AuditEvent, Blob, CertificateHash, Command, CredentialId, 
 use warifu_report::facts::{Sample, SampledSignature};
 
 use super::events::RosterHistory;
-use super::reader::{Reader, kept, of_kinds};
+use super::reader::{Reader, of_kinds};
 use crate::audit::AuditError;
+use crate::audit::entries::kept;
 use crate::audit::evidence::{INSTALLATIONS, installed_by};
 
 /// Signatures that are drawn.

@@ -1,11 +1,11 @@
 //! An applicant's names, and her lost card.
 
-use warifu_application::{Doubt, Refusal, Stage};
+use warifu_application::{Doubt, Refusal, Stage, Task};
 use warifu_protocol::OrderCommand;
 use warifu_protocol::directory::Naming;
 
 use super::{ID, Model, Step};
-use crate::applications::{Need, Obstacle, placement, verified_name};
+use crate::applications::{Need, Obstacle, gives_way, placement, verified_name};
 
 impl Model {
     /// Accepts the application and carries it out. Returns the holder's kanji and kana.
@@ -61,4 +61,36 @@ fn an_application_with_a_suspended_card_is_refused_or_stopped() {
     assert_eq!(model.dossier.standing.stage, Stage::Refused);
     assert_eq!(model.dossier.standing.refusal, Some(Refusal::card_suspended()));
     assert!(model.dossier.is_card_invalid() && Refusal::card_suspended().japanese().contains("紛失"));
+}
+
+#[test]
+fn an_accepted_application_gives_way_to_another_card_only_once_its_own_is_lost() {
+    let losses: [fn(&mut Model); 3] = [
+        |model| {
+            model.world.must_order(OrderCommand::SuspendBinding { credential: ID, card: model.card.hash() });
+        },
+        |model| {
+            model.world.must_order(OrderCommand::UnbindAuthenticator { credential: ID, card: model.card.hash() });
+        },
+        |model| model.take(Step::RevokeCard),
+    ];
+    for lose in losses {
+        let mut model = Model::renewing();
+        let mut new = model.dossier.clone();
+        new.application.binding.card = [9; 32].into();
+        assert!(!gives_way(&model.dossier, &new));
+        lose(&mut model);
+        model.round();
+        assert!(gives_way(&model.dossier, &new));
+        assert!(!gives_way(&model.dossier, &model.dossier), "the same card");
+        let mut finders = new.clone();
+        finders.doubts = vec![Doubt::FormerCard];
+        assert!(!gives_way(&model.dossier, &finders));
+        finders.for_version_4();
+        assert_eq!(finders.doubts, [Doubt::CredentialSuspended]);
+        model.take(Step::Refuse);
+        assert!(gives_way(&model.dossier, &new));
+        model.dossier.task = Task::New;
+        assert!(!gives_way(&model.dossier, &new));
+    }
 }

@@ -10,9 +10,10 @@ use warifu_document::{Embedding, canonical_digest, sample};
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::directory::Naming;
 use warifu_protocol::{
     AuditEntry, AuditEvent, Blob, CredentialId, DocumentKind, Epoch, LogEntry, OrderCommand, Period, Request,
-    Retention, RetentionOrder, RetentionRule, RosterChain, Sha256, SignedRequest,
+    Retention, RetentionOrder, RetentionRule, RosterChain, Sha256, SignedRequest, SubjectFields,
 };
 use warifu_report::facts::HandoverStep;
 use warifu_testkit::{Card, DAY, HOUR, NOW, World, identity, name, node, session_key, trial_key_pair};
@@ -227,4 +228,35 @@ async fn evidence_leads_through_two_handovers_after_the_logins_of_their_month_ar
     let made = Filter { kinds: vec![HandoverStep::Made.kind().to_owned()], ..Filter::default() };
     let rows = auditor.search(&made, 10, &Silent).await.unwrap().rows;
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.labels.credential)), [None; 2], "the records are sealed");
+}
+
+#[tokio::test]
+async fn a_search_says_which_name_certificate_or_card_an_order_changed() {
+    let (mut site, card) = Site::new();
+    let credential = site.credential;
+    let certificate = warifu_pki::Certificate::parse(site.switch(1).1.as_slice()).unwrap();
+    let subject = SubjectFields::new("JP", None, "Hanako Suzuki", "7").unwrap();
+    let names = vec![Naming::Holder { credential, kanji: "鈴木 花子".parse().ok(), kana: None }];
+    site.world.must_order(OrderCommand::Rename { credential, subject });
+    site.world.must_order(OrderCommand::RecordNames { names, with_keys: false });
+    site.world.must_order(OrderCommand::SuspendBinding { credential, card: card.hash() });
+    site.log(AuditEvent::Alarm { text: String::new() });
+    site.close(&Retention::default());
+
+    let auditor = Auditor::of_archives(&site.world.genesis, &[site.copy()], &Silent).await.unwrap();
+    let hers = Filter { credential: Some(credential), ..Filter::default() };
+    let rows = auditor.search(&hers, 100, &Silent).await.unwrap().rows;
+    let digits = format!("card {:.12}", card.hash().to_string());
+    for (kind, change) in [
+        ("credential-renamed", "now Hanako Suzuki, number 7"),
+        ("names-recorded", "now 鈴木 花子"),
+        ("key-switched", &format!("serial {}", hex::encode(certificate.serial().as_bytes()))),
+        ("authenticator-bound", &digits),
+        ("authenticator-suspended", &digits),
+    ] {
+        assert!(rows.iter().any(|row| row.kind == kind && row.full_detail().ends_with(change)), "{kind}: {rows:#?}");
+    }
+    let mut exported = Vec::new();
+    auditor.export(&hers, 100, |part| exported.extend_from_slice(&part.rows), &Silent).await.unwrap();
+    assert_eq!(exported, rows);
 }
