@@ -37,9 +37,11 @@ pub const BATCH_WINDOW: Duration = Duration::from_millis(1);
 /// Concurrent RSA signatures for each core of this machine; further ones are queued. One costs ten times as much as an
 /// Ed25519 signature. A few hundred at once would all be late at the nodes, be hedged to further sets, and fail.
 pub const RSA_TURNS_PER_CORE: usize = 16;
-/// Bounds on concurrent RSA signatures, whatever the cores: 32 sustain 600 signatures a second with nodes 40 ms away,
+/// Bounds on concurrent RSA signatures, whatever the cores: 40 sustain 600 signatures a second with nodes 40 ms away,
 /// and 128 are a fifth of a second of work for a node with one core.
-pub const RSA_TURNS: RangeInclusive<usize> = 32..=128;
+pub const RSA_TURNS: RangeInclusive<usize> = 40..=128;
+/// Longest time for which free turns are held back to form a group.
+pub const RSA_GROUP_WAIT_MAX: Duration = Duration::from_millis(100);
 /// A signature that takes longer is waiting for an unresponsive node, and releases its permit.
 pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
 /// Longest wait in the queue. Together with a signature's own deadline it is less than the 15 s that an agent waits.

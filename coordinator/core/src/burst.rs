@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use warifu_protocol::NodeId;
 
 use crate::MonotonicMillis;
-use crate::limits::{ANNOUNCED_MILLIS, SHARED_SET_DOCUMENTS_MAX, SHARED_SET_MILLIS};
+use crate::limits::{ANNOUNCED_MILLIS, SHARED_SET_MILLIS};
 
 /// Documents that were announced and have no signers yet, and the signer set that the next of them joins.
 #[derive(Debug, Default)]
@@ -38,13 +38,14 @@ impl Burst {
         Some((&shared.nodes, shared.until))
     }
 
-    /// A document has got these signers, in the order of their numbers. Others may join it if these have `room`.
-    pub(crate) fn join(&mut self, nodes: Vec<NodeId>, room: bool, now: MonotonicMillis) {
+    /// A document has got these signers, in the order of their numbers. Others may join it until the set has
+    /// `most` documents.
+    pub(crate) fn join(&mut self, nodes: Vec<NodeId>, most: usize, now: MonotonicMillis) {
         let joined = self.shared.take().filter(|shared| now < shared.until && shared.nodes == nodes);
         let mut shared =
             joined.unwrap_or_else(|| SharedSet { nodes, documents: 0, until: now.plus(SHARED_SET_MILLIS) });
         shared.documents += 1;
-        self.shared = (room && shared.documents < SHARED_SET_DOCUMENTS_MAX).then_some(shared);
+        self.shared = (shared.documents < most).then_some(shared);
     }
 
     /// One document less is expected; after the last, nothing is left to wait for.

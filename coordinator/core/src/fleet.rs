@@ -8,7 +8,9 @@ use warifu_protocol::{NodeId, Threshold};
 use crate::burst::Burst;
 use crate::commitments::{Commitments, Pool};
 use crate::health::Health;
-use crate::limits::{HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SPARE_COMMITMENTS};
+use crate::limits::{
+    HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SHARED_SET_DOCUMENTS_MAX, SHARED_SET_RSA_DOCUMENTS_MAX, SPARE_COMMITMENTS,
+};
 use crate::{GroupKey, MonotonicMillis};
 
 /// The coordinator's knowledge of its nodes.
@@ -150,6 +152,11 @@ impl Fleet {
         self.burst.announce(signatures, now);
     }
 
+    /// As [`Self::announce`], for signatures that take nothing from the pools.
+    pub fn announce_without_nonces(&mut self, signatures: usize, now: MonotonicMillis) {
+        self.burst.announce(signatures, now);
+    }
+
     /// Until when further items for this node are about to come, so that its frame should wait for them.
     #[must_use]
     pub fn more_items_until(&self, node: NodeId, now: MonotonicMillis) -> Option<MonotonicMillis> {
@@ -261,7 +268,7 @@ impl Fleet {
 
     /// Takes commitments of t holders out of their pools: those who are expected to answer soonest, with a little
     /// chance in it so that equals share the load. For its first set a document takes the signers of its [`Burst`]
-    /// before others, unless they are suspected. RSA has too much arithmetic to gain by a shared write.
+    /// before others, unless they are suspected.
     pub(crate) fn choose(
         &mut self,
         key: &GroupKey,
@@ -270,7 +277,7 @@ impl Fleet {
         rng: &mut impl RngCore,
     ) -> Result<Chosen, TooFewSigners> {
         let (needed, with_commitments) = (usize::from(key.threshold().0), key.suite().has_nonces());
-        let may_share = with_commitments && avoid.is_empty();
+        let may_share = avoid.is_empty();
         let shared = self.burst.shared(now).filter(|_| may_share).map(|(nodes, _)| nodes).unwrap_or_default();
         let mut candidates = Vec::with_capacity(key.share_nodes().len());
         for node in key.share_nodes().difference(avoid) {
@@ -302,9 +309,14 @@ impl Fleet {
             // The last commitments of a node are used evenly with the others', or soon no t nodes have any.
             let has_room =
                 |node| self.nodes.get(node).is_some_and(|member| member.pool.available(now) > SPARE_COMMITMENTS);
-            self.burst.join(chosen.signers.keys().copied().collect(), chosen.signers.keys().all(has_room), now);
-        }
-        if avoid.is_empty() {
+            let most = if !with_commitments {
+                SHARED_SET_RSA_DOCUMENTS_MAX
+            } else if chosen.signers.keys().all(has_room) {
+                SHARED_SET_DOCUMENTS_MAX
+            } else {
+                1
+            };
+            self.burst.join(chosen.signers.keys().copied().collect(), most, now);
             self.burst.came(now);
         }
         Ok(chosen)

@@ -29,6 +29,8 @@ pub const SIGNERS_RETRY_MILLIS: u64 = 20;
 /// Documents of a call that share one signer set: their arithmetic takes ten times as long as the write that they
 /// share. Larger calls spread over all nodes.
 pub const SHARED_SET_DOCUMENTS_MAX: usize = 32;
+/// The same for RSA, whose arithmetic takes longer. A node gives no sign of life until it has done a whole frame.
+pub const SHARED_SET_RSA_DOCUMENTS_MAX: usize = 16;
 /// Longest time for which the first of them waits for the others. It counts towards [`HEDGE_MILLIS_MIN`] and is well
 /// below it.
 pub const SHARED_SET_MILLIS: u64 = 10;

@@ -6,6 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
+use warifu_coordinator_core::limits::SHARED_SET_RSA_DOCUMENTS_MAX;
 use warifu_coordinator_core::{
     Effect, Fleet, GroupKey, Job, MonotonicMillis, NodeNote, Rules, SignFailure, Signed, Signing,
 };
@@ -199,4 +200,22 @@ fn shares_that_do_not_make_up_the_key_raise_an_alarm_and_get_no_site_excluded() 
     assert!(sets.borrow().len() > 1, "no other set was tried");
     let said = run.outcome.expect_err("no signature").to_string();
     assert!(said.contains("the shares of this key do not combine to a valid signature"), "{said}");
+}
+
+#[test]
+fn announced_documents_share_their_signers_group_by_group() {
+    let key = Arc::new(GroupKey::parse(&DEALT.0.encode(), Threshold(THRESHOLD)).expect("a key"));
+    let job = Job::key_test(CredentialId::new([1; 16]), MESSAGE.to_vec(), Epoch(1), key);
+    let rules = Rules { nodes: SITES.len(), threshold: Threshold(THRESHOLD), liars: 1 };
+    let mut fleet = Fleet::new(SITES.map(node));
+    fleet.announce_without_nonces(2 * SHARED_SET_RSA_DOCUMENTS_MAX, START);
+    let mut launch = |_| {
+        let mut signing = Signing::new(job.clone(), rules, START);
+        signing.launch(&mut fleet, START, &mut ChaCha20Rng::seed_from_u64(2));
+        let Some(Effect::Send { item, .. }) = signing.poll_effect() else { panic!("a node is asked") };
+        signers_of(&item)
+    };
+    let [first, second] = [(); 2].map(|()| BTreeSet::from_iter((0..SHARED_SET_RSA_DOCUMENTS_MAX).map(&mut launch)));
+    assert_eq!((first.len(), second.len()), (1, 1));
+    assert_ne!(first, second);
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use serde::de::DeserializeOwned;
-use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
@@ -24,8 +24,9 @@ use super::crls::keep_crls;
 use super::dealing_reads::DealingReads;
 use super::probe::keep_status;
 use super::rsa_keys::keep_rsa_keys;
+use super::rsa_turns::RsaTurns;
 use crate::clock::Clock;
-use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
+use crate::limits::NODE_QUEUE_MAX;
 use crate::metrics::{Member, Metrics};
 use crate::readiness::{Probe, Readiness};
 
@@ -57,8 +58,7 @@ pub(crate) struct Nodes {
     pub(crate) metrics: Arc<Metrics>,
     /// Wakes the upkeep tasks when pools may have run low.
     pub(crate) pools_used: Notify,
-    /// RSA signatures that may be gathered now.
-    pub(crate) rsa_turns: Semaphore,
+    pub(crate) rsa_turns: RsaTurns,
     pub(crate) dealing_reads: DealingReads,
     /// The active CRLs, once enough nodes have agreed on them.
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
@@ -97,7 +97,6 @@ impl Nodes {
         stop: &CancellationToken,
         tasks: &TaskTracker,
     ) -> Arc<Self> {
-        let turns = RSA_TURNS_PER_CORE * std::thread::available_parallelism().map_or(1, usize::from);
         let nodes = Arc::new(Self {
             facts: ClusterFacts::new(&cluster, coordinator),
             clock: Clock::start(),
@@ -105,7 +104,7 @@ impl Nodes {
             probes: Mutex::default(),
             metrics,
             pools_used: Notify::new(),
-            rsa_turns: Semaphore::new(turns.clamp(*RSA_TURNS.start(), *RSA_TURNS.end())),
+            rsa_turns: RsaTurns::new(std::thread::available_parallelism().map_or(1, usize::from)),
             dealing_reads: DealingReads::new(),
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),

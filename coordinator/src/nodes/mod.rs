@@ -19,6 +19,7 @@ mod propose;
 mod reads;
 mod roster;
 mod rsa_keys;
+mod rsa_turns;
 mod stops;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -10,7 +10,7 @@ use warifu_coordinator_core::{DocumentJob, Job, SignFailure, Signed};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;
-use warifu_protocol::{AnchorKind, Blob, ClusterRecord, CredentialId, DocumentKind, Fault, Name, Refusal, Request};
+use warifu_protocol::{AnchorKind, Blob, CredentialId, DocumentKind, Fault, Name, Refusal, Request};
 
 use super::gather::gather;
 use super::problems::{document_problem, job_problem, prescription_problem, sign_problem};
@@ -44,11 +44,10 @@ pub(crate) async fn sign_document(
         read.get_or_init(|| views.prefetch(session)).await;
         let statement = views.statement(session, facility).await?;
         let is_doctor_checked = request.request.kind == DocumentKind::Dispensing && !accept_unverified_prescription;
-        let cluster = is_doctor_checked.then(|| nodes.cluster());
         // From here on nothing can keep the signature out of the document.
-        let (embedding, doctor) = inspect(xml, request.request.clone(), cluster).await?;
+        let (embedding, doctor) = inspect(xml, request.request.clone(), is_doctor_checked).await?;
         if let Some(doctor) = doctor {
-            check_below_roots(views, &doctor).await?;
+            check_issuer(nodes, views, &doctor).await?;
         }
         let ((rendered, algorithm, certificate), signed) =
             gather_with_view(nodes, views, statement.credential, |view| {
@@ -167,18 +166,18 @@ fn blame_clocks(nodes: &Nodes, failure: &SignFailure, algorithm: KeyAlgorithm) -
     nodes.blame_clocks(refusing, refusing.len(), Some(algorithm))
 }
 
-/// Checks that the document is the one that the request asks for and can take its signature; and, given the cluster
-/// with its pinned CAs, that it is a dispensing of a prescription that a doctor signed. Nodes never see the document;
-/// this is for the caller's sake, who would otherwise get one whose signatures do not verify, or none.
+/// Checks that the document is the one that the request asks for and can take its signature; and, if asked, that it
+/// is a dispensing of a prescription that a doctor signed. Nodes never see the document; this is for the caller's sake,
+/// who would otherwise get one whose signatures do not verify, or none.
 ///
 /// The request's document id is the caller's own reference. The document may have another, or none yet: no signature
 /// covers it. The certificate is that of the doctor who was checked.
 async fn inspect(
     xml: String,
     request: Request,
-    cluster: Option<Arc<ClusterRecord>>,
+    is_doctor_checked: bool,
 ) -> Result<(Embedding, Option<Certificate>), Problem> {
-    let is_quick = cluster.is_none() && xml.len() <= QUICK_DOCUMENT_BYTES_MAX;
+    let is_quick = !is_doctor_checked && xml.len() <= QUICK_DOCUMENT_BYTES_MAX;
     let inspect = move || {
         let embedding = Embedding::new(xml, request.kind).map_err(|error| document_problem(&error))?;
         let digest = embedding.digest();
@@ -191,21 +190,23 @@ async fn inspect(
             return Err(Problem::of(400, ProblemCode::DigestMismatch, Fault::Request, detail));
         }
         embedding.check(request.hash()).map_err(|error| document_problem(&error))?;
-        let Some(cluster) = cluster else { return Ok((embedding, None)) };
-        let signing = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
-        let authorities: Vec<_> =
-            signing.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()).collect();
-        let doctor = check_prescription_inside(embedding.xml().as_bytes(), &authorities)
-            .map_err(|error| prescription_problem(&error))?;
+        if !is_doctor_checked {
+            return Ok((embedding, None));
+        }
+        let doctor =
+            check_prescription_inside(embedding.xml().as_bytes()).map_err(|error| prescription_problem(&error))?;
         Ok((embedding, doctor))
     };
     if is_quick { inspect() } else { tokio::task::spawn_blocking(inspect).await.map_err(|_| panicked())? }
 }
 
-/// Checks a doctor's certificate that names a CA below a pinned root, which only the nodes know.
-async fn check_below_roots(views: &Views, doctor: &Certificate) -> Result<(), Problem> {
-    let issuers = views.intermediates(&Blob::from(doctor.der())).await?;
-    let issuers = Vec::from_iter(issuers.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()));
+/// Checks a doctor's certificate that names a pinned CA, or one below a pinned root, which only the nodes know.
+async fn check_issuer(nodes: &Nodes, views: &Views, doctor: &Certificate) -> Result<(), Problem> {
+    let below_roots = views.intermediates_above(doctor).await?;
+    let cluster = nodes.cluster();
+    let pinned = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
+    let known = pinned.map(|anchor| &anchor.certificate).chain(&below_roots);
+    let issuers = Vec::from_iter(known.filter_map(|der| Certificate::parse(der.as_slice()).ok()));
     check_doctor_issuer(doctor, &issuers).map_err(|error| prescription_problem(&error))
 }
 

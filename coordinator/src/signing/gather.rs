@@ -4,7 +4,6 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use tokio::sync::{SemaphorePermit, mpsc};
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout};
 use warifu_coordinator_core::{Effect, Job, NodeNote, SignFailure, Signed, Signing, limits::ATTEMPTS_MAX};
 use warifu_protocol::{CredentialId, NodeId};
@@ -34,8 +33,8 @@ pub(crate) async fn gather(
 }
 
 async fn rsa_turn(nodes: &Nodes) -> Result<SemaphorePermit<'_>, SignFailure> {
-    let turn = timeout(RSA_LINE_DEADLINE, nodes.rsa_turns.acquire()).await.ok().and_then(Result::ok);
-    turn.ok_or_else(|| SignFailure::Unavailable {
+    let turn = nodes.rsa_turns.take(|group| nodes.fleet.lock().announce_without_nonces(group, nodes.clock.now()));
+    timeout(RSA_LINE_DEADLINE, turn).await.map_err(|_| SignFailure::Unavailable {
         threshold: nodes.facts.threshold.0,
         attempts: 0,
         millis: RSA_LINE_DEADLINE.as_millis() as u64,
@@ -106,11 +105,13 @@ async fn run(
                 signing.work_ahead();
                 signing
             };
-            signing = spawn_blocking(work).await.expect("the core does not panic");
+            signing = nodes.rsa_turns.compute(work).await;
         }
         let due = signing.poll_timeout().map_or_else(Instant::now, |at| nodes.clock.instant(at));
         let due = if turn.is_some() { due.min(turn_ends) } else { due };
         tokio::select! {
+            // An answer that has waited here is not late.
+            biased;
             Some(Answered { attempt, node, answer }) = answers.recv() => match answer {
                 Some(answer) => signing.handle_answer(attempt, node, answer, nodes.clock.now()),
                 None => signing.handle_failure(attempt, node, nodes.clock.now()),
@@ -148,7 +149,7 @@ mod tests {
         // asked of no node.
         let with_turns = async |away: Away, free: usize, jobs: u64| {
             let (nodes, started) = (away.sites(3), Instant::now());
-            nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);
+            nodes.rsa_turns.keep_only(free);
             let outcomes = join_all((0..jobs).map(|_| gather(&nodes, credential, job.clone(), pending()))).await;
             let in_line = outcomes
                 .iter()

@@ -2,7 +2,7 @@
 
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{Draft, Prepared, TerminalError};
-use warifu_document::signature::check_prescription_inside;
+use warifu_document::signature::{check_doctor_issuer, check_prescription_inside};
 use warifu_document::{XmlDocument, sample};
 use warifu_protocol::{DocumentKind, SessionId};
 use warifu_testkit::trial_key_pair;
@@ -14,7 +14,8 @@ const XSD: &str = "xmlns:xsd=\"http://www.w3.org/2001/XMLSchema\"";
 
 /// Checks a dispensing directly, and as the terminal does before it sends one.
 fn refusal(xml: &str, ca: &Ca) -> Option<String> {
-    let found = check_prescription_inside(xml.as_bytes(), &[ca.certificate()])
+    let found = check_prescription_inside(xml.as_bytes())
+        .and_then(|doctor| check_doctor_issuer(&doctor.expect("a certificate"), &[ca.certificate()]))
         .err()
         .map(|problem| warifu_client::error::chain(&problem));
     let key = LocalKey::generate(KeyKind::Ed25519).unwrap();

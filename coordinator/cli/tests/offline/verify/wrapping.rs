@@ -96,7 +96,7 @@ fn the_signatures_of_other_software_are_dispensed_unless_they_cover_a_comment() 
 #[ignore = "needs WARIFU_SAMPLES"]
 fn the_public_samples_are_dated_and_compared() {
     let own = must_wrap(&public_sample("prescription-004-signed-rsa.xml"));
-    check_prescription_inside(own.as_bytes(), &[]).unwrap();
+    check_prescription_inside(own.as_bytes()).unwrap();
     let real = public_sample("dispensing-005-signed-rsa.xml");
     for (xml, concerns) in [(own, vec![Concern::PrescriptionDiffers, Concern::PatientDiffers]), (real, vec![])] {
         let issued = Prescriber::at(&parse(&xml), SignaturePlace::ReferencedPrescription).issued.unwrap();

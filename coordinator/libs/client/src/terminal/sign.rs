@@ -93,7 +93,7 @@ impl Prepared {
         embedding.check(request.hash())?;
         if kind == DocumentKind::Dispensing && !accept_unverified_prescription {
             // The coordinator checks whether the certificate's CA issued it.
-            check_prescription_inside(embedding.xml().as_bytes(), &[])
+            check_prescription_inside(embedding.xml().as_bytes())
                 .map_err(|problem| TerminalError::Prescription { problem })?;
         }
         let signature = key.sign(&request.message())?;

@@ -29,29 +29,23 @@ pub enum PrescriptionProblem {
 }
 
 /// Checks the doctor's signature in a dispensing as `warifu verify` does, at the time that it claims, and returns her
-/// certificate.
-///
-/// A certificate that names one of `authorities` as its issuer must have been issued by it. Doctors have certificates
-/// of other CAs as well, of which nothing is known here.
+/// certificate for [`check_doctor_issuer`].
 ///
 /// # Errors
 ///
 /// Fails if the prescription cannot be found or is unsigned, or if its signature is invalid or cannot be checked.
-pub fn check_prescription_inside(
-    xml: &[u8],
-    authorities: &[Certificate],
-) -> Result<Option<Certificate>, PrescriptionProblem> {
+pub fn check_prescription_inside(xml: &[u8]) -> Result<Option<Certificate>, PrescriptionProblem> {
     let document = XmlDocument::parse(xml)?;
     let place = SignaturePlace::ReferencedPrescription;
     let signature = document.signature_at(place)?.ok_or(PrescriptionProblem::NotSigned)?;
     let mut findings = Findings::default();
     let wrong = |source| PrescriptionProblem::Signature { source };
     check_signature(&document, place, signature, None, &mut findings).map_err(wrong)?;
-    findings.certificate.as_ref().map_or(Ok(()), |certificate| check_doctor_issuer(certificate, authorities))?;
     Ok(findings.certificate)
 }
 
-/// Checks the doctor's certificate against those of `authorities` that it names as its issuer.
+/// Checks the doctor's certificate against those of `authorities` that it names as its issuer. Doctors have
+/// certificates of other CAs as well, of which nothing is known here.
 ///
 /// # Errors
 ///
