@@ -31,8 +31,8 @@ impl Intermediates {
     }
 
     /// Returns the certificates between this one and a pinned CA. There are none if its issuer is pinned or unknown.
-    pub(crate) async fn of(&self, certificate: &Certificate) -> Result<Vec<Blob>, ReadError> {
-        let der = &Blob::from(certificate.der());
+    pub(crate) async fn of(&self, der: &Blob) -> Result<Vec<Blob>, ReadError> {
+        let Ok(certificate) = Certificate::parse(der.as_slice()) else { return Ok(Vec::new()) };
         let cluster = self.nodes.cluster();
         let key_id = certificate.authority_key_id().map(<[u8]>::to_vec);
         let issuer = (cluster.revision(), certificate.issuer().der().to_vec(), key_id);
@@ -46,7 +46,7 @@ impl Intermediates {
         let is_pinned = cluster
             .node_anchors()
             .filter_map(|entry| Certificate::parse(entry.certificate.as_slice()).ok())
-            .any(|anchor| names_issuer(certificate, &anchor));
+            .any(|anchor| names_issuer(&certificate, &anchor));
         let found = if is_pinned { Vec::new() } else { self.read(der).await? };
         // An unknown issuer becomes known with its next CRL.
         if is_pinned || !found.is_empty() {

@@ -202,7 +202,8 @@ async fn inspect(
 
 /// Checks a doctor's certificate that names a pinned CA, or one below a pinned root, which only the nodes know.
 async fn check_issuer(nodes: &Nodes, views: &Views, doctor: &Certificate) -> Result<(), Problem> {
-    let below_roots = views.intermediates_above(doctor).await?;
+    // It is parsed again by the nodes' rules, which are narrower than a relying party's.
+    let below_roots = views.intermediates(&Blob::from(doctor.der())).await?;
     let cluster = nodes.cluster();
     let pinned = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
     let known = pinned.map(|anchor| &anchor.certificate).chain(&below_roots);

@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 use warifu_api::{Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, MonotonicMillis, is_view_due, lacks_holders};
-use warifu_pki::Certificate;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{CredentialView, Read, SessionView, View};
 use warifu_protocol::{
@@ -60,14 +59,8 @@ impl Views {
         Self { intermediates: Intermediates::new(Arc::clone(&nodes)), nodes, sessions, credentials }
     }
 
-    /// As [`Self::intermediates_above`]. A certificate that cannot be read has none.
-    pub(crate) async fn intermediates(&self, der: &Blob) -> Result<Vec<Blob>, Problem> {
-        let Ok(certificate) = Certificate::parse(der.as_slice()) else { return Ok(Vec::new()) };
-        self.intermediates_above(&certificate).await
-    }
-
     /// See [`Intermediates::of`].
-    pub(crate) async fn intermediates_above(&self, certificate: &Certificate) -> Result<Vec<Blob>, Problem> {
+    pub(crate) async fn intermediates(&self, certificate: &Blob) -> Result<Vec<Blob>, Problem> {
         self.intermediates.of(certificate).await.map_err(|error| read_problem(&error))
     }
 
