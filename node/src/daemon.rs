@@ -381,17 +381,18 @@ impl Node {
         tokio::spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
         let (state, thread) =
             (self.context.state.clone(), BulkThread::start().context("the thread for the audit index")?);
-        tokio::spawn(Arc::clone(&self.searched).run(state, thread, self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.backfill).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
         tokio::spawn(Arc::new(shred).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
-        tokio::spawn(membership::run(self.raft.clone(), Arc::clone(&self.context.current), self.stopping.subscribe()));
+        let current = Arc::clone(&self.context.current);
+        tokio::spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
         tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
         tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
-        tokio::spawn(crate::background::inbox::run(orders, state, self.stopping.subscribe()));
+        tokio::spawn(crate::background::inbox::run(orders, state, self.context.changes(), self.stopping.subscribe()));
         if self.config.node.replacements_need_consent {
             let (context, orders) = (self.context.clone(), Arc::clone(&self.orders));
             tokio::spawn(crate::background::consent_demand::run(context, orders, self.stopping.subscribe()));

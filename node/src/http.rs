@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use warifu_core::registry::{Registry as _, consent_rule, crls_missing, inbox_used_percent};
+use warifu_core::registry::{Registry as _, consent_rule, inbox_used_percent};
 use warifu_daemon::health;
 use warifu_metrics::whole;
 use warifu_protocol::limits::CRLS_MAX;
@@ -114,12 +114,10 @@ impl Pages {
             metrics.bindings_pending.set(counted(view.pending_bindings(PENDING_COUNTED_MAX)));
             metrics.destructions_pending.set(counted(view.pending_destructions(PENDING_COUNTED_MAX)));
         }
-        if let Some(missing) = self.state.view().ok().and_then(|view| crls_missing(&view).ok()) {
-            metrics.crl_missing.reset();
-            missing.iter().for_each(|issuer| metrics.crl_missing.with_label_values(&[issuer]).set(1));
-        }
         if let Some(crls) = self.state.view().ok().and_then(|view| self.orders.crls.look(&view).ok()) {
-            self.update_crl_gauges(&crls);
+            metrics.crl_missing.reset();
+            crls.missing.iter().for_each(|issuer| metrics.crl_missing.with_label_values(&[issuer]).set(1));
+            self.update_crl_gauges(&crls.active);
         }
         if let Ok(witnessed) = self.witness.witnessed() {
             self.update_witness_gauges(&witnessed, status.node);

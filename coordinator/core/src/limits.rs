@@ -47,7 +47,7 @@ pub const POOL_MAX: usize = 2_048;
 /// many round trips. When load sets in, nodes make all of these at once, and documents wait meanwhile.
 pub const DEMAND_WINDOW_MILLIS: u64 = 250;
 /// Part of the pool's life after which an idle pool is renewed.
-pub const COMMITMENT_RENEW_MILLIS: u64 = 8_000;
+pub const COMMITMENT_RENEW_MILLIS: u64 = 22_000;
 
 /// Pause after a node's first failed call; doubled for each further one.
 pub const BACKOFF_MILLIS_MIN: u64 = 100;

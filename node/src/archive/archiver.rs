@@ -60,11 +60,13 @@ impl Archiver {
         let check = Arc::clone(&self.check).run(stop.clone());
         let work = async {
             let mut retry_at = Instant::now();
+            let mut changes = self.context.changes();
+            let mut due_in = Duration::ZERO;
             loop {
-                tokio::time::sleep(LOOK_INTERVAL).await;
-                let is_due = self.look().await;
+                changes.tick(LOOK_INTERVAL, due_in).await;
+                due_in = self.look().await.unwrap_or(LOOK_INTERVAL);
                 // An unconfirmed store may be an old copy, which must not add to the archive or erase from it.
-                if is_due.unwrap_or(false)
+                if due_in.is_zero()
                     && self.context.gate.is_open()
                     && self.is_enabled()
                     && Instant::now() >= retry_at
@@ -109,27 +111,32 @@ impl Archiver {
         self.context.current.log_version() >= RECORDS_SINCE
     }
 
-    /// Updates the gauges, and returns whether a round is due.
-    async fn look(&self) -> anyhow::Result<bool> {
+    /// Updates the gauges, and returns how soon a round can be due without a commit; zero if one is due now.
+    async fn look(&self) -> anyhow::Result<Duration> {
         let (metrics, settings) = (self.context.metrics.clone(), self.settings.clone());
         let witnessed = self.witness.latest().map_or(0, |latest| latest.checkpoint.size);
-        let is_due = self.on_store(move |local| {
+        let due_in = self.on_store(move |local| {
             let (archived, cosigned) = (local.mark(Mark::Archived)?, local.mark(Mark::Cosigned)?);
             let waiting = local.positions()?.end.saturating_sub(archived);
             let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
             metrics.archive_waiting.set(gauge(waiting));
             metrics.archive_uncosigned.set(gauge(archived.saturating_sub(cosigned)));
             metrics.archive_skipped.set(gauge(local.skipped_count()?));
-            let is_old = |(_, entry): &(u64, AuditEntry)| {
-                Duration::from_millis(entry.at.distance(clock::now())) >= settings.segment_age
-            };
-            Ok(waiting >= settings.segment_entries
+            if waiting >= settings.segment_entries
                 || (cosigned < archived && archived <= witnessed)
                 || local.note_archive(|status| status.failure.is_some())
-                || local.entries(archived, 1)?.iter().any(is_old))
+            {
+                return Ok(Duration::ZERO);
+            }
+            let age = |(_, entry): &(u64, AuditEntry)| Duration::from_millis(entry.at.distance(clock::now()));
+            let oldest = local.entries(archived, 1)?.first().map(age);
+            let old_in = oldest.map_or(Duration::MAX, |age| settings.segment_age.saturating_sub(age));
+            // Cosignatures arrive without a commit.
+            Ok(if cosigned < archived { old_in.min(LOOK_INTERVAL) } else { old_in })
         });
-        let (is_due, retention) = (is_due.await?, self.retention().await?);
-        Ok(is_due || self.turn.lock().await.retention != retention)
+        let due_in = due_in.await?;
+        let retention = self.retention().await?;
+        Ok(if self.turn.lock().await.retention == retention { due_in } else { Duration::ZERO })
     }
 
     /// Closes segments and carries out erasures, and reports the outcome in the status and the metrics.

@@ -24,6 +24,7 @@ use crate::local::Mark;
 use crate::replicated::Progress;
 use crate::service::NodeContext;
 use crate::state::EntryEvidence;
+use crate::store::quiet_if;
 use crate::{blocking, clock};
 
 /// The pause while there is nothing to fetch, or too few nodes answer.
@@ -56,12 +57,13 @@ impl Backfill {
     /// Fetches until `stop` says so.
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let work = async {
+            let mut changes = self.context.changes();
             loop {
                 let rest = self.step().await.unwrap_or_else(|error| {
                     tracing::debug!("cannot fetch skipped records: {error:#}");
-                    IDLE_REST
+                    Some(IDLE_REST)
                 });
-                tokio::time::sleep(rest).await;
+                changes.tick(rest.unwrap_or(IDLE_REST), quiet_if(rest.is_none())).await;
             }
         };
         tokio::select! {
@@ -90,22 +92,26 @@ impl Backfill {
         }
     }
 
-    /// Fetches one page of the first range that enough nodes have, and returns the pause before the next.
-    async fn step(&self) -> anyhow::Result<Duration> {
+    /// Fetches one page of the first range that enough nodes have, and returns the pause before the next; `None` if no
+    /// record is missing.
+    async fn step(&self) -> anyhow::Result<Option<Duration>> {
         let NodeContext { current, gate, local, .. } = &self.context;
         if !gate.is_open() || current.log_version() < RECORDS_SINCE {
-            return Ok(IDLE_REST);
+            return Ok(Some(IDLE_REST));
         }
         let (local, start) = (Arc::clone(local), Instant::now());
         let read =
             move || anyhow::Ok((local.skipped()?, local.positions()?.end.saturating_sub(local.mark(Mark::Archived)?)));
         let (ranges, waiting) = blocking::run(read).await??;
+        if ranges.is_empty() {
+            return Ok(None);
+        }
         for range in ranges {
             if self.fetch(range).await? {
-                return Ok(rest_after(start.elapsed(), waiting));
+                return Ok(Some(rest_after(start.elapsed(), waiting)));
             }
         }
-        Ok(IDLE_REST)
+        Ok(Some(IDLE_REST))
     }
 
     /// Fetches the first page of a range, and returns whether that succeeded.

@@ -1,7 +1,7 @@
 //! The thread for bulk work. Ceremonies compute for seconds; at the lowest priority they use only the CPU time that
 //! signing leaves.
 
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 
 use tokio::sync::oneshot;
 
@@ -49,9 +49,11 @@ impl BulkThread {
             // Whoever asked may have gone.
             let _ = done.send(outcome.ok());
         });
-        let queue = self.queue.clone();
-        // The queue may be full, and waiting for it must not hold up the reactor.
-        crate::blocking::run(move || queue.send(piece)).await.ok()?.ok()?;
+        if let Err(TrySendError::Full(piece)) = self.queue.try_send(piece) {
+            let queue = self.queue.clone();
+            // Waiting for room must not hold up the reactor.
+            crate::blocking::run(move || queue.send(piece)).await.ok()?.ok()?;
+        }
         result.await.ok().flatten()
     }
 }

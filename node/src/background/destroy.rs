@@ -19,7 +19,7 @@ use crate::clock;
 use crate::kek::KekGeneration;
 use crate::local::{Destruction, Ended, Gone, LocalStore, LocalStoreError, Mark, Shredded};
 use crate::service::{NodeContext, destruction_of};
-use crate::store::StoreError;
+use crate::store::{StoreError, quiet_if};
 
 /// The interval between scans for destroyed credentials.
 const TICK: Duration = Duration::from_millis(500);
@@ -53,16 +53,19 @@ impl DestroyService {
     /// somebody's invention.
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let (mut shred_at, mut rotated) = (None, Vec::new());
+        let mut changes = self.context.changes();
+        let mut is_idle = false;
         loop {
             tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => return,
-                () = tokio::time::sleep(TICK) => {}
+                () = changes.tick(TICK, quiet_if(is_idle)) => {}
             }
+            is_idle = false;
             if !self.context.gate.is_open() {
                 continue;
             }
             match self.step(&mut shred_at, &mut rotated).await {
-                Ok(()) => {}
+                Ok(()) => is_idle = shred_at.is_none() && rotated.is_empty(),
                 Err(error) => {
                     tracing::error!(
                         error = &error as &dyn std::error::Error,

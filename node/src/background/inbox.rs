@@ -12,6 +12,7 @@ use warifu_protocol::printable::error_chain;
 use crate::clock;
 use crate::service::OrderService;
 use crate::state::{StateDatabase, StateView};
+use crate::store::{QUIET_MAX, StoreChanges};
 
 /// The interval at which the leader checks whether the inbox has changed.
 const TICK: Duration = Duration::from_millis(200);
@@ -23,12 +24,23 @@ const BLOCKED_FEW: usize = 64;
 const RETRY_MANY: Duration = Duration::from_secs(60);
 
 /// Works until `stop` says so.
-pub(crate) async fn run(orders: Arc<OrderService>, state: StateDatabase, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn run(
+    orders: Arc<OrderService>,
+    state: StateDatabase,
+    mut changes: StoreChanges,
+    mut stop: watch::Receiver<bool>,
+) {
     let mut last_pass: Option<(u64, Instant)> = None;
     let (mut blocked, mut all_tried_at) = (BTreeSet::new(), Instant::now());
     let work = async {
         loop {
-            tokio::time::sleep(TICK).await;
+            let quiet = match last_pass {
+                Some((_, at)) if orders.leads() => RETRY.saturating_sub(at.elapsed()),
+                // A follower that is elected applies an entry. A leader that regains its majority need not.
+                None if orders.follows() => QUIET_MAX,
+                Some(_) | None => Duration::ZERO,
+            };
+            changes.tick(TICK, quiet).await;
             if !orders.leads() {
                 last_pass = None;
                 continue;

@@ -15,6 +15,7 @@ use warifu_protocol::{LogId, StoreId};
 use super::bulk::BulkThread;
 use crate::local::LocalStore;
 use crate::state::StateDatabase;
+use crate::store::StoreChanges;
 
 /// Entries of one transaction. Larger ones write less to the disk, and make a query wait longer.
 const BATCH: u64 = 4_096;
@@ -90,12 +91,14 @@ impl SearchedLogs {
         self: Arc<Self>,
         state: StateDatabase,
         thread: BulkThread,
+        mut changes: StoreChanges,
         mut stop: watch::Receiver<bool>,
     ) {
         let (mut rest, mut last_full) = (REST, Instant::now());
         loop {
+            let quiet = if rest == REST { INTERVAL.saturating_sub(last_full.elapsed()) } else { Duration::ZERO };
             tokio::select! {
-                () = tokio::time::sleep(rest) => {}
+                () = changes.tick(rest, quiet) => {}
                 _ = stop.wait_for(|stop| *stop) => return,
             }
             let (logs, state, is_due) = (Arc::clone(&self), state.clone(), last_full.elapsed() >= INTERVAL);

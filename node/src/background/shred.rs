@@ -14,7 +14,7 @@ use crate::clock;
 use crate::kek::manager::KekManager;
 use crate::local::{LocalStoreError, Mark, SweepCursor};
 use crate::service::{NodeContext, share_standing};
-use crate::store::StoreError;
+use crate::store::{StoreError, quiet_if};
 
 /// The interval between checks of the refreshes.
 const TICK: Duration = Duration::from_secs(1);
@@ -37,13 +37,16 @@ impl ShredService {
     /// Works until `stop` says so. Nothing is deleted by a state that is not confirmed.
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let work = async {
+            let mut changes = self.context.changes();
             loop {
-                let is_well = !self.context.gate.is_open()
+                let is_open = self.context.gate.is_open();
+                let is_well = !is_open
                     || self.step().await.unwrap_or_else(|error| {
                         tracing::error!(error = &error as &dyn std::error::Error, "old shares cannot be shredded yet");
                         false
                     });
-                tokio::time::sleep(if is_well { TICK } else { RETRY }).await;
+                let is_idle = is_open && self.watch.lock().is_idle();
+                changes.tick(if is_well { TICK } else { RETRY }, quiet_if(is_idle)).await;
             }
         };
         tokio::select! {

@@ -16,6 +16,7 @@ use warifu_protocol::NodeId;
 use crate::cluster::current::CurrentCluster;
 use crate::raft::{MembershipView, RaftStatus, RosterNode};
 use crate::replicated::NodeRaft;
+use crate::store::{StoreChanges, quiet_if};
 
 /// The interval at which the leader compares the Raft membership with the plan, and retries a failed step.
 const LOOK: Duration = Duration::from_millis(200);
@@ -23,16 +24,23 @@ const LOOK: Duration = Duration::from_millis(200);
 const STEP_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Works until `stop` says so; does nothing while this node does not lead.
-pub async fn run(raft: NodeRaft, current: Arc<CurrentCluster>, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn run(
+    raft: NodeRaft,
+    current: Arc<CurrentCluster>,
+    mut changes: StoreChanges,
+    mut stop: watch::Receiver<bool>,
+) {
+    let mut is_reached = false;
     loop {
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return,
-            () = tokio::time::sleep(LOOK) => {}
+            () = changes.tick(LOOK, quiet_if(is_reached)) => {}
         }
-        let Some(members) = members_to_change(raft.status()) else { continue };
+        let status = raft.status();
         let plan = current.plans().current.clone();
         let nodes = roster_nodes(&plan.nodes);
-        if is(&members, &plan, &nodes) {
+        is_reached = status.members.as_ref().is_some_and(|members| is(members, &plan, &nodes));
+        if is_reached || members_to_change(status).is_none() {
             continue;
         }
         tracing::info!(plan = plan.number, voters = ?plan.voters, "changing the Raft membership to the planned members");

@@ -170,6 +170,10 @@ impl LocalStore {
     pub fn health(&self) -> StoreHealth {
         self.database.health()
     }
+
+    pub(crate) fn commits(&self) -> tokio::sync::watch::Receiver<()> {
+        self.database.commits()
+    }
 }
 
 /// Why the local store cannot be used.

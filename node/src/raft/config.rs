@@ -102,6 +102,12 @@ impl RaftConfig {
         self.election_max.saturating_mul(2)
     }
 
+    /// Returns the time for which a follower that has answered needs no heartbeat. It skips every second one, if the
+    /// shortest election timeout still spans two.
+    fn answered_rest(&self) -> Duration {
+        if self.election_min >= 4 * self.heartbeat { self.heartbeat * 3 / 2 } else { Duration::ZERO }
+    }
+
     pub(super) fn openraft(&self) -> Result<openraft::Config, openraft::ConfigError> {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
@@ -109,6 +115,7 @@ impl RaftConfig {
             election_timeout_min: millis(self.election_min),
             election_timeout_max: millis(self.election_max),
             heartbeat_interval: millis(self.heartbeat),
+            heartbeat_min_interval: Some(millis(self.answered_rest())),
             install_snapshot_timeout: millis(SNAPSHOT_DEADLINE),
             max_payload_entries: ENTRIES_PER_APPEND_MAX as u64,
             // The module `compaction` decides both.

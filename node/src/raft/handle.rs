@@ -295,7 +295,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     /// Returns the current state of Raft.
     #[must_use]
     pub fn status(&self) -> RaftStatus {
-        let metrics = self.inner.raft.metrics().borrow_watched().clone();
+        let watched = self.inner.raft.metrics();
+        let metrics = watched.borrow_watched();
         let elected = metrics.current_leader.map(|node_id| LeaderId { term: metrics.current_term, node_id });
         let is_elected = metrics.current_leader == Some(metrics.id);
         let has_majority = if is_elected {
@@ -315,7 +316,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             snapshot: metrics.snapshot.as_ref().map(LogPosition::of),
             purged: metrics.purged.as_ref().map(LogPosition::of),
             members: MembershipView::of(metrics.membership_config.membership()),
-            failed: metrics.running_state.err().map(|error| error.to_string()),
+            failed: metrics.running_state.as_ref().err().map(ToString::to_string),
             store: self.inner.log.database().health(),
         }
     }

@@ -27,6 +27,12 @@ pub(super) struct Sweep {
     rest_until: UnixMillis,
 }
 
+impl Sweep {
+    pub(super) fn is_resting(&self, now: UnixMillis) -> bool {
+        now < self.rest_until && now.plus(SWEEP_REST_MILLIS) >= self.rest_until
+    }
+}
+
 impl OpenShare for LocalStore {
     fn open_share(&self, credential: CredentialId, epoch: Epoch) -> Option<KeyPackage> {
         self.share(credential, epoch).unwrap_or_else(|error| {
@@ -101,7 +107,7 @@ impl CeremonyService {
     /// left. A share of a destroyed credential has no business here, however it came.
     pub(super) fn sweep_shares(&self, now: UnixMillis) {
         let mut sweep = self.sweep.lock();
-        if now < sweep.rest_until && now.plus(SWEEP_REST_MILLIS) >= sweep.rest_until {
+        if sweep.is_resting(now) {
             return;
         }
         // The state is read after the shares: an earlier view may lack the credential of a key that was just generated.

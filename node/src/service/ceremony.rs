@@ -32,6 +32,8 @@ use crate::state::StateView;
 
 /// The interval at which ceremonies are polled when nothing is applied. Their deadlines and retries are in seconds.
 const TICK: Duration = Duration::from_millis(250);
+/// The same while nothing is open, missing or due, and the scans rest. Their rests are multiples of it.
+const IDLE_TICK: Duration = Duration::from_secs(2);
 /// Commands on their way into the log before a step waits for one of them: more than all open ceremonies ask for at
 /// once.
 const PROPOSING_MAX: usize = 64;
@@ -67,6 +69,8 @@ struct Step {
     effects: Vec<CeremonyEffect>,
     /// Whether any ceremony is under way.
     is_busy: bool,
+    /// Whether the next step can wait for [`IDLE_TICK`].
+    is_idle: bool,
     /// For how long beginnings were held that there were to make.
     held: Option<Duration>,
 }
@@ -210,13 +214,13 @@ impl CeremonyService {
             }
             self.bulk.pace.step_begins();
             let service = Arc::clone(&self);
-            let Step { effects, is_busy, held } =
+            let Step { effects, is_busy, is_idle, held } =
                 self.bulk.thread.run(move || service.step()).await.unwrap_or_default();
             let stores = effects.iter().any(|effect| matches!(effect, CeremonyEffect::StorePending { .. }));
             self.perform_all(effects, &mut proposing).await;
             self.bulk.pace.step_ended(clock::now(), is_busy);
             self.context.metrics.background_percent.set(self.bulk.pace.percent());
-            pause = held.map_or(TICK, |held| held.clamp(HELD_MIN, TICK));
+            pause = held.map_or(if is_idle { IDLE_TICK } else { TICK }, |held| held.clamp(HELD_MIN, TICK));
             if stores {
                 pause = pause.min(read_back_pause);
             }
@@ -238,7 +242,8 @@ impl CeremonyService {
         let budget = StepBudget { starts, may_ask, leads: self.orders.leads(), batch: self.batch, scans };
         let CeremoniesStep { effects, starts_wait, is_scanning, failures } =
             self.ceremonies.step(gate, now, &view, local.as_ref(), &mut OsRng, budget, &super::AllCores);
-        if is_scanning && failures.is_empty() {
+        let is_well = failures.is_empty();
+        if is_scanning && is_well {
             self.again.notify_one();
         }
         for (what, cause) in failures {
@@ -274,7 +279,14 @@ impl CeremonyService {
         if !effects.is_empty() {
             pace.worked(clock::now(), started.elapsed());
         }
-        Step { effects, is_busy, held: starts_wait.then_some(held) }
+        let is_idle = is_well
+            && !is_busy
+            && missing == 0
+            && metrics.refreshes_due.get() == 0
+            && view.open_dealings(1).is_ok_and(|open| open.is_empty())
+            && self.ceremonies.is_share_check_resting(now)
+            && self.sweep.lock().is_resting(clock::now());
+        Step { effects, is_busy, is_idle, held: starts_wait.then_some(held) }
     }
 
     /// Carries effects out: shares are stored before anything that follows them, in order; what is proposed goes on

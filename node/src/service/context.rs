@@ -11,6 +11,7 @@ use crate::holds::Holds;
 use crate::local::LocalStore;
 use crate::metrics::NodeMetrics;
 use crate::state::StateDatabase;
+use crate::store::StoreChanges;
 
 /// See the module. Cheap to clone.
 #[derive(Clone)]
@@ -30,4 +31,10 @@ pub struct NodeContext {
     /// The way to the others.
     pub peers: PeerClient,
     pub metrics: NodeMetrics,
+}
+
+impl NodeContext {
+    pub(crate) fn changes(&self) -> StoreChanges {
+        StoreChanges::new([self.state.commits(), self.local.commits()])
+    }
 }

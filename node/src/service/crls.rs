@@ -1,18 +1,29 @@
 //! Statistics of the active CRLs: the number per CA, and the number that are stale. A CA may have thousands and the
 //! statistics are read every second, so they are cached until a CRL is added or removed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use warifu_core::registry::{CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use};
+use warifu_core::registry::{
+    CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use, crls_missing,
+};
 use warifu_protocol::{Policy, UnixMillis};
 
 use crate::state::StateView;
 
 /// The active CRLs of each CA, as they were looked at last.
 #[derive(Default)]
-pub struct KnownCrls(Mutex<Option<(Version, Arc<Vec<CrlsOfCa>>)>>);
+pub struct KnownCrls(Mutex<Option<(Version, Arc<CrlSummary>)>>);
+
+/// The CRLs that a state has, and those that it lacks.
+#[derive(Debug, Default)]
+pub struct CrlSummary {
+    /// The active CRLs by CA.
+    pub active: Vec<CrlsOfCa>,
+    /// The subjects of the pinned CAs that have none.
+    pub missing: BTreeSet<String>,
+}
 
 /// It changes with the CRLs, and with the pinned CAs.
 type Version = (CrlTally, u64);
@@ -38,11 +49,11 @@ pub struct CrlsOfCa {
 }
 
 impl KnownCrls {
-    /// The active CRLs by CA.
+    /// Returns the summary of a state.
     ///
     /// # Errors
     /// When the store fails.
-    pub fn look(&self, state: &StateView) -> Result<Arc<Vec<CrlsOfCa>>, StateStoreError> {
+    pub fn look(&self, state: &StateView) -> Result<Arc<CrlSummary>, StateStoreError> {
         let tally = crl_tally(state)?.zip(Some(state.cluster()?.revision()));
         if let (Some(tally), Some((seen, known))) = (tally, &*self.0.lock())
             && tally == *seen
@@ -50,7 +61,8 @@ impl KnownCrls {
             return Ok(Arc::clone(known));
         }
         let all = crls_in_use(state, None, usize::MAX)?;
-        let known = Arc::new(CrlsOfCa::group(all.into_iter().map(|(_, crl)| crl)));
+        let active = CrlsOfCa::group(all.into_iter().map(|(_, crl)| crl));
+        let known = Arc::new(CrlSummary { active, missing: crls_missing(state)? });
         // Without a tally nobody could tell when that is outdated.
         *self.0.lock() = tally.map(|tally| (tally, Arc::clone(&known)));
         Ok(known)

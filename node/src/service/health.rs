@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tokio::task::JoinError;
-use warifu_core::registry::{self, Registry as _};
+use warifu_core::registry::Registry as _;
 use warifu_protocol::health::{
     CLOCK_BEHIND_LOG, CONSENSUS_STOPPED, Cause, LOCAL_STORE_FAILED, NodeHealth, RAFT_LOG_FAILED, Reason,
     STATE_STORE_FAILED,
@@ -124,8 +124,8 @@ impl OrderService {
             }
             let policy = &self.context.current.cluster().policy;
             let known = self.crls.look(&view).unwrap_or_default();
-            reasons.extend(known.iter().filter_map(|of_ca| of_ca.trouble(policy, now)).map(other));
-            for issuer in registry::crls_missing(&view).unwrap_or_default() {
+            reasons.extend(known.active.iter().filter_map(|of_ca| of_ca.trouble(policy, now)).map(other));
+            for issuer in &known.missing {
                 reasons.push(other(format!(
                     "there is no CRL of {issuer}; sessions with its certificates are refused until one is loaded"
                 )));

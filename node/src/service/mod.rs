@@ -29,7 +29,7 @@ pub(crate) use background::{destruction_of, share_standing};
 pub use ceremony::CeremonyService;
 pub use confirm::ConfirmService;
 pub use context::NodeContext;
-pub use crls::{CrlsOfCa, Freshness, KnownCrls};
+pub use crls::{CrlSummary, CrlsOfCa, Freshness, KnownCrls};
 pub use generation::GenerationService;
 pub use order::OrderService;
 pub use plans::PlanService;

@@ -216,6 +216,11 @@ impl OrderService {
         self.raft.status().is_leader
     }
 
+    /// Whether another node leads.
+    pub(crate) fn follows(&self) -> bool {
+        self.raft.status().leader.is_some_and(|leader| leader != self.context.identity.node())
+    }
+
     /// Returns this node's view of the background work.
     #[must_use]
     pub fn work(&self) -> Work {

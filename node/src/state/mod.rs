@@ -138,6 +138,10 @@ impl StateDatabase {
         self.database.health()
     }
 
+    pub(crate) fn commits(&self) -> tokio::sync::watch::Receiver<()> {
+        self.database.commits()
+    }
+
     /// The state root now.
     ///
     /// # Errors

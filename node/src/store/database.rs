@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use redb::{ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::acknowledged::{Acknowledged, last_commit};
 use super::error::StoreError;
@@ -39,6 +39,7 @@ struct Inner {
     database: Arc<redb::Database>,
     jobs: Option<mpsc::Sender<Box<dyn Job>>>,
     latch: Arc<Latch>,
+    watchers: watch::Sender<()>,
     writer: Option<std::thread::JoinHandle<()>>,
 }
 
@@ -73,7 +74,8 @@ impl Database {
     }
 
     fn with(database: redb::Database, acknowledged: Option<Acknowledged>) -> Result<Self, StoreError> {
-        let commits = Commits { last: last_commit(&database.begin_read()?)?, acknowledged };
+        let watchers = watch::Sender::new(());
+        let commits = Commits { last: last_commit(&database.begin_read()?)?, acknowledged, watchers: watchers.clone() };
         let database = Arc::new(database);
         let latch = Arc::new(Latch::new());
         let (jobs, mut queue) = mpsc::channel(JOBS_WAITING_MAX);
@@ -84,7 +86,7 @@ impl Database {
             })
         }
         .map_err(redb::Error::Io)?;
-        Ok(Self { inner: Arc::new(Inner { database, jobs: Some(jobs), latch, writer: Some(writer) }) })
+        Ok(Self { inner: Arc::new(Inner { database, jobs: Some(jobs), latch, watchers, writer: Some(writer) }) })
     }
 
     /// Reads from a consistent view of everything committed, on the caller's thread: never one that runs async code,
@@ -183,6 +185,12 @@ impl Database {
     #[must_use]
     pub fn health(&self) -> StoreHealth {
         self.inner.latch.health()
+    }
+
+    /// Returns a receiver that changes with each later commit.
+    #[must_use]
+    pub fn commits(&self) -> watch::Receiver<()> {
+        self.inner.watchers.subscribe()
     }
 
     fn jobs(&self) -> &mpsc::Sender<Box<dyn Job>> {

@@ -1,11 +1,13 @@
 //! Durable storage: one redb file, written by a thread of its own.
 
 mod acknowledged;
+mod changes;
 mod database;
 mod error;
 mod verify;
 mod writer;
 
+pub(crate) use changes::{QUIET_MAX, StoreChanges, quiet_if};
 pub use database::{Database, DatabaseOptions, compact};
 pub use error::StoreError;
 pub use verify::{open_unchanged, verify};

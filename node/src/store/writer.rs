@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use redb::{Database, Durability, WriteTransaction};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use warifu_protocol::printable::error_chain;
 
 use super::acknowledged::{Acknowledged, count};
@@ -66,6 +66,8 @@ pub(super) struct Commits {
     pub(super) last: u64,
     /// Where their numbers go; a store that is no file has none.
     pub(super) acknowledged: Option<Acknowledged>,
+    /// Is told of each, once readers can see it.
+    pub(super) watchers: watch::Sender<()>,
 }
 
 /// Takes jobs until every sender is gone.
@@ -97,6 +99,7 @@ fn commit(database: &Database, commits: &mut Commits, latch: &Latch, mut batch: 
     while !batch.is_empty() {
         match attempt(database, commits, &mut batch) {
             Ok(()) => {
+                commits.watchers.send_replace(());
                 for job in batch {
                     job.finish(Ok(()));
                 }

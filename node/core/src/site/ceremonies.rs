@@ -373,6 +373,12 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         }
     }
 
+    /// Returns true if the scan of this node's own shares needs no step now.
+    #[must_use]
+    pub fn is_share_check_resting(&self, now: UnixMillis) -> bool {
+        self.own_shares.lock().is_resting(now)
+    }
+
     /// Returns the progress of the refresh of RSA keys.
     ///
     /// # Errors

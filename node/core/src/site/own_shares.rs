@@ -66,6 +66,11 @@ impl ShareCheck {
         }
     }
 
+    /// Returns true if there is nothing to report, and the next page is not due.
+    pub(super) fn is_resting(&self, now: UnixMillis) -> bool {
+        self.lost.is_empty() && self.found.is_empty() && rests(now, self.rest_until, self.rest_millis)
+    }
+
     /// Looks at one page.
     pub(super) fn look<S: StateStore>(
         &mut self,

@@ -19,6 +19,12 @@ pub struct ShredWatch {
 }
 
 impl ShredWatch {
+    /// Returns true if the last look found no refreshes to follow.
+    #[must_use]
+    pub const fn is_idle(&self) -> bool {
+        self.exposures == 0
+    }
+
     /// Looks at one page. `shredded` is the value that this returned before the last rotation, or 0. Returns a new value
     /// when all those refreshes have ended: the caller then deletes the old shares, rotates, and stores the value.
     ///
@@ -28,6 +34,7 @@ impl ShredWatch {
         let rules = RefreshRules::read(state)?;
         let exposures = rules.exposures();
         if exposures <= shredded {
+            *self = Self::default();
             return Ok(None);
         }
         if exposures != self.exposures {
