@@ -4,6 +4,7 @@ pub mod audit_scale;
 pub mod command;
 mod commands;
 mod copies;
+mod counts;
 pub mod crl_lists;
 pub mod custody;
 pub mod disk_faults;

@@ -50,14 +50,15 @@ impl fmt::Display for SearchSpeed {
     }
 }
 
+/// An attempt of all sites in one process, always with the same candidates.
 #[derive(Default)]
-struct Run {
-    sites: BTreeMap<u8, Generation<Unsealed>>,
-    sent: BTreeMap<u8, Mail>,
+pub(crate) struct Run {
+    pub(crate) sites: BTreeMap<u8, Generation<Unsealed>>,
+    pub(crate) sent: BTreeMap<u8, Mail>,
 }
 
 impl Run {
-    fn start(parameters: Parameters) -> anyhow::Result<Self> {
+    pub(crate) fn start(parameters: Parameters) -> anyhow::Result<Self> {
         let mut run = Self::default();
         let mut rng = ChaCha20Rng::seed_from_u64(1);
         for site in parameters.members().sites().iter() {
@@ -69,7 +70,7 @@ impl Run {
     }
 
     /// Returns the mean of the sites' seconds.
-    fn round(&mut self, workers: &dyn Workers) -> anyhow::Result<f64> {
+    pub(crate) fn round(&mut self, workers: &dyn Workers) -> anyhow::Result<f64> {
         let Self { sites, mut sent } = std::mem::take(self);
         let started = Instant::now();
         for (site, generation) in sites {
@@ -84,7 +85,7 @@ impl Run {
 }
 
 /// Both runs must send the same bytes, and nobody uses their key.
-struct Unsealed;
+pub(crate) struct Unsealed;
 
 impl OneTimeKey for Unsealed {
     fn public(&self) -> &[u8] {

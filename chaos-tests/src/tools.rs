@@ -10,8 +10,8 @@ use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupted};
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::{
-    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants, nation,
-    raft_lines, recovery, runbooks, sign_latency, state_size, torment, years,
+    audit_scale, counts, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, mutants,
+    nation, raft_lines, recovery, runbooks, sign_latency, state_size, torment, years,
 };
 use warifu_simulator::{ReplayError, ReplayOptions, harms};
 
@@ -28,6 +28,7 @@ enum Tool {
     Years(years::Options),
     Runbooks(runbooks::Options),
     Mutants(mutants::Options),
+    Counts(counts::Options),
     Nation(nation::Options),
     SignLatency(sign_latency::Options),
     GatewayHolders(gateway_holders::Options),
@@ -53,6 +54,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
             run_writer(&Vec::from_iter(std::env::args().skip(2)))?;
             return Ok(ExitCode::SUCCESS);
         }
+        Some(counts::BATCH_COMMAND) => return counts::replay_batch().map(|()| ExitCode::SUCCESS),
         Some(CHAOS_COMMAND) => drop(arguments.remove(1)),
         _ => drop(arguments.splice(..1, ["chaos"].into_iter().chain(tool).map(OsString::from))),
     }
@@ -75,6 +77,7 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         Tool::Runbooks(options) => run_until_interrupted(&options.common, runbooks::run(&options)),
         Tool::SignLatency(options) => run_until_interrupted(&options.cluster.common, sign_latency::run(&options)),
         Tool::GatewayHolders(options) => run_until_interrupted(&options.cluster.common, gateway_holders::run(&options)),
+        Tool::Counts(options) => run_until_interrupted(&options.cluster.common, counts::run(&options)),
         Tool::Nation(options) => run_until_interrupted(&options.cluster.common, nation::run(&options)),
         Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
         Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),

@@ -168,17 +168,17 @@ pub(super) async fn saturate(
 }
 
 /// A call whose documents were all signed.
-pub(super) struct Signed {
+pub(crate) struct Signed {
     /// From the request to the whole answer.
     pub(super) time: Duration,
     /// The most sets of sites that were asked for one of them.
-    pub(super) sets: u32,
+    pub(crate) sets: u32,
     /// Documents for which more than one set was asked.
     retried: u64,
 }
 
 /// Has `count` documents signed, from this number on.
-pub(super) async fn sign(session: &OpenSession, seq: u32, count: u32) -> anyhow::Result<Signed> {
+pub(crate) async fn sign(session: &OpenSession, seq: u32, count: u32) -> anyhow::Result<Signed> {
     let called = call(session, seq, count).await?;
     let mut sets = 0;
     let mut retried = 0;

@@ -36,12 +36,7 @@ pub struct Logins {
 /// Has several physicians log in `each` times, one time after the other, while documents are signed.
 pub(super) async fn logins(fixture: &mut Fixture, each: u32) -> anyhow::Result<Logins> {
     let cluster = &fixture.cluster;
-    let holders: Vec<_> =
-        (0..PHYSICIANS).map(|number| new_holder(&format!("early-{number}"))).collect::<Result<_, _>>()?;
-    let mut physicians = Vec::new();
-    for (credential, serial) in cluster.enrol(&holders).await?.into_iter().zip(1..) {
-        physicians.push(Physician::equip(cluster, credential, serial).await?);
-    }
+    let physicians = Physician::enrol(cluster, PHYSICIANS).await?;
     let mut openings = Vec::new();
     for physician in &physicians {
         let own: Vec<_> = (0..each).map(|_| physician.opening(cluster)).collect();
@@ -68,7 +63,7 @@ pub(super) async fn logins(fixture: &mut Fixture, each: u32) -> anyhow::Result<L
 }
 
 /// With an RSA-2048 card that has no PIN: a trial card takes a tenth of a second for each.
-struct Physician {
+pub(crate) struct Physician {
     credential: CredentialId,
     card: Card,
     terminal: TerminalId,
@@ -76,6 +71,16 @@ struct Physician {
 }
 
 impl Physician {
+    pub(crate) async fn enrol(cluster: &LocalCluster, count: u32) -> anyhow::Result<Vec<Self>> {
+        let holders: Vec<_> =
+            (0..count).map(|number| new_holder(&format!("early-{number}"))).collect::<Result<_, _>>()?;
+        let mut physicians = Vec::new();
+        for (credential, serial) in cluster.enrol(&holders).await?.into_iter().zip(1..) {
+            physicians.push(Self::equip(cluster, credential, serial).await?);
+        }
+        Ok(physicians)
+    }
+
     async fn equip(cluster: &LocalCluster, credential: CredentialId, number: u8) -> anyhow::Result<Self> {
         let (terminal, terminal_key) = (TerminalId::new(rand::random()), Signer::ed25519(number));
         let (facility, key) = (name(LocalCluster::CLINIC), terminal_key.public());
@@ -88,7 +93,7 @@ impl Physician {
         Ok(Self { credential, card, terminal, terminal_key })
     }
 
-    fn opening(&self, cluster: &LocalCluster) -> SessionOpening {
+    pub(crate) fn opening(&self, cluster: &LocalCluster) -> SessionOpening {
         let key = Signer::Ed25519(SigningKey::generate(&mut OsRng));
         let usual = statement(cluster.genesis().cluster(), self.credential, key.public(), now());
         let statement = Statement { facility: name(LocalCluster::CLINIC), terminal: self.terminal, ..usual };

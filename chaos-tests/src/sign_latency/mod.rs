@@ -23,11 +23,12 @@ mod steady;
 
 pub use agent::ByAgent;
 pub use bare::{Bare, bare};
-pub(crate) use end_to_end::throughput;
 pub use end_to_end::{Sequential, Throughput};
+pub(crate) use end_to_end::{sign, throughput};
 pub(crate) use floor::floor;
 pub use goals::{Bound, Goal};
 pub use logins::Logins;
+pub(crate) use logins::Physician;
 pub use nodes_down::NodesDown;
 pub use options::Options;
 pub use report::{Daemons, Measured, Report};

@@ -68,7 +68,15 @@ struct CoordinatorProcess {
     directory: PathBuf,
     url: String,
     ca: PathBuf,
+    /// The command that wraps the daemon; empty if it is run directly.
+    launcher: Vec<OsString>,
     process: Option<Process>,
+}
+
+impl CoordinatorProcess {
+    const fn new(directory: PathBuf, url: String, ca: PathBuf) -> Self {
+        Self { directory, url, ca, launcher: Vec::new(), process: None }
+    }
 }
 
 /// One node: its directory, and its process while it runs.
@@ -115,7 +123,7 @@ impl LocalCluster {
         url: String,
         ca: PathBuf,
     ) -> Self {
-        let coordinators = vec![CoordinatorProcess { directory: directory.clone(), url, ca, process: None }];
+        let coordinators = vec![CoordinatorProcess::new(directory.clone(), url, ca)];
         let (program, nodes) = (PathBuf::new(), BTreeMap::new());
         Self { directory, program, genesis, officers, hpki, jpki, clients, nodes, coordinators }
     }
@@ -132,11 +140,11 @@ impl LocalCluster {
 
     /// Starts the coordinator at this index. Does nothing if it is running or does not exist.
     pub fn start_coordinator(&mut self, place: usize) -> Result<(), LocalClusterError> {
-        let Some(CoordinatorProcess { directory, process: None, .. }) = self.coordinators.get(place) else {
+        let Some(CoordinatorProcess { directory, launcher, process: None, .. }) = self.coordinators.get(place) else {
             return Ok(());
         };
         let process =
-            self.daemon(&format!("coordinator {}", place + 1), COORDINATOR_COMMAND, directory, &[], &[], &[])?;
+            self.daemon(&format!("coordinator {}", place + 1), COORDINATOR_COMMAND, directory, &[], &[], launcher)?;
         if let Some(coordinator) = self.coordinators.get_mut(place) {
             coordinator.process = Some(process);
         }
@@ -252,6 +260,13 @@ impl LocalCluster {
     pub fn move_node(&mut self, id: NodeId, http: SocketAddr, launcher: Vec<OsString>) {
         if let Some(node) = self.nodes.get_mut(&id) {
             (node.http, node.launcher) = (http, launcher);
+        }
+    }
+
+    /// Sets the command that wraps the coordinator at this index, as [`Self::move_node`] does for a node.
+    pub fn wrap_coordinator(&mut self, place: usize, launcher: Vec<OsString>) {
+        if let Some(coordinator) = self.coordinators.get_mut(place) {
+            coordinator.launcher = launcher;
         }
     }
 

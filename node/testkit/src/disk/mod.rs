@@ -22,7 +22,7 @@ use serde::Serialize;
 
 use control::Control;
 pub use control::{Counts, Fault, Occasion};
-pub use shim::Shim;
+pub use shim::{Shim, compile_library};
 
 /// The files under a directory, as one process after the other uses them under the shim.
 #[derive(Debug)]

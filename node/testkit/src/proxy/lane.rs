@@ -53,6 +53,7 @@ impl Lane {
             self.link_faults.counts.lock().cut += 1;
             return Sent::Kept;
         }
+        *self.link_faults.sent_bytes.lock().entry(self.from).or_default() += datagram.len() as u64;
         if self.dice.permille(faults.loss_permille) {
             self.link_faults.counts.lock().lost += 1;
             return Sent::Kept;

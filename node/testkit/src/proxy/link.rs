@@ -209,6 +209,7 @@ mod tests {
         pair.node.send_to(b"to the second", second).await.expect("loopback takes it");
         assert_eq!(must_receive(&restarted).await.0, b"to the second");
         assert_eq!(pair.link_faults.injected().passed, 4);
+        assert_eq!([CALLER, CALLED].map(|party| pair.link_faults.bytes_from(party)), [6, 19]);
     }
 
     #[tokio::test]

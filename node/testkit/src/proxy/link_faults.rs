@@ -35,6 +35,7 @@ pub struct LinkFaults {
     /// The slow links of parties: for what each sends, and for what it receives.
     bottlenecks: Mutex<BTreeMap<Party, [Bottleneck; 2]>>,
     pub(super) counts: Mutex<Injected>,
+    pub(super) sent_bytes: Mutex<BTreeMap<Party, u64>>,
 }
 
 /// Faults and since when they are on.
@@ -95,6 +96,11 @@ impl LinkFaults {
     pub fn between(&self, from: Party, to: Party, now: Instant) -> Faults {
         let Some(front) = self.pairs.read().get(&(from, to)).copied() else { return Faults::CLEAR };
         Faults { cut: front.faults.is_cut_after(now.saturating_duration_since(front.since)), ..front.faults }
+    }
+
+    /// The bytes of all datagrams that a party has sent over links that were not cut.
+    pub fn bytes_from(&self, party: Party) -> u64 {
+        self.sent_bytes.lock().get(&party).copied().unwrap_or_default()
     }
 
     pub fn injected(&self) -> Injected {

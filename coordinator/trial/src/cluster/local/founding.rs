@@ -181,7 +181,7 @@ impl Layout<'_> {
         let (config, directory) =
             (CoordinatorConfig { name: &parse(&name), listen, metrics, files, clients }, self.0.join(home));
         files::write_new(&directory.join(CONFIG_FILE), config.to_string().as_bytes(), MODE_PUBLIC)?;
-        Ok(CoordinatorProcess { directory, url: format!("https://{listen}"), ca, process: None })
+        Ok(CoordinatorProcess::new(directory, format!("https://{listen}"), ca))
     }
 }
 

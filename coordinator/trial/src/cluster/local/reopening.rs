@@ -86,7 +86,7 @@ impl LocalCluster {
             jpki: TrialJpki::load(&directory.join(JPKI_DIRECTORY))?,
             clients,
             nodes,
-            coordinators: vec![CoordinatorProcess { directory: home, url, ca, process: None }],
+            coordinators: vec![CoordinatorProcess::new(home, url, ca)],
         })
     }
 }

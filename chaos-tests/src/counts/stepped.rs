@@ -1,0 +1,129 @@
+//! A cluster under callgrind whose clock moves only while every thread waits. To its daemons, work takes no time.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+use std::pin::pin;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use warifu_testkit::Wait;
+use warifu_testkit::proxy::Party;
+use warifu_trial::cluster::LocalCluster;
+
+use super::probe::{Command, Probe, START};
+
+pub(super) const COORDINATOR: Party = Party::Coordinator(0);
+/// The real time that one piece of work may take under callgrind on a busy machine.
+pub(super) const PATIENCE: Duration = Duration::from_secs(600);
+const LOOK_EVERY: Duration = Duration::from_millis(3);
+/// The resolution of the daemons' timers.
+const TICK: Duration = Duration::from_millis(1);
+
+pub(super) struct Stepped {
+    pub(super) cluster: LocalCluster,
+    pub(super) probes: BTreeMap<Party, Probe>,
+    now: Duration,
+}
+
+impl Stepped {
+    /// Stops the daemons, and starts them again with the compiled probe.
+    pub(super) async fn restart(mut cluster: LocalCluster, library: &Path) -> anyhow::Result<Self> {
+        let probe = Probe::create(cluster.directory().join("probe"))?;
+        cluster.kill_coordinator(0);
+        cluster.wrap_coordinator(0, probe.launcher(library));
+        let mut probes = BTreeMap::from([(COORDINATOR, probe)]);
+        for node in Vec::from_iter(cluster.running()) {
+            let probe = Probe::create(cluster.directory().join(format!("probe-{node}")))?;
+            cluster.stop_node(node);
+            cluster.move_node(node, cluster.node_http(node).context("a node has an address")?, probe.launcher(library));
+            probes.insert(Party::Node(node), probe);
+        }
+        cluster.start()?;
+        let mut stepped = Self { cluster, probes, now: START };
+        stepped.settle(Duration::ZERO).await?;
+        Ok(stepped)
+    }
+
+    pub(super) const fn now(&self) -> Duration {
+        self.now
+    }
+
+    /// Has every daemon carry out a command.
+    pub(super) async fn tell(&mut self, command: Command) -> anyhow::Result<()> {
+        self.probes.values().try_for_each(|probe| probe.send(command))?;
+        self.settle(Duration::ZERO).await
+    }
+
+    /// Moves the clock from timer to timer, never faster than real time.
+    pub(super) async fn run_until(&mut self, end: Duration) -> anyhow::Result<()> {
+        while self.now < end {
+            let next = self.probes.values().try_fold(end, |next, probe| probe.due().map(|due| due.min(next)))?;
+            let step = next.saturating_sub(self.now).max(TICK);
+            self.advance(step)?;
+            self.settle(step).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits for a request and for all work that it causes. The clock moves only if the answer needs a timer.
+    pub(super) async fn complete<T>(&mut self, request: impl Future<Output = T>) -> anyhow::Result<T> {
+        let mut request = pin!(request);
+        loop {
+            {
+                let mut settled = pin!(self.settle(TICK));
+                tokio::select! {
+                    biased;
+                    answer = &mut request => return settled.await.map(|()| answer),
+                    outcome = &mut settled => outcome?,
+                }
+            }
+            self.advance(TICK)?;
+        }
+    }
+
+    fn advance(&mut self, step: Duration) -> io::Result<()> {
+        self.now += step;
+        self.probes.values().try_for_each(|probe| probe.set_clock(self.now))?;
+        for probe in self.probes.values() {
+            if probe.due()? <= self.now {
+                probe.send(Command::ReadClock)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until no thread has work, in the daemons or in this process, which has the links and the client.
+    async fn settle(&mut self, at_least: Duration) -> anyhow::Result<()> {
+        let mut processes = Vec::from_iter(self.cluster.coordinator_process(0));
+        processes.extend(self.cluster.running().filter_map(|node| self.cluster.node_process(node)));
+        processes.push(std::process::id());
+        let watch = move || {
+            std::thread::sleep(at_least);
+            let watcher = std::fs::canonicalize("/proc/thread-self")?;
+            let wait = Wait::at_most(PATIENCE).every(LOOK_EVERY);
+            // Twice, because work can pass to a thread that was looked at already. One that ends meanwhile gives an error.
+            while processes.iter().chain(&processes).any(|process| is_busy(*process, &watcher).unwrap_or(true)) {
+                wait.block().context("the daemons do not come to rest")?;
+            }
+            anyhow::Ok(())
+        };
+        tokio::task::spawn_blocking(watch).await??;
+        Ok(self.cluster.check_processes()?)
+    }
+}
+
+fn is_busy(process: u32, watcher: &Path) -> io::Result<bool> {
+    for thread in std::fs::read_dir(format!("/proc/{process}/task"))? {
+        let thread = thread?.path();
+        // In proc_pid_stat(5), the state follows the id and a name of at most 15 bytes in brackets.
+        let mut stat = [0; 32];
+        File::open(thread.join("stat"))?.read_exact(&mut stat)?;
+        let state = stat.iter().rposition(|byte| *byte == b')').and_then(|end| stat.get(end + 2));
+        if !matches!(state, Some(b'S' | b'Z')) && thread != watcher {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
