@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use warifu_prescription::{RenderError, RenderedSignature, SignatureFields, render_with};
+use warifu_prescription::{RenderError, RenderedSignature, SignatureFields, render_hashed};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;
 use warifu_protocol::renewal::KeyHandle;
@@ -69,8 +69,9 @@ impl Job {
             signing_time: request.request.signing_time,
             certificate,
         };
-        let rendered = render_with(&fields, key.suite()).map_err(|source| JobError::Render { source })?;
         let certificate = CertificateHash::new(canonical::sha256(certificate));
+        let rendered =
+            render_hashed(&fields, key.suite(), certificate).map_err(|source| JobError::Render { source })?;
         let job = Self {
             work: SignWork::Document { request, certificate },
             message: rendered.signed_info.clone(),

@@ -7,7 +7,7 @@ use std::time::Instant;
 use tokio::sync::OnceCell;
 use warifu_api::{CsrAnswer, DocumentToSign, Problem, ProblemCode, SignResult};
 use warifu_coordinator_core::{DocumentJob, Job, SignFailure, Signed};
-use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
+use warifu_pki::{Certificate, CertificateKey, Profile, assemble_csr, parse_authority, render_csr};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;
 use warifu_protocol::{AnchorKind, Blob, CredentialId, DocumentKind, Fault, Name, Refusal, Request};
@@ -207,7 +207,7 @@ async fn check_issuer(nodes: &Nodes, views: &Views, doctor: &Certificate) -> Res
     let cluster = nodes.cluster();
     let pinned = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
     let known = pinned.map(|anchor| &anchor.certificate).chain(&below_roots);
-    let issuers = Vec::from_iter(known.filter_map(|der| Certificate::parse(der.as_slice()).ok()));
+    let issuers = Vec::from_iter(known.filter_map(|der| parse_authority(Profile::Current, der.as_slice()).ok()));
     check_doctor_issuer(doctor, &issuers).map_err(|error| prescription_problem(&error))
 }
 

@@ -44,6 +44,13 @@ impl PartIds {
         }
     }
 
+    /// Returns false if nothing in `text` has the form of such an id. That is much faster than to derive them.
+    #[must_use]
+    pub fn may_occur_in(text: &str) -> bool {
+        let mut digits = text.match_indices('-').filter_map(|(dash, _)| dash.checked_sub(2 * ID_HASH_BYTES));
+        digits.any(|start| text.as_bytes()[..start].ends_with(b"id"))
+    }
+
     /// All of them.
     #[must_use]
     pub const fn all(&self) -> [&String; 8] {

@@ -13,4 +13,4 @@ mod render;
 
 pub use fields::{CERTIFICATE_BYTES_MAX, RenderError, SIGNING_TIME_MAX, SignatureFields};
 pub use ids::PartIds;
-pub use render::{RenderedSignature, render, render_with};
+pub use render::{RenderedSignature, render, render_hashed, render_with};

@@ -4,8 +4,8 @@ use std::fmt::{self, Display, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use warifu_protocol::DocumentKind;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::{CertificateHash, DocumentKind};
 use warifu_threshold::Suite;
 
 use crate::fields::{RenderError, SignatureFields};
@@ -45,6 +45,19 @@ pub fn render(fields: &SignatureFields<'_>) -> Result<RenderedSignature, RenderE
 ///
 /// As [`render`].
 pub fn render_with(fields: &SignatureFields<'_>, suite: Suite) -> Result<RenderedSignature, RenderError> {
+    render_hashed(fields, suite, CertificateHash::new(sha256(fields.certificate)))
+}
+
+/// The same for a caller that already has the hash of the certificate in `fields`.
+///
+/// # Errors
+///
+/// As [`render`].
+pub fn render_hashed(
+    fields: &SignatureFields<'_>,
+    suite: Suite,
+    certificate: CertificateHash,
+) -> Result<RenderedSignature, RenderError> {
     let signing_time = fields.checked_signing_time()?;
     let ids = PartIds::derive(fields.kind, fields.request);
     let mut texts = Texts {
@@ -52,7 +65,7 @@ pub fn render_with(fields: &SignatureFields<'_>, suite: Suite) -> Result<Rendere
         kind: fields.kind,
         signing_time,
         certificate: BASE64.encode(fields.certificate),
-        certificate_digest: sha256_base64(fields.certificate),
+        certificate_digest: BASE64.encode(certificate.as_bytes()),
         document_digest: BASE64.encode(fields.document.as_bytes()),
         key_info_digest: String::new(),
         signed_properties_digest: String::new(),

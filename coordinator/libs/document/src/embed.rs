@@ -139,7 +139,7 @@ impl Embedding {
             && text.matches("xmlns").count() + SIGNATURE_MARKUP_MAX <= NAMESPACES_MAX
             // An id may be written with character references, and be another text.
             && !text.contains("&#")
-            && PartIds::derive(self.kind, request).all().iter().all(|id| !text.contains(id.as_str()))
+            && (!PartIds::may_occur_in(text) || PartIds::derive(self.kind, request).all().iter().all(|id| !text.contains(id.as_str())))
     }
 
     fn try_signature(&self, request: RequestHash) -> Result<(), DocumentError> {

@@ -1,6 +1,6 @@
 //! The checks before an item is signed. Each node performs them independently, on its applied state.
 
-use warifu_prescription::{SignatureFields, render_with};
+use warifu_prescription::{SignatureFields, render_hashed};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     LOG_AHEAD_MILLIS_MAX, RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX, SIGNATURE_BYTES_MAX,
@@ -288,7 +288,7 @@ fn check_document<S: StateStore>(
         signing_time: request.signing_time,
         certificate: certificate.der.as_slice(),
     };
-    let rendered = render_with(&fields, suite)
+    let rendered = render_hashed(&fields, suite, certificate.hash)
         .map_err(|error| Refusal::Malformed { what: "request".to_owned(), reason: error.to_string() })?;
     let kind = CheckedKind::Document {
         request: signed.clone(),
