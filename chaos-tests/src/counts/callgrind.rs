@@ -18,7 +18,8 @@ pub(super) fn arguments(profile: &Path) -> [String; 6] {
 pub(super) fn read(profile: &Path, kept_in: Option<&Path>, name: &str) -> anyhow::Result<u64> {
     let text = std::fs::read_to_string(profile).with_context(|| format!("callgrind wrote no profile of {name}"))?;
     if let Some(directory) = kept_in {
-        std::fs::write(directory.join(name), &text)
+        // Otherwise callgrind_annotate adds a call that began before the profile to the caller's own cost.
+        std::fs::write(directory.join(name), text.replace("\ncalls=0 ", "\ncalls=1 "))
             .with_context(|| format!("cannot write to {}", directory.display()))?;
     }
     total(&text).with_context(|| format!("callgrind counted nothing in {name}"))

@@ -75,7 +75,6 @@ static void obey(void) {
     char command;
     if (read(commands, &command, 1) != 1) return;
     if (command == 'i') CALLGRIND_START_INSTRUMENTATION;
-    if (command == 'z') CALLGRIND_ZERO_STATS;
     if (command == 'd') CALLGRIND_DUMP_STATS;
 }
 

@@ -26,7 +26,7 @@ const PAGE_BYTES: u64 = 24;
 pub(super) enum Command {
     ReadClock = b't',
     Instrument = b'i',
-    Zero = b'z',
+    /// Writes a profile of everything since the last one.
     Dump = b'd',
 }
 

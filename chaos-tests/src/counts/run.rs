@@ -175,7 +175,7 @@ impl Counter<'_> {
         let mut before = BTreeMap::new();
         for number in 0..warm_up + counted {
             if number == warm_up {
-                self.stepped.tell(Command::Zero).await?;
+                self.stepped.tell(Command::Dump).await?;
                 before = self.flushes_and_bytes()?;
             }
             let next = self.stepped.now() + Duration::from_millis(every_millis);
@@ -184,12 +184,13 @@ impl Counter<'_> {
         }
         self.stepped.tell(Command::Dump).await?;
         let after = self.flushes_and_bytes()?;
+        let dump = 2 * (self.figures.len() as u32 + 1);
         let operations = counted * each;
         let mut measured = Roles::new();
         for &(role, parties) in roles {
             let mut instructions = 0;
             for (party, number) in parties.iter().zip(1_u8..) {
-                let profile = self.stepped.probes[party].profile(self.figures.len() as u32 + 1);
+                let profile = self.stepped.probes[party].profile(dump);
                 instructions +=
                     callgrind::read(&profile, self.profiles, &format!("{operation}.{role}-{number}.x{operations}"))?;
             }
