@@ -80,7 +80,7 @@ impl Pages {
         metrics.members_changing.set(i64::from(!self.orders.work().is_settled()));
         let status = self.orders.status();
         metrics.confirmed.set(i64::from(status.confirmed));
-        metrics.stores_failed.set(whole(self.orders.failed_stores().count()));
+        metrics.stores_failed.set(whole(self.orders.failed_stores(&raft).count()));
         metrics.alarm.set(i64::from(self.orders.has_alarm()));
         metrics.audit_entries.set(whole(status.audit.size));
         if let Ok(count) = self.local.share_count() {

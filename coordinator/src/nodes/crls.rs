@@ -18,8 +18,8 @@ pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
     loop {
         let applied = nodes.applied();
         let is_due = last.is_none_or(|(before, at)| {
-            let pause = if nodes.readiness(&Local::default()).lacks_crls { CRLS_EVERY_STALE } else { CRLS_EVERY };
-            before != applied && (is_brought || at.elapsed() >= pause)
+            let pause = || if nodes.readiness(&Local::default()).lacks_crls { CRLS_EVERY_STALE } else { CRLS_EVERY };
+            before != applied && (is_brought || at.elapsed() >= pause())
         });
         if is_due && let Ok(Some(View::Crls(crls))) = nodes.read(&Read::Crls).await {
             *nodes.crls.lock() = Some(crls);

@@ -138,7 +138,8 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
         sent.extend(rpc.entries.iter().map(|entry| Some(entry.log_id)));
         let (client, request) = (self.client.clone(), messages::encode(&RaftRequest::Append(rpc)));
         let (bytes, started) = (request.len(), Instant::now());
-        let call = async move { client.call(target, Role::Raft, &request, APPEND_DEADLINE).await };
+        // Boxed, because each future around it would copy it.
+        let call = Box::pin(async move { client.call(target, Role::Raft, &request, APPEND_DEADLINE).await });
         let reply = if is_heartbeat {
             let reply = self.heartbeats.send((asked, previous), call);
             let deadline = if self.sends_heartbeats { option.hard_ttl() } else { APPEND_DEADLINE };

@@ -14,20 +14,27 @@ use warifu_threshold::ed25519::KeyPackage;
 
 use super::ceremony::CeremonyService;
 use crate::local::{Destruction, LocalStore, LocalStoreError, ShareStatus, SweepCursor};
-use crate::store::StoreError;
+use crate::store::{StoreChanges, StoreError};
 
 /// Rest after a page without shares of ended epochs, and after the last page. A pass over 800,000 keys takes four hours.
 /// A refresh of RSA keys deletes its old shares itself.
 const SWEEP_REST_MILLIS: u64 = 10_000;
 
 /// The search for shares of ended epochs.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Sweep {
     cursor: SweepCursor,
     rest_until: UnixMillis,
+    has_ended_pass: bool,
+    /// The commits since the last pass began. Without one, another pass would find the same.
+    changes: StoreChanges,
 }
 
 impl Sweep {
+    pub(super) fn new(changes: StoreChanges) -> Self {
+        Self { cursor: SweepCursor::default(), rest_until: UnixMillis(0), has_ended_pass: false, changes }
+    }
+
     pub(super) fn is_resting(&self, now: UnixMillis) -> bool {
         now < self.rest_until && now.plus(SWEEP_REST_MILLIS) >= self.rest_until
     }
@@ -110,11 +117,17 @@ impl CeremonyService {
         if sweep.is_resting(now) {
             return;
         }
+        if sweep.has_ended_pass && !sweep.changes.take() {
+            sweep.rest_until = now.plus(SWEEP_REST_MILLIS);
+            return;
+        }
+        sweep.has_ended_pass = false;
         // The state is read after the shares: an earlier view may lack the credential of a key that was just generated.
         let view = LazyCell::new(|| self.context.state.view());
         let current = |credential, epoch| share_standing(view.as_ref().map_err(StoreError::clone)?, credential, epoch);
         match self.context.local.sweep_shares(&mut sweep.cursor, now, current) {
             Ok(swept) => {
+                sweep.has_ended_pass = swept.is_last;
                 self.context.metrics.shares_superseded.inc_by(swept.superseded as u64);
                 if swept.destroyed > 0 {
                     tracing::warn!(credentials = swept.destroyed, "deleted leftover shares of destroyed credentials");

@@ -81,7 +81,7 @@ impl CeremonyService {
     pub fn new(context: NodeContext, orders: Arc<OrderService>, bulk: Bulk, batch: usize, sealing: SealingKey) -> Self {
         let ceremonies =
             Ceremonies::new(context.identity.clone(), context.gate.boot(), sealing, SystemKeys, SHARES_REST_MILLIS);
-        let (sweep, again, asking) = (Mutex::default(), Notify::new(), OutstandingRequest::default());
+        let sweep = Mutex::new(Sweep::new(context.changes()));
         Self {
             context,
             orders,
@@ -89,8 +89,8 @@ impl CeremonyService {
             ceremonies,
             batch,
             sweep,
-            again,
-            asking,
+            again: Notify::new(),
+            asking: OutstandingRequest::default(),
             in_flight: InFlight::default(),
             shares_request: Mutex::default(),
         }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tokio::task::JoinError;
-use warifu_core::registry::Registry as _;
 use warifu_protocol::health::{
     CLOCK_BEHIND_LOG, CONSENSUS_STOPPED, Cause, LOCAL_STORE_FAILED, NodeHealth, RAFT_LOG_FAILED, Reason,
     STATE_STORE_FAILED,
@@ -13,7 +12,9 @@ use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{Checkpoint, Sha256};
 
 use super::OrderService;
+use super::stored_status::StoredStatus;
 use crate::clock;
+use crate::raft::RaftStatus;
 use crate::store::StoreHealth;
 
 impl OrderService {
@@ -33,9 +34,9 @@ impl OrderService {
     pub async fn ask_health(self: &Arc<Self>) -> Result<NodeHealth, JoinError> {
         let service = Arc::clone(self);
         crate::blocking::run(move || {
-            let reasons = service.reasons();
+            let (status, reasons) = service.status_and_reasons();
             let (keys, refresh) = (service.context.state.key_groups(), service.context.metrics.refresh_progress());
-            NodeHealth { status: service.status_with(&reasons), reasons, keys, refresh: Some(refresh) }
+            NodeHealth { status, reasons, keys, refresh: Some(refresh) }
         })
         .await
     }
@@ -48,7 +49,7 @@ impl OrderService {
     /// The status. Reads the stores.
     #[must_use]
     pub fn status(&self) -> NodeStatus {
-        self.status_with(&self.reasons())
+        self.status_and_reasons().0
     }
 
     /// Whether the node has raised an alarm.
@@ -63,11 +64,11 @@ impl OrderService {
     }
 
     /// One reason for each store that takes no more writes.
-    pub fn failed_stores(&self) -> impl Iterator<Item = Reason> {
+    pub fn failed_stores(&self, raft: &RaftStatus) -> impl Iterator<Item = Reason> {
         let stores = [
             (LOCAL_STORE_FAILED, Cause::LocalStoreFailed, self.context.local.health()),
             (STATE_STORE_FAILED, Cause::LogStopped, self.context.state.health()),
-            (RAFT_LOG_FAILED, Cause::LogStopped, self.raft.status().store),
+            (RAFT_LOG_FAILED, Cause::LogStopped, raft.store.clone()),
         ];
         stores.into_iter().filter_map(|(what, cause, health)| match health {
             StoreHealth::Failed { reason } => {
@@ -77,9 +78,11 @@ impl OrderService {
         })
     }
 
-    fn status_with(&self, reasons: &[Reason]) -> NodeStatus {
+    fn status_and_reasons(&self) -> (NodeStatus, Vec<Reason>) {
         let raft = self.raft.status();
-        NodeStatus {
+        let stored = self.stored_status.read(&self.context, &self.crls);
+        let reasons = self.reasons(&raft, &stored);
+        let status = NodeStatus {
             node: self.context.identity.node(),
             cluster: self.context.current.cluster().cluster,
             boot: self.context.gate.boot(),
@@ -90,14 +93,15 @@ impl OrderService {
             applied: raft.applied.map_or(0, |position| position.index),
             last_log: raft.last_log_index.unwrap_or(0),
             now: clock::now(),
-            audit: self.context.local.checkpoint().unwrap_or(Checkpoint { size: 0, root: Sha256::new([0; 32]) }),
+            audit: stored.audit.unwrap_or(Checkpoint { size: 0, root: Sha256::new([0; 32]) }),
             shares_given: self.context.metrics.shares_given.get(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-        }
+        };
+        (status, reasons)
     }
 
-    fn reasons(&self) -> Vec<Reason> {
-        let (raft, other) = (self.raft.status(), |text| Reason { cause: Cause::Other, text });
+    fn reasons(&self, raft: &RaftStatus, stored: &StoredStatus) -> Vec<Reason> {
+        let other = |text| Reason { cause: Cause::Other, text };
         // The other reasons follow from it, and would advise a restart.
         if let Some(text) = self.context.gate.stopped_for_good() {
             return vec![other(format!("ALARM: {text}"))];
@@ -109,21 +113,20 @@ impl OrderService {
                 "the key-encryption key is not writable, so no key can be rotated or destroyed; signing is not affected: {reason}"
             ))
         }));
-        reasons.extend(self.failed_stores());
-        if let Some(reason) = raft.failed {
+        reasons.extend(self.failed_stores(raft));
+        if let Some(reason) = &raft.failed {
             let text = format!("{CONSENSUS_STOPPED} ({reason}); restart the node");
             reasons.push(Reason { cause: Cause::LogStopped, text });
         }
         let applied = raft.applied.map_or(0, |position| position.index);
         reasons.extend(self.peer_watch.reasons(applied).into_iter().map(other));
-        if let Ok(view) = self.context.state.view() {
-            let now = clock::now();
-            // By less it only puts documents off.
-            if view.time().is_ok_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
-                reasons.push(Reason { cause: Cause::ClockBehindLog, text: CLOCK_BEHIND_LOG.to_owned() });
-            }
+        let now = clock::now();
+        // By less it only puts documents off.
+        if stored.log_time.is_some_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
+            reasons.push(Reason { cause: Cause::ClockBehindLog, text: CLOCK_BEHIND_LOG.to_owned() });
+        }
+        if let Some(known) = &stored.crls {
             let policy = &self.context.current.cluster().policy;
-            let known = self.crls.look(&view).unwrap_or_default();
             reasons.extend(known.active.iter().filter_map(|of_ca| of_ca.trouble(policy, now)).map(other));
             for issuer in &known.missing {
                 reasons.push(other(format!(

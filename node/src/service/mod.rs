@@ -20,6 +20,7 @@ mod sign;
 mod snapshot_offers;
 mod snapshot_verifier;
 mod stop;
+mod stored_status;
 mod submission;
 mod witness;
 

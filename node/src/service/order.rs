@@ -21,6 +21,7 @@ use super::context::NodeContext;
 use super::crls::KnownCrls;
 use super::facts::FactSigner;
 use super::refusals::Refusals;
+use super::stored_status::StoredStatusCache;
 use crate::background::bulk::BulkThread;
 use crate::background::work::Work;
 use crate::budget::Budgets;
@@ -48,6 +49,7 @@ pub struct OrderService {
     budgets: Budgets<Name>,
     /// What the status says of the active CRLs.
     pub crls: KnownCrls,
+    pub(super) stored_status: StoredStatusCache,
     /// How this node's log and clock compare with its peers'.
     pub peer_watch: Arc<PeerWatch>,
 }
@@ -57,6 +59,7 @@ impl OrderService {
     #[must_use]
     pub fn new(context: NodeContext, raft: NodeRaft, refusals: Arc<Refusals>) -> Self {
         Self {
+            stored_status: StoredStatusCache::new(&context),
             context,
             raft,
             refusals,

@@ -1,4 +1,4 @@
-//! Lets a loop skip the ticks at which it would read what it has read before.
+//! Lets a loop or a cache skip reading what it has read before.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// The longest time for which ticks are skipped. It bounds the delay of whatever changes outside the stores.
 pub(crate) const QUIET_MAX: Duration = Duration::from_secs(10);
 
-/// The commits of a node's two stores, as one loop has seen them.
+/// The commits of a node's two stores, as one reader has seen them.
 #[derive(Debug)]
 pub(crate) struct StoreChanges([watch::Receiver<()>; 2]);
 
@@ -25,7 +25,12 @@ impl StoreChanges {
         }
         let late = started.elapsed().as_nanos().checked_rem(period.as_nanos()).unwrap_or(0);
         sleep(period.saturating_sub(Duration::from_nanos(late as u64))).await;
-        self.0.iter_mut().for_each(watch::Receiver::mark_unchanged);
+        self.take();
+    }
+
+    /// Returns true if a store has committed since the last call or tick. Read the stores after it, never before.
+    pub(crate) fn take(&mut self) -> bool {
+        self.0.each_mut().map(|commits| commits.borrow_and_update().has_changed()).contains(&true)
     }
 
     async fn committed(&mut self) {
@@ -61,6 +66,8 @@ mod tests {
             assert_eq!(changes.committed().now_or_never(), None, "the loop's step reads it");
             store.write(|_| Ok(())).await.expect("a commit");
             assert_eq!(changes.committed().now_or_never(), Some(()), "the loop's step may have missed it");
+            store.write(|_| Ok(())).await.expect("a commit");
+            assert_eq!([changes.take(), changes.take()], [true, false]);
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Progress-based deadlines: a transfer may take long on a slow link, but it may not stall or trickle.
 
+use std::future::poll_fn;
 use std::pin::pin;
+use std::task::Poll;
 use std::time::Duration;
 
 use quinn::Connection;
@@ -47,6 +49,11 @@ impl Progress {
 
     /// Waits for the peer's next step.
     pub(super) async fn wait<T>(&self, step: impl Future<Output = T>) -> Result<T, Stalled> {
+        let mut step = pin!(step);
+        // Most steps are ready, and cost less than their timer would.
+        if let Poll::Ready(done) = poll_fn(|context| Poll::Ready(step.as_mut().poll(context))).await {
+            return Ok(done);
+        }
         timeout_at(self.next_step_by(Instant::now()), step).await.map_err(|_| Stalled)
     }
 

@@ -232,12 +232,13 @@ async fn serve_connection<H: RpcHandler>(
         let (peer, handler, told) = (peer.clone(), Arc::clone(&shared.handler), Arc::clone(&told));
         requests.spawn(async move {
             let (version, request) = read_request(recv, role).await;
+            // Handlers are boxed, because spawning copies a task several times.
             let (request, outcome) = match request {
                 Ok(Incoming::Unary(request)) => {
-                    (Some(request.clone()), handler.handle(peer.clone(), role, version, request).await)
+                    (Some(request.clone()), Box::pin(handler.handle(peer.clone(), role, version, request)).await)
                 }
                 Ok(Incoming::Streamed { head, body }) => {
-                    (None, handler.handle_stream(peer.clone(), role, head, body).await)
+                    (None, Box::pin(handler.handle_stream(peer.clone(), role, head, body)).await)
                 }
                 Err(refusal) => (None, Err(refusal)),
             };
@@ -260,7 +261,7 @@ async fn serve_connection<H: RpcHandler>(
             // A caller that has gone away misses its answer.
             let _ = reply(send, role, version, outcome).await;
             if let Some(refusal) = refusal {
-                handler.refused(peer, role, request, refusal).await;
+                Box::pin(handler.refused(peer, role, request, refusal)).await;
             }
         });
     }
