@@ -127,7 +127,7 @@ fn entry(SheetRow { line, values, fault, .. }: SheetRow<6>) -> Result<Entry, Str
     }
     let [licence, number, name, born, registered, status] = values;
     let licence = licence.parse::<Licence>().map_err(|error| error.to_string())?;
-    let number = number.parse::<RegistrationNumber>().map_err(|error| error.to_string())?;
+    let number = without_number_format(&number).parse::<RegistrationNumber>().map_err(|error| error.to_string())?;
     let date = |text: &str, what: &str| text.parse::<Date>().map_err(|error| format!("the {what} is invalid: {error}"));
     let (birth_date, registration_date) = (date(&born, "birth date")?, date(&registered, "registration date")?);
     let is_among = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(&status));
@@ -136,4 +136,14 @@ fn entry(SheetRow { line, values, fault, .. }: SheetRow<6>) -> Result<Entry, Str
     }
     let (number, line, name, is_withdrawn) = (number.value(), line as u32, name.into(), is_among(&WITHDRAWN));
     Ok(Entry { licence, number, line, name, birth_date, registration_date, is_withdrawn, has_namesake: false })
+}
+
+/// Reads `123,456` and `123456.00`, as spreadsheets and databases export numbers. `123.000` is ambiguous, and an exponent
+/// may have lost digits, so both stay invalid.
+fn without_number_format(text: &str) -> String {
+    let whole = text.strip_suffix(".0").or_else(|| text.strip_suffix(".00")).unwrap_or(text);
+    let is_grouped = whole
+        .split_once(',')
+        .is_some_and(|(first, rest)| (1..=3).contains(&first.len()) && rest.split(',').all(|group| group.len() == 3));
+    if is_grouped { whole.replace(',', "") } else { whole.to_owned() }
 }

@@ -52,6 +52,22 @@ fn the_words_of_each_profession_are_read_and_a_row_counter_is_no_licence_number(
 }
 
 #[test]
+fn a_formatted_number_is_read_unless_it_is_ambiguous() {
+    let register = |number: &str| {
+        read(
+            format!("資格,登録番号,氏名,生年月日,登録年月日,状態\n医師,\"{number}\",A,1970/1/2,1995/3/31,有効\n")
+                .as_bytes(),
+        )
+    };
+    for number in ["123,000", "123000.0", "123,000.00"] {
+        assert_eq!(register(number).unwrap(), ["physician 123000 A 1970-01-02 1995-03-31 false"]);
+    }
+    for number in ["123.000", "123,0", "1234,567", "123.5", "1.23E+05"] {
+        assert!(register(number).unwrap_err().contains("line 2"), "{number}");
+    }
+}
+
+#[test]
 fn every_wrong_line_is_named_without_its_birth_date() {
     let wrong = "nurse,1,A,1985-04-12,2010-04-20,valid\ndentist,1.2E+11,A,1985-04-12,2010-04-20,valid\n\
         dentist,2,A,4/12/1985,2010-04-20,valid\ndentist,3,A,1985-04-12,2010-04-20,\ndentist,4,A,1985-04-12,2010-04-20,maybe\n\
