@@ -45,7 +45,7 @@ use crate::raft::{
 };
 use crate::recovery::PointSlot;
 use crate::service::{Announced, NodeContext, SnapshotVerifier};
-use crate::state::{AppliedBatch, EntryBytes, FrozenState, StateDatabase, applied_event};
+use crate::state::{AppliedBatch, EntryBytes, FrozenState, StateDatabase};
 
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
@@ -221,7 +221,7 @@ impl NodeState {
                 postcard::to_stdvec(&position).map_err(|error| StateError::new("writing its position", error))?;
             batch.push(EntryBytes { index: entry.position.index, payload, members, position });
         }
-        let AppliedBatch { outcomes, mut evidence, is_only_sessions } =
+        let AppliedBatch { outcomes, events, mut evidence, is_only_sessions } =
             self.database.apply(batch.clone()).await.map_err(|error| StateError::new("applying", error))?;
         let starts = self.starts_if_needed(&outcomes).await?;
         let watcher = Watcher {
@@ -234,6 +234,7 @@ impl NodeState {
         let now = clock::now();
         let mut responses = Vec::with_capacity(outcomes.len());
         let (mut writes, mut ended) = (Vec::new(), Vec::new());
+        let mut events = events.into_iter();
         for (entry, outcome) in batch.iter().zip(outcomes) {
             let (Some(payload), Some(outcome)) = (&entry.payload, outcome) else {
                 responses.push(Vec::new());
@@ -251,7 +252,7 @@ impl NodeState {
             } else {
                 tracing::debug!(index = entry.index, kind = outcome.kind, "entry applied");
             }
-            let event = applied_event(entry.index, payload, &outcome);
+            let event = events.next().expect("each outcome has its event");
             writes.extend(evidence.remove(&entry.index).unwrap_or_default().into_writes(Some(outcome.at), now, event));
             responses.push(
                 postcard::to_stdvec(&outcome.verdict).map_err(|error| StateError::new("encoding a verdict", error))?,

@@ -4,7 +4,6 @@
 use std::sync::{PoisonError, RwLock};
 
 use super::certificate::{Certificate, CertificateError};
-use super::certificate_key::{CertificateKey, SignatureError};
 use super::profile::Profile;
 
 /// More than the generations of all real CAs. A full cache drops its oldest entry.
@@ -15,8 +14,6 @@ static KNOWN: RwLock<Vec<Known>> = RwLock::new(Vec::new());
 struct Known {
     profile: Profile,
     certificate: Certificate,
-    /// The key under which its signature has verified.
-    signed_by: Option<CertificateKey>,
 }
 
 /// As [`Certificate::parse_in`], for bytes that are expected to be a CA's certificate.
@@ -34,20 +31,6 @@ pub fn parse_authority(profile: Profile, der: &[u8]) -> Result<Certificate, Cert
     if all.len() == KNOWN_MAX {
         all.remove(0);
     }
-    all.push(Known { profile, certificate: certificate.clone(), signed_by: None });
+    all.push(Known { profile, certificate: certificate.clone() });
     Ok(certificate)
-}
-
-/// As [`Certificate::verify_signature`]. A success is remembered if the certificate is in the cache.
-pub(super) fn verify_signature(subject: &Certificate, issuer: &CertificateKey) -> Result<(), SignatureError> {
-    let is_verified = |known: &Known| known.certificate == *subject && known.signed_by.as_ref() == Some(issuer);
-    if KNOWN.read().unwrap_or_else(PoisonError::into_inner).iter().any(is_verified) {
-        return Ok(());
-    }
-    subject.verify_signature(issuer)?;
-    let mut all = KNOWN.write().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = all.iter_mut().find(|known| known.certificate == *subject) {
-        known.signed_by = Some(issuer.clone());
-    }
-    Ok(())
 }

@@ -1,6 +1,7 @@
 //! Parsing of untrusted X.509 certificates.
 
 use std::fmt;
+use std::sync::{Arc, OnceLock};
 
 use const_oid::ObjectIdentifier;
 use der::asn1::BitStringRef;
@@ -47,7 +48,20 @@ pub struct Certificate {
     not_after: UnixMillis,
     key: CertificateKey,
     extensions: Extensions,
+    signed_by: SignedBy,
 }
+
+/// The key under which a certificate's signature has verified. Clones share it, and comparisons ignore it.
+#[derive(Clone, Default)]
+struct SignedBy(Arc<OnceLock<CertificateKey>>);
+
+impl PartialEq for SignedBy {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for SignedBy {}
 
 /// Why bytes are not an acceptable certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -143,6 +157,7 @@ impl Certificate {
             algorithm,
             signed: signed.body.to_vec(),
             der: der.to_vec(),
+            signed_by: SignedBy::default(),
         })
     }
 
@@ -279,7 +294,11 @@ impl Certificate {
     ///
     /// [`SignatureError`] when it does not hold.
     pub fn verify_signature(&self, issuer: &CertificateKey) -> Result<(), SignatureError> {
-        issuer.verify(self.algorithm.ok_or(SignatureError::Algorithm)?, &self.signed, &self.signature)
+        if self.signed_by.0.get() != Some(issuer) {
+            issuer.verify(self.algorithm.ok_or(SignatureError::Algorithm)?, &self.signed, &self.signature)?;
+            self.signed_by.0.get_or_init(|| issuer.clone());
+        }
+        Ok(())
     }
 
     /// The names of the points at which its issuer publishes revocation lists for it, as people know them.

@@ -4,7 +4,7 @@ use const_oid::ObjectIdentifier;
 use const_oid::db::{rfc5280, rfc5912};
 use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, SpkiHash, UnixMillis, limits};
 
-use super::authorities::{parse_authority, verify_signature};
+use super::authorities::parse_authority;
 use super::certificate::{Certificate, CertificateError};
 use super::certificate_key::SignatureError;
 use super::extensions::KeyUsage;
@@ -394,7 +394,8 @@ fn check_issuer(subject: &Certificate, issuer: &Certificate, below: u8, now: Uni
         }
         Some(_) | None => {}
     }
-    verify_signature(subject, issuer.key())
+    subject
+        .verify_signature(issuer.key())
         .map_err(|source| PathError::Signature { certificate: subject.hash(), source })
 }
 

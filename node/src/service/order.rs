@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use warifu_core::directory::next_key_view;
 use warifu_core::registry::{
-    self, CrlRecord, KeyReads as _, Overlay, Registry as _, StateStoreError, crl_number, crls_in_use,
+    self, CrlRecord, KeyReads as _, Overlay, Registry as _, StateStoreError, VerifiedLogin, crl_number, crls_in_use,
 };
 use warifu_protocol::limits::{
     CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
@@ -263,11 +263,15 @@ impl OrderService {
         if !up_to_date && !is_closed {
             return None;
         }
-        let outcome = registry::apply(&mut Overlay::new(&view), u64::MAX, bytes).ok()?;
-        match outcome.verdict.outcome {
+        let login = VerifiedLogin::of(bytes);
+        let tried = registry::try_entry(&Overlay::new(&view), u64::MAX, bytes, login.as_ref()).ok()?;
+        if let Some(login) = login.filter(|_| tried.outcome.is_ok()) {
+            self.context.state.tried_logins.keep(login);
+        }
+        match tried.outcome {
             // The piece before it may be on its way here over a slow link; only the leader knows.
             Err(Refusal::CrlChunkUnexpected { index, next: Some(next) }) if next < index && !raft.is_leader => None,
-            Err(refusal) => (up_to_date && !outcome.ends_something).then_some(Trial::Refused(refusal)),
+            Err(refusal) => (up_to_date && !tried.ends_something).then_some(Trial::Refused(refusal)),
             done @ Ok(_) => is_closed.then_some(Trial::Done(Verdict { index: applied?, outcome: done })),
         }
     }

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use redb::WriteTransaction;
 use warifu_core::directory::changed_credentials;
-use warifu_core::registry::{self, ApplyError, EntryOutcome, Overlay, Registry as _, VerifiedCard, state_root};
+use warifu_core::registry::{self, ApplyError, EntryOutcome, Overlay, Registry as _, state_root};
 use warifu_core::site::MapItems as _;
-use warifu_protocol::{Command, CredentialId, LogEntry, Name};
+use warifu_protocol::{AuditEvent, Command, CredentialId, LogEntry, Name};
 
 use super::census::Counts;
 use super::evidence::{EVIDENCE, EntryEvidence};
 use super::store::{WeakCensus, WriteView};
+use super::tried_logins::TriedLogins;
 use super::{APPLIED, EntryBytes, MARKS, MARKS_KEPT, OUTCOMES, POSITION, StateDatabase, applied_event, corrupt, mark};
 use crate::blocking;
 use crate::service::AllCores;
@@ -21,6 +22,8 @@ use crate::store::StoreError;
 pub(crate) struct AppliedBatch {
     /// One for each entry; `None` if it has no payload.
     pub(crate) outcomes: Vec<Option<EntryOutcome>>,
+    /// One for each outcome.
+    pub(crate) events: Vec<AuditEvent>,
     /// By index.
     pub(crate) evidence: BTreeMap<u64, EntryEvidence>,
     /// True if the batch only opened or closed sessions, and nothing came due meanwhile.
@@ -41,8 +44,9 @@ impl StateDatabase {
     /// When the store fails: then none of them is applied.
     pub(crate) async fn apply(&self, entries: Vec<EntryBytes>) -> Result<AppliedBatch, StoreError> {
         let census = Arc::downgrade(&self.census);
+        let tried = Arc::clone(&self.tried_logins);
         let write = move |transaction: &WriteTransaction| {
-            at_their_priority(&entries, || apply_in(transaction, &entries, &census))
+            at_their_priority(&entries, || apply_in(transaction, &entries, &census, &tried))
         };
         let (applied, CredentialChanges { difference, changed, deleted }) = self.database.write(write).await?;
         for (credential, holder) in deleted {
@@ -70,26 +74,28 @@ fn apply_in(
     transaction: &WriteTransaction,
     entries: &[EntryBytes],
     census: &WeakCensus,
+    tried: &TriedLogins,
 ) -> Result<(AppliedBatch, CredentialChanges), StoreError> {
     let mut view = WriteView::open(transaction)?;
     view.census.clone_from(census);
     let mut overlay = Overlay::new(&view);
     let (mut outcomes, mut all_evidence) = (Vec::with_capacity(entries.len()), BTreeMap::new());
+    let mut events = Vec::with_capacity(entries.len());
     let mut marks = transaction.open_table(MARKS)?;
     // Whoever applies has recorded what came before.
     transaction.delete_table(OUTCOMES)?;
     let mut recent = transaction.open_table(OUTCOMES)?;
     transaction.delete_table(EVIDENCE)?;
     let mut kept = transaction.open_table(EVIDENCE)?;
-    let cards = AllCores.map_items(entries.iter().collect(), |entry| VerifiedCard::of(entry.payload.as_ref()?));
-    for (entry, card) in entries.iter().zip(&cards) {
+    let logins = AllCores.map_items(entries.iter().collect(), |entry| tried.verify(entry.payload.as_ref()?));
+    for (entry, login) in entries.iter().zip(&logins) {
         if let Some((voters, nodes)) = &entry.members {
             registry::membership_applied(&mut overlay, voters, nodes).map_err(corrupt)?;
         }
         let outcome = entry
             .payload
             .as_ref()
-            .map(|payload| registry::apply_verified(&mut overlay, entry.index, payload, card.as_ref()));
+            .map(|payload| registry::apply_verified(&mut overlay, entry.index, payload, login.as_ref()));
         let outcome = outcome.transpose().map_err(not_applied)?;
         let root =
             outcome.as_ref().map_or_else(|| state_root::root(&overlay), |outcome| Ok(outcome.root)).map_err(corrupt)?;
@@ -98,9 +104,10 @@ fn apply_in(
             marks.remove(old)?;
         }
         if let (Some(outcome), Some(payload)) = (&outcome, &entry.payload) {
-            let event = postcard::to_stdvec(&applied_event(entry.index, payload, outcome))
-                .expect("audit events serialize to postcard");
-            recent.insert(entry.index, event.as_slice())?;
+            let event = applied_event(entry.index, payload, outcome);
+            let encoded = postcard::to_stdvec(&event).expect("audit events serialize to postcard");
+            recent.insert(entry.index, encoded.as_slice())?;
+            events.push(event);
             if let Some(evidence) = EntryEvidence::of(&overlay, payload, outcome).map_err(corrupt)? {
                 let bytes = postcard::to_stdvec(&evidence).expect("evidence serializes to postcard");
                 kept.insert(entry.index, bytes.as_slice())?;
@@ -123,7 +130,7 @@ fn apply_in(
     }
     let is_accepted = |outcome: &Option<EntryOutcome>| outcome.as_ref().is_some_and(|one| one.verdict.outcome.is_ok());
     let is_only_sessions = outcomes.iter().all(is_accepted) && registry::are_only_sessions(&changes);
-    let applied = AppliedBatch { outcomes, evidence: all_evidence, is_only_sessions };
+    let applied = AppliedBatch { outcomes, events, evidence: all_evidence, is_only_sessions };
     Ok((applied, CredentialChanges { difference, changed, deleted }))
 }
 

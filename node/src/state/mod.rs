@@ -7,6 +7,7 @@ mod evidence;
 mod recovery;
 mod snapshot;
 mod store;
+mod tried_logins;
 
 pub(crate) use apply::AppliedBatch;
 pub(crate) use evidence::EntryEvidence;
@@ -27,6 +28,7 @@ use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256};
 use self::census::Census;
 use self::directory::Directory;
 use self::evidence::EVIDENCE;
+use self::tried_logins::TriedLogins;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
 /// The position that Raft stores beside the registry, as bytes that only Raft interprets.
@@ -68,6 +70,7 @@ pub struct StateDatabase {
     database: Database,
     directory: Arc<Directory>,
     genesis: Arc<Genesis>,
+    pub(crate) tried_logins: Arc<TriedLogins>,
 }
 
 impl StateDatabase {
@@ -95,7 +98,7 @@ impl StateDatabase {
                 }
             }
         })?;
-        Ok(Self { census: Arc::default(), database, directory: Arc::default(), genesis })
+        Ok(Self { census: Arc::default(), database, directory: Arc::default(), genesis, tried_logins: Arc::default() })
     }
 
     /// A view for reading.

@@ -4,7 +4,7 @@ use frost_ed25519::keys::{IdentifierList, PublicKeyPackage, generate_with_dealer
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng as _;
 use warifu_core::registry::{
-    CredentialRecord, EntryOutcome, MemoryStore, Overlay, Registry, SessionRecord, VerifiedCard, apply_verified,
+    CredentialRecord, EntryOutcome, MemoryStore, Overlay, Registry, SessionRecord, VerifiedLogin, apply_verified,
     encode, found, key, log_version, state_root, table,
 };
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
@@ -478,7 +478,7 @@ pub fn founded_store(genesis: &Genesis) -> MemoryStore {
 
 /// Applies an entry as a node does, and keeps what it changes.
 pub fn apply_to(store: &mut MemoryStore, index: u64, entry: &[u8]) -> EntryOutcome {
-    change(store, |state| apply_verified(state, index, entry, VerifiedCard::of(entry).as_ref()).unwrap())
+    change(store, |state| apply_verified(state, index, entry, VerifiedLogin::of(entry).as_ref()).unwrap())
 }
 
 fn change<T>(store: &mut MemoryStore, change: impl FnOnce(&mut Overlay<'_, MemoryStore>) -> T) -> T {

@@ -9,8 +9,8 @@ use super::crl::uploads;
 use super::reader::{Registry, encode, key, table};
 use super::records::ClusterRecord;
 use super::state_root;
-use super::store::{Overlay, StateStore, StateStoreError};
-use super::verified_card::VerifiedCard;
+use super::store::{Changes, Overlay, StateStore, StateStoreError};
+use super::verified_login::VerifiedLogin;
 use super::versions::{self, ByVersion, ProgramOutdated};
 use super::{due, handover, history, inbox, nodes, orders, plan, replacements, sessions, strict};
 
@@ -74,9 +74,43 @@ pub fn apply_verified<S: StateStore>(
     state: &mut Overlay<'_, S>,
     index: u64,
     bytes: &[u8],
-    verified: Option<&VerifiedCard>,
+    verified: Option<&VerifiedLogin>,
 ) -> Result<EntryOutcome, ApplyError> {
-    let mut pending = Overlay::new(&*state);
+    let TriedEntry { outcome, ends_something, kind, started, replaced, changes } =
+        try_entry(&*state, index, bytes, verified)?;
+    let mut merged = Overlay::new(&*state);
+    merged.absorb(changes.clone());
+    let root = state_root::update(&mut merged, &changes)?;
+    if started && outcome.is_ok() {
+        merged.put(key(table::ROOT, &[&index.to_be_bytes()]), encode(&root));
+    }
+    let all = merged.into_changes();
+    state.absorb(all);
+    Ok(EntryOutcome { at: state.time()?, verdict: Verdict { index, outcome }, kind, root, replaced, ends_something })
+}
+
+/// What an entry would come to.
+pub struct TriedEntry {
+    pub outcome: Result<Applied, Refusal>,
+    /// See [`EntryOutcome::ends_something`].
+    pub ends_something: bool,
+    kind: &'static str,
+    started: bool,
+    replaced: Vec<SessionId>,
+    changes: Changes,
+}
+
+/// Makes every check of [`apply_verified`], but changes nothing and computes no state root.
+///
+/// # Errors
+/// As [`apply`].
+pub fn try_entry<S: StateStore>(
+    state: &S,
+    index: u64,
+    bytes: &[u8],
+    verified: Option<&VerifiedLogin>,
+) -> Result<TriedEntry, ApplyError> {
+    let mut pending = Overlay::new(state);
     let by_version = LogEntry::version_of(bytes).map(|version| versions::judge(&pending, version));
     let decoded = match by_version {
         Ok(judged) => match judged? {
@@ -93,10 +127,10 @@ pub fn apply_verified<S: StateStore>(
             let now = pending.time()?.max(entry.at);
             pending.put(key(table::TIME, &[]), encode(&now));
             due::settle(&mut pending, index, now)?;
-            handover::voiding::follow_changes(&*state, &mut pending)?;
+            handover::voiding::follow_changes(state, &mut pending)?;
             rsa::generation::redraft_expired(&mut pending, now)?;
             inbox::clear_ended(&mut pending, now)?;
-            history::note(&*state, &mut pending, (index, now, entry.version), None)?;
+            history::note(state, &mut pending, (index, now, entry.version), None)?;
             let outcome = apply_command(&mut pending, (index, now), &entry, verified)?;
             if let (Command::SessionOpened(_), Ok(_)) = (&entry.command, &outcome) {
                 replaced = sessions::closed_in(pending.changes())?;
@@ -109,15 +143,7 @@ pub fn apply_verified<S: StateStore>(
         matches!(changed.first(), Some(&(table::CRL_UPLOAD | table::CRL_SET))) && value.is_none()
     };
     let ends_something = outcome.is_err() && changes.iter().any(is_list_left);
-    let mut merged = Overlay::new(&*state);
-    merged.absorb(changes.clone());
-    let root = state_root::update(&mut merged, &changes)?;
-    if started && outcome.is_ok() {
-        merged.put(key(table::ROOT, &[&index.to_be_bytes()]), encode(&root));
-    }
-    let all = merged.into_changes();
-    state.absorb(all);
-    Ok(EntryOutcome { at: state.time()?, verdict: Verdict { index, outcome }, kind, root, replaced, ends_something })
+    Ok(TriedEntry { outcome, ends_something, kind, started, replaced, changes })
 }
 
 fn malformed(error: &LogEntryError) -> Refusal {
@@ -128,7 +154,7 @@ fn apply_command<S: StateStore>(
     pending: &mut Overlay<'_, S>,
     (index, now): (u64, UnixMillis),
     entry: &LogEntry,
-    verified: Option<&VerifiedCard>,
+    verified: Option<&VerifiedLogin>,
 ) -> Result<Result<Applied, Refusal>, StateStoreError> {
     let mut trial = Overlay::new(&*pending);
     let cluster = trial.cluster()?;

@@ -6,7 +6,7 @@ use warifu_protocol::{FeatureGate, OrderId, Refusal, UnixMillis};
 use super::reader::read;
 use super::records::ClusterRecord;
 use super::store::{StateStore, StateStoreError};
-use super::verified_card::VerifiedCard;
+use super::verified_login::VerifiedLogin;
 
 /// The context that every command is checked against, besides the records that it names.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub(super) struct Context<'a> {
     /// Version of the entry, which says what it may bring about: [`warifu_protocol::FeatureGate`].
     pub(super) version: u16,
     pub(super) cluster: &'a ClusterRecord,
-    pub(super) verified: Option<&'a VerifiedCard>,
+    pub(super) verified: Option<&'a VerifiedLogin>,
 }
 
 impl Context<'_> {

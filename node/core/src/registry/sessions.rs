@@ -69,7 +69,7 @@ pub(super) fn open<S: StateStore>(
         }
         .into());
     }
-    check_terminal(state, opening)?;
+    check_terminal(state, context, opening)?;
     let bound = bindings::usable(&credential, card)?;
     let checked = cards::check(
         state,
@@ -240,9 +240,13 @@ pub(super) fn terminal_key<S: StateStore>(state: &S, facility: &Name, id: Termin
     Ok(terminal.key)
 }
 
-fn check_terminal<S: StateStore>(state: &S, opening: &SessionOpening) -> Result<(), ApplyAbort> {
+fn check_terminal<S: StateStore>(state: &S, context: &Context<'_>, opening: &SessionOpening) -> Result<(), ApplyAbort> {
     let statement = &opening.statement;
     let terminal_key = terminal_key(state, &statement.facility, statement.terminal)?;
+    let verified_under = context.verified.and_then(|login| login.terminal_for(opening));
+    if verified_under.is_some_and(|known| known.get() == Some(&terminal_key)) {
+        return Ok(());
+    }
     let session_key = &statement.session_key;
     let invalid = |signer: &str| Err(Refusal::SignatureInvalid { signer: signer.to_owned() }.into());
     if terminal_key.verify(&statement.terminal_message(), opening.terminal_signature.as_slice()).is_err() {
@@ -250,6 +254,9 @@ fn check_terminal<S: StateStore>(state: &S, opening: &SessionOpening) -> Result<
     }
     if session_key.verify(&statement.possession_message(), opening.possession.as_slice()).is_err() {
         return invalid("the session key");
+    }
+    if let Some(known) = verified_under {
+        known.get_or_init(|| terminal_key);
     }
     Ok(())
 }

@@ -54,7 +54,7 @@ fn rehash<S: StateStore>(
     for level in (0..LEVELS).rev() {
         children = update_level(state, level, &children)?;
     }
-    root(state)
+    children.pop().map_or_else(|| root(state), |(_, hash)| Ok(Sha256::new(hash)))
 }
 
 /// The root as it stands.
@@ -132,8 +132,9 @@ fn update_level<S: StateStore>(
     }
     let mut hashes = Vec::with_capacity(parents.len());
     for (index, node) in parents {
-        hashes.push((index, hash_node(level, &node)));
-        if node.iter().all(|byte| *byte == 0) {
+        let hash = hash_node(level, &node);
+        hashes.push((index, hash));
+        if hash == EMPTY {
             state.delete(node_key(level, index));
         } else {
             state.put(node_key(level, index), node);
@@ -166,7 +167,7 @@ fn hash_entry(bucket: &mut Hasher, key: &[u8], value_hash: &[u8]) {
 }
 
 fn hash_node(level: u8, node: &[u8]) -> [u8; 32] {
-    if node.iter().all(|byte| *byte == 0) {
+    if node.chunks(EMPTY.len()).all(|child| child == EMPTY) {
         return EMPTY;
     }
     let mut hasher = tagged(level);

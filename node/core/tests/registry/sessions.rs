@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_core::registry::{Overlay, Registry, StoreNumbers, VerifiedCard, apply_verified, table};
+use warifu_core::registry::{Overlay, Registry, StoreNumbers, VerifiedLogin, apply_verified, table};
 use warifu_pki::{CertificateKey, SignatureAlgorithm, enquiry};
 use warifu_protocol::limits::{SESSION_MILLIS_MAX, SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX, WORKPLACE_MILLIS};
 use warifu_protocol::wire::{Applied, CredentialSelector};
@@ -441,6 +441,24 @@ fn a_purpose_that_is_not_known_cannot_even_be_read() {
 }
 
 #[test]
+fn a_tried_login_vouches_only_for_the_signatures_that_passed() {
+    let (mut world, [physician, _]) = World::ready();
+    let statement = world.statement(physician.credential);
+    let good = world.opening(statement, &physician.card);
+    let (mut terminal, mut possession) = (good.clone(), good.clone());
+    terminal.terminal_signature.0[0] ^= 1;
+    possession.possession.0[0] ^= 1;
+    let entries = [good, terminal, possession].map(|opening| world.entry(Command::SessionOpened(opening)));
+    for tried in &entries {
+        let login = VerifiedLogin::of(tried).unwrap();
+        for entry in entries.iter().chain(&entries) {
+            let outcome = apply_verified(&mut Overlay::new(&world.store), 99, entry, Some(&login)).unwrap();
+            assert_eq!(outcome.verdict.outcome.is_ok(), *entry == entries[0]);
+        }
+    }
+}
+
+#[test]
 fn what_was_verified_of_one_login_vouches_for_no_other() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let [first, second] = [(); 2].map(|()| world.statement(physician.credential));
@@ -450,7 +468,7 @@ fn what_was_verified_of_one_login_vouches_for_no_other() {
         world.entry(Command::SessionOpened(opening))
     };
     let verdict = |entry: &[u8], verified: &[u8]| {
-        let verified = VerifiedCard::of(verified).unwrap();
+        let verified = VerifiedLogin::of(verified).unwrap();
         let outcome = apply_verified(&mut Overlay::new(&world.store), 99, entry, Some(&verified)).unwrap();
         outcome.verdict.outcome.map(drop).map_err(|refusal| refusal.code())
     };
@@ -461,5 +479,5 @@ fn what_was_verified_of_one_login_vouches_for_no_other() {
     assert_eq!(verdict(&entry(&second, &physician.card, own), &good), invalid, "another statement");
     assert_eq!(verdict(&forged, &good), invalid, "another signature");
     assert_eq!(verdict(&forged, &entry(&first, &pharmacist.card, others)), invalid, "another card");
-    assert!(VerifiedCard::of(&forged).is_none());
+    assert!(VerifiedLogin::of(&forged).is_none());
 }

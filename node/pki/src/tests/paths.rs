@@ -14,7 +14,6 @@ use super::support::{
     CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, assert_refused, card_params, policies, resign, resign_crl,
     set_validity, signing_params,
 };
-use crate::authorities::verify_signature;
 use crate::path::{AnchorError, INTERMEDIATES_MAX};
 use crate::{Certificate, Crl, PathError as E, Profile, TrustAnchor, parse_authority, verify_path};
 
@@ -55,7 +54,7 @@ fn a_cached_ca_answers_for_no_other_bytes_key_or_profile() {
         for (ca, root) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
             let cached = parse_authority(profile, cas[ca].der()).unwrap();
             assert_eq!(cached, Certificate::parse_in(profile, cas[ca].der()).unwrap());
-            assert_eq!(verify_signature(&cached, roots[root].certificate().key()).is_ok(), ca == root);
+            assert_eq!(cached.verify_signature(roots[root].certificate().key()).is_ok(), ca == root);
         }
     }
 }
