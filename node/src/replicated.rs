@@ -67,8 +67,6 @@ const CHANGES_CLUSTER: [&str; 9] = [
 pub struct Progress {
     /// Last applied index.
     pub applied: u64,
-    /// The applied index when more than sessions last changed.
-    pub changed: u64,
     /// Snapshots installed since the start: each needs a new confirmation.
     pub snapshots: u64,
 }
@@ -280,9 +278,6 @@ impl NodeState {
         self.metrics.raft_applied.set(i64::try_from(applied).unwrap_or(i64::MAX));
         self.progress.send_if_modified(|progress| {
             progress.applied = applied;
-            if !is_only_sessions {
-                progress.changed = applied;
-            }
             !is_only_sessions
         });
         Ok(responses)
@@ -408,7 +403,6 @@ impl ReplicatedState for NodeState {
         tracing::warn!(index, "a snapshot was installed; the node must be confirmed again before it signs");
         self.progress.send_modify(|progress| {
             progress.applied = index;
-            progress.changed = index;
             progress.snapshots += 1;
         });
         Ok(())
