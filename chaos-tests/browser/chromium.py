@@ -44,6 +44,8 @@ class Chromium:
 
     def __init__(self, downloads: Path, *switches: str, language: str = "en") -> None:
         self.downloads = downloads
+        # A mouse would take one click for each link, button and field.
+        self.clicks = 0
         self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE, text=True)
         assert self.driver.stdout is not None
@@ -98,6 +100,7 @@ class Chromium:
 
     def tab_to(self, label: str) -> None:
         """Presses Tab until the focus is on the control whose label begins so."""
+        self.clicks += 1
         for _ in range(TABS_MAX):
             if self.ask(FOCUSED).startswith(label):
                 return

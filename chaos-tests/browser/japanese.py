@@ -24,6 +24,8 @@ KEY_SECONDS = 1200
 
 
 class Guide(Week):
+    passphrases = 0
+
     def sit(self, officer: str, *path: str) -> None:
         self.browser.open(self.consoles[officer] + "/?lang=ja")
         self.check()
@@ -41,6 +43,7 @@ class Guide(Week):
         self.album.flaws += until("the page", lambda: [self.browser.ask(FLAWS)])[0]
 
     def sign(self, button: str = "承認する") -> None:
+        self.passphrases += 1
         self.browser.fill(self.browser.ask("return document.querySelector('.who strong').innerText"), self.passphrase)
         self.go(button)
 
@@ -56,18 +59,18 @@ class Guide(Week):
         result = subprocess.run(command, check=False, capture_output=True, text=True, env=environment)
         assert result.returncode == 0, f"{command}: {result.stderr}"
 
-    def await_row(self, officer: str, text: str, *, is_listed: bool = True) -> None:
+    def await_row(self, officer: str, text: str, *, is_listed: bool = True, among: str = ".work") -> None:
         def has_come() -> bool:
             self.sit(officer)
-            rows = self.browser.ask("return [...document.querySelectorAll('.work')].map(it => it.innerText).join()")
+            rows = self.browser.ask(f"return [...document.querySelectorAll('{among}')].map(it => it.innerText).join()")
             return (text in rows) == is_listed and "+)" not in self.browser.text()
 
         until(f"the row {text}", has_come, seconds=KEY_SECONDS, pause=3)
 
     def approve(self, row: str, *officers: str) -> None:
-        """Each officer's sitting takes two clicks and one passphrase."""
+        """Each officer's sitting begins when the row is ticked for her."""
         for officer in officers:
-            self.await_row(officer, row)
+            self.await_row(officer, row, among="tr:has(:checked)")
             self.go(SITTING)
             self.sign("署名する")
             self.browser.expect("件に署名しました。")
@@ -155,6 +158,7 @@ class Guide(Week):
 
     def show_the_list(self, serial: str) -> None:
         """Photographs a day with several kinds of rows, and compares the command's."""
+        effort = self.browser.clicks, self.passphrases
         self.play("apply", 1002, "田中 一郎", "Ichiro Tanaka")
         self.sit("security-1")
         self.photograph("work-list", serial, "あなたの作業 (2)")
@@ -166,6 +170,8 @@ class Guide(Week):
         self.find("operator-1", "佐藤", "鈴木 花子")
         self.photograph("person", "Hanako Sato")
         self.refuse_an_application()
+        # None of this is part of the retirement.
+        self.browser.clicks, self.passphrases = effort
 
     def accept_twenty(self) -> None:
         for number in range(2001, 2021):
@@ -212,8 +218,10 @@ def main(warifu: str, out: Path) -> None:
         tasks = [guide.enrol_a_doctor, guide.renew_a_card, guide.change_a_surname, guide.change_a_key]
         tasks += [guide.replace_a_lost_card, guide.retire_a_doctor, guide.accept_twenty, guide.correct_a_list]
         for task in tasks:
+            guide.browser.clicks = guide.passphrases = 0
             with step(task.__name__.replace("_", " ")):
                 task()
+            print(f"  {guide.browser.clicks} clicks, {guide.passphrases} passphrase(s)", flush=True)
         assert not guide.album.flaws, "\n".join(guide.album.flaws)
 
 
