@@ -98,7 +98,7 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
         h2 { (page.t("最近の監査記録", "Recent audit trail")) }
         (trail)
         h2 { (page.t("履歴", "History")) }
-        (events(page, &related.history))
+        (events(page, &related.history, record.as_ref()))
     }
 }
 
@@ -259,14 +259,14 @@ fn open_sessions(page: &Page, sessions: &[OpenSession]) -> Markup {
     table(&page.t(["施設", "端末", "開始", "期限", "操作"], ["Facility", "Terminal", "From", "Until", "Action"]), rows)
 }
 
-fn events(page: &Page, history: &[CredentialEvent]) -> Markup {
+fn events(page: &Page, history: &[CredentialEvent], record: Option<&PersonRecord>) -> Markup {
     let acts = Vec::from_iter(
         history.chunk_by(|one, next| (one.index, one.at, one.order) == (next.index, next.at, next.order)).rev(),
     );
     let paging = Paging::of(&page.query, acts.len());
     let rows = paging.rows(&acts).map(|act| {
         let changes = act.iter().map(|event| match &event.change {
-            Open::Known(known) => change(page, known),
+            Open::Known(known) => change(page, known, record),
             unknown => plain(&format!("{unknown:?}")),
         });
         vec![time(act[0].at), html! { @for what in changes { div { (what) } } }, html! { (joined(&act[0].officers)) }]
@@ -277,20 +277,21 @@ fn events(page: &Page, history: &[CredentialEvent]) -> Markup {
     }
 }
 
-fn change(page: &Page, change: &CredentialChange) -> Markup {
+fn change(page: &Page, change: &CredentialChange, record: Option<&PersonRecord>) -> Markup {
     use CredentialChange as Change;
 
     let nodes = |holders| html! { span.quiet { (page.t("ノード ", "nodes ")) (joined(holders)) } };
+    let key_id = |handle| record.and_then(|record| record.key_id(handle)).as_ref().map(short).unwrap_or_default();
     let (japanese, english, detail) = match change {
         Change::Enrolled => ("登録", "Enrolled", html! {}),
         Change::KeyMade { holders, .. } => ("鍵を生成", "Key generated", nodes(holders)),
         Change::KeyImported { holders, .. } => ("鍵をインポート", "Key imported", nodes(holders)),
         Change::KeyDealt { holders, .. } => ("鍵を配布", "Key dealt", nodes(holders)),
         Change::NextKeyOrdered { bits, .. } => ("次の鍵の生成を指示", "Next key ordered", html! { "rsa-" (bits) }),
-        Change::NextKeyGenerated { key } => ("次の鍵を生成", "Next key generated", short(key)),
-        Change::NextKeyEnded { key } => ("次の鍵を取り消し", "Next key cancelled or abandoned", short(key)),
-        Change::KeySwitched { to, .. } => ("次の鍵に切り替え", "Switched to the next key", short(to)),
-        Change::FormerKeyDestroyed { key } => ("以前の鍵を廃棄", "Former key destroyed", short(key)),
+        Change::NextKeyGenerated { key } => ("次の鍵を生成", "Next key generated", key_id(*key)),
+        Change::NextKeyEnded { key } => ("次の鍵を取り消し", "Next key cancelled or abandoned", key_id(*key)),
+        Change::KeySwitched { to, .. } => ("次の鍵に切り替え", "Switched to the next key", key_id(*to)),
+        Change::FormerKeyDestroyed { key } => ("以前の鍵を廃棄", "Former key destroyed", key_id(*key)),
         Change::Refreshed { holders, .. } => ("シェアを更新", "Shares refreshed", nodes(holders)),
         Change::Holders { holders } => ("シェアの保管先を変更", "Shares moved", nodes(holders)),
         Change::Certified { certificate } => ("証明書を登録", "Certificate installed", short(certificate)),

@@ -73,8 +73,8 @@ pub(super) fn certificates(page: &Page, record: &PersonRecord) -> Markup {
             CertificateState::Revoked | CertificateState::Expired | CertificateState::Replaced => Tone::Neutral,
         };
         vec![
-            html! { code { (plain(&certificate.serial)) } div.quiet { code { (plain(&certificate.issuer)) } } div.quiet { "SHA-256 " (short(&certificate.hash)) } },
-            html! { (plain(certificate.kanji.as_deref().unwrap_or_default())) div.quiet { code { (plain(&certificate.subject)) } } },
+            html! { code { (plain(&certificate.serial)) } (distinguished_name(&certificate.issuer)) div.quiet { "SHA-256 " (short(&certificate.hash)) } },
+            html! { (plain(certificate.kanji.as_deref().unwrap_or_default())) (distinguished_name(&certificate.subject)) },
             html! { span.whole { (plain(&joined(certificate.roles.iter().map(|role| words::licence(page.language, role))))) } },
             period(Some(certificate.not_before), Some(certificate.not_after)),
             badge(tone, &state.localize(page.language)),
@@ -105,7 +105,7 @@ pub(super) fn keys(page: &Page, record: &PersonRecord, summary: &KeySummary) -> 
 fn key_rows(page: &Page, career: &Career, summary: &KeySummary) -> Vec<Vec<Markup>> {
     let (holder, keys) = (&career.keys.holder, &career.keys.keys);
     let row = |key: Option<Sha256>, suite: &str, period: Markup, state: Markup| {
-        vec![key.as_ref().map(short).unwrap_or_default(), plain(suite), period, state]
+        vec![key.as_ref().map(short).unwrap_or_default(), html! { span.whole { (plain(suite)) } }, period, state]
     };
     let unused = |next: &NextKey, state: &str| {
         let key = next.generated.map(|generated| generated.key);
@@ -137,6 +137,10 @@ pub(super) fn ended_cards(page: &Page, record: &PersonRecord) -> Vec<Vec<Markup>
             html! {},
         ]
     }))
+}
+
+fn distinguished_name(name: &str) -> Markup {
+    html! { div.quiet { code { @for part in name.split_inclusive(',') { (plain(part)) wbr; } } } }
 }
 
 fn period(from: Option<UnixMillis>, until: Option<UnixMillis>) -> Markup {

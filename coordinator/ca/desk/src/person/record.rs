@@ -7,7 +7,8 @@ use tokio::time::timeout;
 use warifu_client::clock::now;
 use warifu_pages::{Text, text};
 use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, NameKind};
-use warifu_protocol::{Name, UnixMillis};
+use warifu_protocol::renewal::KeyHandle;
+use warifu_protocol::{Name, Sha256, UnixMillis};
 
 use super::retirement::Retirement;
 use crate::facts::{Fact, Sites};
@@ -62,6 +63,18 @@ impl PersonRecord {
             CrlListing::Unlisted => CertificateState::Replaced,
         };
         self.credentials.iter().flat_map(|career| &career.certificates).rev().map(|one| (one, state(one))).collect()
+    }
+
+    /// Returns the identifier by which pages and searches know a key, if it was generated.
+    #[must_use]
+    pub fn key_id(&self, handle: KeyHandle) -> Option<Sha256> {
+        self.credentials.iter().find_map(|career| {
+            let keys = &career.keys.keys;
+            let former = keys.former.iter().map(|one| (one.handle, Some(one.key)));
+            let unused =
+                keys.next.iter().chain(&keys.cancelled).map(|one| (one.handle, one.generated.map(|made| made.key)));
+            former.chain(unused).chain([(keys.in_use, career.keys.holder.key)]).find(|one| one.0 == handle)?.1
+        })
     }
 
     /// Warns if her credentials have different numbers, because a CA can give an identifier to somebody else.

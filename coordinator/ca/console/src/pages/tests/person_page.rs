@@ -7,10 +7,11 @@ use warifu_protocol::career::{Career, CertificateRow, CrlListing, EndedCard, For
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::renewal::{CredentialKeys, GeneratedKey, NextKey};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Origin, Threshold};
+use warifu_protocol::{CredentialChange, Origin, Threshold};
 use warifu_testkit::{NOW, World, name};
 
 use super::{HOUR, Holder, audit, events, holder, holder_of, id, item, japanese_text, page, row};
+use crate::widgets::short;
 
 pub(super) fn career(holder: HolderRow) -> Career {
     let ended_at = matches!(holder.state, CredentialState::Revoked | CredentialState::Destroyed).then_some(NOW);
@@ -124,4 +125,13 @@ fn a_persons_page_links_her_open_orders_and_similar_holders_and_names_its_gaps()
     {
         assert!(text.contains(part), "{part}");
     }
+}
+
+#[test]
+fn her_history_names_a_key_as_the_table_of_keys_does() {
+    let her = HolderRow { key: Some(id(8)), ..row(0) };
+    let mut person = Holder { record: PersonRecord::of(vec![career(her.clone())], NOW), ..holder_of(0) };
+    person.related.history[0].change = CredentialChange::KeySwitched { from: id(9), to: her.credential }.into();
+    let text = holder::view(&page(Language::English, ""), &person).0;
+    assert_eq!(text.matches(&short(&her.key.expect("a key")).0).count(), 2);
 }
