@@ -370,7 +370,7 @@ fn pages_have_each_row_once_and_read_nothing_of_other_holders() {
 fn a_long_list_is_counted_up_to_a_bound_and_read_to_its_end() {
     let (mut world, credential) = with_rsa_key();
     let record = CredentialRecord { certificate: None, key: None, ..world.credential(credential) };
-    let id = |number: u64| CredentialId::new(u128::from(number).to_be_bytes());
+    let id = |number: u64| CredentialId::new(bytes16(10_000 + number));
     let pair = |number| (key(table::CREDENTIAL, &[id(number).as_ref()]), encode(&record));
     world.store.0.extend((0..DUE_TOTAL_MAX + 2).map(pair));
     let index = index_of(&world);

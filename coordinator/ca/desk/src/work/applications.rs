@@ -68,7 +68,7 @@ impl Case {
         let mut items = Vec::from_iter(all.iter().copied().filter(|item| self.owns(item)));
         let declined = items.last().copied().filter(|item| approvals::is_objection(item));
         items.retain(|item| item.state.is_open());
-        let Turn { owed, detail, by, is_ready } = match &self.need {
+        let Turn { mut owed, detail, by, is_ready } = match &self.need {
             Some(_) if declined.is_some() && standing.stage != Stage::Withdrawal => {
                 Turn::waiting(check(), declined.map(|item| item.order_status().text()), deciders(cluster))
             }
@@ -79,12 +79,16 @@ impl Case {
             None if standing.stage == Stage::Review => self.review(cluster),
             None => Turn::waiting(standing.text(), None, Party::Unknown),
         };
+        // The texts of stages begin in lower case.
+        if let Some(initial) = owed.en.get_mut(..1) {
+            initial.make_ascii_uppercase();
+        }
         Row {
             topic: Topic::Applications,
             target: Target::Application(standing.id),
             person: Some((holder.clone(), application.name.to_string())),
             owed,
-            details: [self.heading()].into_iter().chain(detail).collect(),
+            details: self.heading().into_iter().chain(detail).collect(),
             by,
             since: Some(standing.received_at),
             due: items.iter().map(|item| item.not_after).chain(self.deadline()).min(),
@@ -105,12 +109,12 @@ impl Case {
         }
     }
 
-    fn heading(&self) -> Text {
+    fn heading(&self) -> [Text; 2] {
         let dossier = &self.dossier;
         let (ja, en) = purpose(dossier);
         // No register confirms the Latin name, so the officer must see it.
         let (latin, number) = (&dossier.application.latin_name, dossier.receipt_number());
-        text!("{ja}・{latin}・受付番号 {number}", "{en}, {latin}, receipt number {number}")
+        [text!("{ja}・{latin}", "{en}, {latin}"), text!("受付番号 {number}", "receipt number {number}")]
     }
 
     fn review(&self, cluster: &ClusterRecord) -> Turn {

@@ -2,6 +2,7 @@
 
 use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_protocol::career::{DuePlace, Duty};
 use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
@@ -10,6 +11,7 @@ use warifu_testkit::DAY;
 use super::{Office, id, next_keys, switch_to};
 use crate::Silent;
 use crate::applications::{Choice, Registrar, Sitting};
+use crate::facts::{Fallback, Sites};
 use crate::inbox::Inbox;
 use crate::orders::OrderFile;
 use crate::renewal::OwedRevocation;
@@ -88,9 +90,12 @@ async fn sites_that_sign_no_list_leave_a_gap_and_the_approvals() {
 #[tokio::test]
 async fn next_keys_are_unknown_without_facts() {
     let office = Office::open();
+    let trust = Trust::founded(office.world.genesis.clone());
+    let sites =
+        Sites::new(&office.desk.connection, trust, Fallback::Warn { memory: None, warn: |_| {} }).expect("a client");
     for (facts, expected) in [(Facts::Unknown, None), (Facts::Relayed, Some(false))] {
         office.coordinator.script.lock().facts = facts;
-        assert_eq!(office.sites().has_next_keys().await.expect("an answer"), expected);
+        assert_eq!(sites.has_next_keys().await.expect("an answer"), expected);
     }
 }
 
