@@ -43,7 +43,8 @@ pub const RSA_TURNS: RangeInclusive<usize> = 40..=128;
 /// Longest time for which free turns are held back to form a group.
 pub const RSA_GROUP_WAIT_MAX: Duration = Duration::from_millis(100);
 /// A signature that takes longer is waiting for an unresponsive node, and releases its permit.
-pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
+/// A shorter time would start more signatures a second than overloaded nodes finish.
+pub const RSA_TURN_MAX: Duration = Duration::from_millis(1_250);
 /// Longest wait in the queue. Together with a signature's own deadline it is less than the 15 s that an agent waits.
 pub const RSA_LINE_DEADLINE: Duration = Duration::from_secs(8);
 /// The part of a request's maximum age that is left for transport and for the terminal's clock offset.
