@@ -23,6 +23,7 @@ use crate::background::pace::Pace;
 use crate::background::spare_cores::SpareCores;
 use crate::local::Mark;
 use crate::replicated::Progress;
+use crate::store::QUIET_MAX;
 use crate::{blocking, clock};
 
 /// The interval of steps while nothing arrives. Deadlines and retries are in seconds.
@@ -94,6 +95,8 @@ impl GenerationService {
     /// Works until `stop` says so.
     pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
         let mut calls = JoinSet::new();
+        let mut changes = self.context.changes();
+        let mut quiet_until = Instant::now();
         let work = async {
             loop {
                 let status = self.context.metrics.generation();
@@ -102,11 +105,16 @@ impl GenerationService {
                 let held = Some(self.pace.held(clock::now())).filter(|held| is_busy && !held.is_zero());
                 tokio::select! {
                     Ok(()) = progress.changed(), if is_busy => {}
-                    () = self.again.notified() => {}
+                    () = self.again.notified() => quiet_until = Instant::now(),
                     () = tokio::time::sleep(held.unwrap_or(tick).min(tick)) => {}
                 }
                 while calls.try_join_next().is_some() {}
+                if !changes.take() && Instant::now() < quiet_until && self.is_idle() {
+                    continue;
+                }
+                quiet_until = Instant::now() + QUIET_MAX;
                 if let Err(error) = self.step_and_perform(&mut calls).await {
+                    quiet_until = Instant::now();
                     tracing::error!("this node cannot generate RSA keys: {error:#}");
                     tokio::time::sleep(FAILURE_REST).await;
                 }
@@ -116,6 +124,15 @@ impl GenerationService {
             _ = stop.wait_for(|stop| *stop) => {}
             () = work => {}
         }
+    }
+
+    /// Returns true if the last step found no key to generate, and its inputs from outside the stores still hold.
+    fn is_idle(&self) -> bool {
+        let Some(status) = self.context.metrics.generation() else { return false };
+        status.queued == 0
+            && status.batches.is_none()
+            && self.context.gate.is_open()
+            && Some(status.away) == self.orders.peer_watch.away()
     }
 
     async fn step_and_perform(self: &Arc<Self>, calls: &mut JoinSet<()>) -> anyhow::Result<()> {
