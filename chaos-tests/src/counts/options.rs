@@ -37,7 +37,6 @@ pub(super) enum Operation {
     Ed25519,
     Ed25519Batch,
     Rsa,
-    RsaBatch,
     Candidates,
 }
 

@@ -13,8 +13,6 @@ use warifu_testkit::disk::compile_library;
 
 use super::callgrind;
 
-/// The clock's first reading. Daemons subtract from it.
-pub(super) const START: Duration = Duration::from_secs(1_000_000);
 /// Places in `struct page`.
 const NANOS: u64 = 0;
 const FLUSHES: u64 = 8;
@@ -42,13 +40,13 @@ pub(super) fn compile(directory: &Path) -> anyhow::Result<PathBuf> {
 }
 
 impl Probe {
-    pub(super) fn create(stem: PathBuf) -> io::Result<Self> {
+    pub(super) fn create(stem: PathBuf, now: Duration) -> io::Result<Self> {
         let page = File::create_new(stem.with_extension("page"))?;
         page.set_len(PAGE_BYTES)?;
         mkfifoat(CWD, stem.with_extension("pipe"), Mode::RUSR | Mode::WUSR)?;
         let pipe = File::options().read(true).write(true).open(stem.with_extension("pipe"))?;
         let probe = Self { stem, page, pipe };
-        probe.set_clock(START)?;
+        probe.set_clock(now)?;
         Ok(probe)
     }
 

@@ -39,11 +39,10 @@ struct Series {
 
 const IDLE: Series = Series { operation: Operation::Idle, warm_up: 0, counted: 1, each: 1, every_millis: 60_000 };
 const LOGINS: Series = Series { operation: Operation::Login, warm_up: 8, counted: 40, each: 1, every_millis: 25 };
-const DOCUMENTS: [Series; 4] = [
+const DOCUMENTS: [Series; 3] = [
     Series { operation: Operation::Ed25519, warm_up: 60, counted: 120, each: 1, every_millis: 25 },
     Series { operation: Operation::Ed25519Batch, warm_up: 6, counted: 8, each: 32, every_millis: 250 },
     Series { operation: Operation::Rsa, warm_up: 6, counted: 40, each: 1, every_millis: 25 },
-    Series { operation: Operation::RsaBatch, warm_up: 1, counted: 2, each: 32, every_millis: 500 },
 ];
 
 pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
@@ -114,8 +113,8 @@ async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Fi
     for node in others.iter().chain(&[Party::Node(leader)]) {
         counter.mesh.link_faults().set_both(COORDINATOR, *node, Faults::CUT);
     }
+    counter.stepped.run_until(counter.stepped.now() + GIVING_UP).await?;
     for (series, mut session) in documents {
-        counter.stepped.run_until(counter.stepped.now() + GIVING_UP).await?;
         session.client = client.clone();
         counter.count_documents(series, signers, session).await?;
     }

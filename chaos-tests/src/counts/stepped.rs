@@ -12,7 +12,7 @@ use warifu_testkit::Wait;
 use warifu_testkit::proxy::Party;
 use warifu_trial::cluster::LocalCluster;
 
-use super::probe::{Command, Probe, START};
+use super::probe::{Command, Probe};
 
 pub(super) const COORDINATOR: Party = Party::Coordinator(0);
 /// The real time that one piece of work may take under callgrind on a busy machine.
@@ -20,6 +20,10 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(600);
 const LOOK_EVERY: Duration = Duration::from_millis(3);
 /// The resolution of the daemons' timers.
 const TICK: Duration = Duration::from_millis(1);
+/// The clock's first reading. Daemons subtract from it.
+const START: Duration = Duration::from_secs(1_000_000);
+/// Between the daemons' starts. Timers of the same instant would race, and share a write only in some runs.
+const STAGGER: Duration = Duration::from_millis(7);
 
 pub(super) struct Stepped {
     pub(super) cluster: LocalCluster,
@@ -30,19 +34,25 @@ pub(super) struct Stepped {
 impl Stepped {
     /// Stops the daemons, and starts them again with the compiled probe.
     pub(super) async fn restart(mut cluster: LocalCluster, library: &Path) -> anyhow::Result<Self> {
-        let probe = Probe::create(cluster.directory().join("probe"))?;
+        let nodes = Vec::from_iter(cluster.running());
         cluster.kill_coordinator(0);
-        cluster.wrap_coordinator(0, probe.launcher(library));
-        let mut probes = BTreeMap::from([(COORDINATOR, probe)]);
-        for node in Vec::from_iter(cluster.running()) {
-            let probe = Probe::create(cluster.directory().join(format!("probe-{node}")))?;
-            cluster.stop_node(node);
-            cluster.move_node(node, cluster.node_http(node).context("a node has an address")?, probe.launcher(library));
-            probes.insert(Party::Node(node), probe);
+        nodes.iter().for_each(|node| cluster.stop_node(*node));
+        let mut stepped = Self { cluster, probes: BTreeMap::new(), now: START };
+        for (number, party) in nodes.into_iter().map(Party::Node).chain([COORDINATOR]).enumerate() {
+            let cluster = &mut stepped.cluster;
+            let probe = Probe::create(cluster.directory().join(format!("probe-{number}")), stepped.now)?;
+            if let Party::Node(node) = party {
+                let http = cluster.node_http(node).context("a node has an address")?;
+                cluster.move_node(node, http, probe.launcher(library));
+                cluster.start_node(node)?;
+            } else {
+                cluster.wrap_coordinator(0, probe.launcher(library));
+                cluster.start_coordinator(0)?;
+            }
+            stepped.probes.insert(party, probe);
+            stepped.settle(Duration::ZERO).await?;
+            stepped.run_until(stepped.now + STAGGER).await?;
         }
-        cluster.start()?;
-        let mut stepped = Self { cluster, probes, now: START };
-        stepped.settle(Duration::ZERO).await?;
         Ok(stepped)
     }
 
