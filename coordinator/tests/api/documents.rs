@@ -9,7 +9,9 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Ca, NOW};
 
-use super::support::{code, failed, give_order, must_be_signed, must_fixture_with_session, must_sign, sign, sign_one};
+use super::support::{
+    DOCTORS, code, failed, give_order, must_be_signed, must_fixture_with_session, must_sign, sign, sign_one,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_prescription_is_signed_and_signed_again_and_not_another_one_under_its_number() {
@@ -167,4 +169,11 @@ async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it(
     must_sign(&fixture, &dispensing(1, &certificate)).await;
     *certificate.last_mut().unwrap() ^= 1;
     assert_eq!(failed(&sign_one(&fixture, dispensing(2, &certificate)).await), ("prescription-unverified", 400));
+
+    // So must one who names a pinned CA.
+    let namesake = Ca::new(AnchorKind::HpkiSigning, DOCTORS);
+    let forged = namesake.certify(4, key.verifying_key().as_bytes(), &subject, "Medical Doctor", |params| {
+        params.use_authority_key_identifier_extension = false;
+    });
+    assert_eq!(failed(&sign_one(&fixture, dispensing(3, &forged.0)).await), ("prescription-unverified", 400));
 }
