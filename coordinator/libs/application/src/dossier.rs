@@ -322,6 +322,10 @@ impl Dossier {
         let had_former_card = self.doubts.contains(&Doubt::FormerCard);
         self.doubts.retain(|doubt| *doubt != Doubt::FormerCard);
         self.add_doubts(had_former_card.then_some(Doubt::CredentialSuspended));
+        if had_former_card && self.standing.stage == Stage::Review {
+            // The nearest doubt makes its officer check, and this tells her what.
+            self.set_problem(Some(Doubt::all_texts(&[Doubt::FormerCard])));
+        }
         self.application.handover = None;
         self.findings.key = None;
         self.findings.had_card = false;

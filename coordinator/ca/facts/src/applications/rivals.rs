@@ -15,7 +15,7 @@ const LOSSES: [Obstacle; 5] = [
 ];
 
 /// Returns true if a new application is taken in although an earlier one is open. A lost card must not keep its owner
-/// from applying with another.
+/// from applying with another. The earlier one must have been checked and observed just now, since its problem is compared.
 #[must_use]
 pub fn gives_way(earlier: &Dossier, new: &Dossier) -> bool {
     let is_lost = match earlier.standing.stage {

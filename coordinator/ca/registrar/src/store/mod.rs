@@ -74,6 +74,7 @@ impl Store {
         }
         let ([nonce, holder, card], standing) = (self.tags(&dossier), &dossier.standing);
         let (id, credential) = (standing.id.to_string(), standing.credential.to_string());
+        let transaction = self.database.unchecked_transaction()?;
         if standing.stage == Stage::Refused {
             let sql = "SELECT count(*) FROM applications WHERE stage = 'refused' AND card = ?1";
             let count: i64 = self.database.query_row(sql, [&card], |row| row.get(0))?;
@@ -94,10 +95,9 @@ impl Store {
             }
             let now = standing.received_at;
             for earlier in rivals {
-                self.update(earlier.id(), now, |earlier| Ok(advance(earlier, Event::Superseded, now)?))?;
+                self.rewrite(earlier.id(), now, |earlier| Ok(advance(earlier, Event::Superseded, now)?))?;
             }
         }
-        let transaction = self.database.unchecked_transaction()?;
         if standing.stage == Stage::Review {
             // Only a damaged record can be left in that stage, and this one replaces it.
             self.database.execute(
@@ -145,6 +145,19 @@ impl Store {
         now: UnixMillis,
         change: impl FnOnce(&mut Dossier) -> Result<(), Failure>,
     ) -> Result<Dossier, Failure> {
+        let transaction = self.database.unchecked_transaction()?;
+        let new = self.rewrite(id, now, change)?;
+        transaction.commit()?;
+        Ok(new)
+    }
+
+    /// As [`Self::update`], within the caller's transaction.
+    fn rewrite(
+        &self,
+        id: Sha256,
+        now: UnixMillis,
+        change: impl FnOnce(&mut Dossier) -> Result<(), Failure>,
+    ) -> Result<Dossier, Failure> {
         let old = self.find(&id.to_string())?;
         let mut new = old.clone();
         change(&mut new)?;
@@ -152,7 +165,6 @@ impl Store {
             let issued = new.issued.as_ref().and_then(|issued| Certificate::parse(issued.certificate.as_slice()).ok());
             let kept_from = issued.map_or(now, |certificate| certificate.not_after().max(now));
             let sealed = self.sealer.seal(&format!("dossier {id}"), &new);
-            let transaction = self.database.unchecked_transaction()?;
             self.database.execute(
                 "UPDATE applications SET stage = ?2, kept_from = max(kept_from, ?3), dossier = ?4 WHERE id = ?1",
                 params![id.to_string(), new.standing.stage.word(), number(kept_from), sealed],
@@ -163,7 +175,6 @@ impl Store {
             };
             self.database.execute(listing, [id.to_string()])?;
             self.announce(Some(&old), &new, now)?;
-            transaction.commit()?;
         }
         Ok(new)
     }
