@@ -47,11 +47,11 @@ class Album:
             self.take(self.directory / f"{name}-{number}.png", width, scheme)
         self.browser.emulate(1200, "light")
 
-    def take(self, path: Path, width: int, scheme: str) -> None:
+    def take(self, path: Path, width: int, scheme: str, height_max: int = HEIGHT_MAX) -> None:
         def attempt() -> bool:
             self.flaws += [f"{path.name}: {flaw}" for flaw in self.browser.ask(FLAWS)]
             height = self.browser.ask("return document.documentElement.scrollHeight")
-            self.browser.emulate(width, scheme, min(height, HEIGHT_MAX))
+            self.browser.emulate(width, scheme, min(height, height_max))
             self.browser.photograph(path)
             return True
 

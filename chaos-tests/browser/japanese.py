@@ -5,6 +5,7 @@ Usage: japanese.py WARIFU OUT
 
 import contextlib
 import csv
+import itertools
 import json
 import os
 import subprocess
@@ -21,6 +22,10 @@ DOCTOR = "physician-1001"
 SITTING = "選んだ行をまとめて承認"
 # The search for a key's primes has no upper bound.
 KEY_SECONDS = 1200
+# A person's page down to her cards.
+PICTURE_HEIGHT_MAX = 2000
+SURNAMES = {"山田": "Yamada", "伊藤": "Ito", "中村": "Nakamura", "小林": "Kobayashi", "加藤": "Kato"}
+GIVEN_NAMES = {"太郎": "Taro", "陽子": "Yoko", "健": "Ken", "美咲": "Misaki"}
 
 
 class Guide(Week):
@@ -50,7 +55,13 @@ class Guide(Week):
     def photograph(self, name: str, *texts: str) -> None:
         self.browser.expect(*texts)
         self.browser.emulate(1200, "light")
-        self.album.take(self.out / f"{name}.png", 1200, "light")
+        self.album.take(self.out / f"{name}.png", 1200, "light", PICTURE_HEIGHT_MAX)
+
+    def illustrate(self, name: str, *texts: str) -> None:
+        """Takes one of the guide's pictures, in both languages."""
+        self.photograph(f"{name}.ja", *texts)
+        self.go("English")
+        self.photograph(name)
 
     def play(self, *arguments: object) -> None:
         """Has the guide's script act as a doctor, the CA or the sites."""
@@ -121,7 +132,7 @@ class Guide(Week):
         self.approve(DOCTOR, "security-2")
         self.await_row("operator-1", "次の鍵への切り替え")
         self.go("次の鍵への切り替え")
-        request = self.browser.save("1. 発行要求", f"{DOCTOR}.csr")
+        request = self.browser.save("1. 発行要求", f"{DOCTOR}-next.csr")
         self.play("certify", request)
         self.browser.fill("2. 認証局", str(request.with_suffix(".pem")))
         self.review()
@@ -133,7 +144,7 @@ class Guide(Week):
         self.go("紛失として停止")
         self.photograph("lost-card", "カード 1 枚を一時停止")
         self.sign()
-        self.await_row("operator-1", "新しいカードでの申請")
+        self.await_row("operator-1", "新しいカードでの申請", among=f'tr:has([href$="{DOCTOR}"])')
         self.play("new-card", 1001)
         self.approve("申請の受理", "operator-1")
         self.approve("カードの承認", "operator-2", "security-1", "security-2")
@@ -161,25 +172,25 @@ class Guide(Week):
         effort = self.browser.clicks, self.passphrases
         self.play("apply", 1002, "田中 一郎", "Ichiro Tanaka")
         self.sit("security-1")
-        self.photograph("work-list", serial, "あなたの作業 (2)")
-        self.browser.open(self.consoles["security-1"] + "/?lang=en")
-        self.photograph("readme")
+        self.illustrate("work-list", serial, "あなたの作業 (2)")
         printed = json.loads(self.run("work", "--json", "--genesis", self.cluster / "genesis.toml", *self.connection))
         assert printed["complete"], printed
         assert len(printed["rows"]) == self.browser.ask("return document.querySelectorAll('tbody tr').length"), printed
+        self.sit("security-1", SITTING)
+        self.illustrate("sitting", "Ichiro Tanaka")
         self.find("operator-1", "佐藤", "鈴木 花子")
-        self.photograph("person", "Hanako Sato")
+        self.illustrate("person", "Hanako Sato")
         self.refuse_an_application()
         # None of this is part of the retirement.
         self.browser.clicks, self.passphrases = effort
 
     def accept_twenty(self) -> None:
-        for number in range(2001, 2021):
-            self.play("apply", number, "山田 太郎" + chr(ord("あ") + number - 2001), "Taro Yamada")
-        self.sit("security-1", SITTING)
-        self.photograph("sitting")
-        self.sign("署名する")
-        self.photograph("sitting-result", "20 件に署名しました。")
+        """It comes last, because the sites then begin to generate twenty keys."""
+        for number, (given, surname) in enumerate(itertools.product(GIVEN_NAMES, SURNAMES), 2001):
+            self.play("apply", number, f"{surname} {given}", f"{GIVEN_NAMES[given]} {SURNAMES[surname]}")
+        for row, officer in [("申請の受理", "security-1"), ("鍵の承認", "security-2")]:
+            self.approve(row, officer)
+            self.photograph(f"twenty-{officer}", "20 件に署名しました。")
 
     def correct_a_list(self) -> None:
         def send(*rows: str) -> None:
@@ -216,7 +227,7 @@ def main(warifu: str, out: Path) -> None:
     with tempfile.TemporaryDirectory() as work, contextlib.ExitStack() as stack:
         guide = Guide(warifu, Path(work), out, stack)
         tasks = [guide.enrol_a_doctor, guide.renew_a_card, guide.change_a_surname, guide.change_a_key]
-        tasks += [guide.replace_a_lost_card, guide.retire_a_doctor, guide.accept_twenty, guide.correct_a_list]
+        tasks += [guide.replace_a_lost_card, guide.retire_a_doctor, guide.correct_a_list, guide.accept_twenty]
         for task in tasks:
             guide.browser.clicks = guide.passphrases = 0
             with step(task.__name__.replace("_", " ")):
