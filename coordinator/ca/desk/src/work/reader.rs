@@ -197,7 +197,9 @@ async fn unused_certificates(
     registrar: Option<&RegistrarClient>,
     extent: Extent,
 ) -> Result<DossierPage, RegistrarError> {
-    let Some(registrar) = registrar else { return Ok(DossierPage::default()) };
+    // Their rows are the CA's, so no sitting waits for them.
+    let is_shown = extent.has(Topic::Applications) && !matches!(extent, Extent::Signatures { .. });
+    let Some(registrar) = registrar.filter(|_| is_shown) else { return Ok(DossierPage::default()) };
     registrar.with_unused_certificates(extent.applications()).await
 }
 
