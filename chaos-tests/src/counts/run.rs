@@ -72,6 +72,10 @@ async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Fi
     let library = probe::compile(directory)?;
     PROGRESS.tell("founding a cluster")?;
     let mut cluster = Fixture::found(&directory.join("cluster"), &options.cluster.program()?, 1).await?;
+    // Valgrind runs one thread at a time, so a starved one stops its daemon. Earlier releases refuse the setting.
+    if cluster.genesis().body().is_strict() {
+        cluster.share_the_machine()?;
+    }
     // Clear links draw no random numbers, so any seed will do.
     let mesh = lay(&mut cluster, 1, None, 0).await?;
     let mut fixture = Fixture::open(cluster).await?;
@@ -89,7 +93,7 @@ async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Fi
     PROGRESS.tell("starting it again under callgrind")?;
     let mut stepped = Stepped::restart(fixture.cluster, &library).await?;
     stepped.run_until(stepped.now() + START_UP).await?;
-    let leader = leader(&mut stepped).await?;
+    let leader = find_leader(&mut stepped).await?;
     stepped.tell(Command::Instrument).await?;
     let followers = Vec::from_iter(stepped.cluster.running().filter(|node| *node != leader).map(Party::Node));
     let mut counter = Counter { stepped, mesh, profiles: options.profiles.as_deref(), figures: Figures::new() };
@@ -107,6 +111,7 @@ async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Fi
         };
         counter.count(LOGINS, &roles, log_in).await?;
     }
+    ensure!(find_leader(&mut counter.stepped).await? == leader, "the leader has changed: the machine is too busy");
 
     // A coordinator that has a choice draws its signers, and with them the sizes of frames and pools.
     let (signers, others) = followers.split_at(THRESHOLD.into());
@@ -122,7 +127,7 @@ async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Fi
 }
 
 /// Returns the leader, if every node is confirmed and follows it.
-async fn leader(stepped: &mut Stepped) -> anyhow::Result<NodeId> {
+async fn find_leader(stepped: &mut Stepped) -> anyhow::Result<NodeId> {
     let client = stepped.cluster.client(LocalCluster::CLIENT_OPERATIONS, PATIENCE)?;
     let status = stepped.complete(client.status()).await??;
     let mut leaders =

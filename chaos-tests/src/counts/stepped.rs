@@ -20,6 +20,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(600);
 const LOOK_EVERY: Duration = Duration::from_millis(3);
 /// The resolution of the daemons' timers.
 const TICK: Duration = Duration::from_millis(1);
+/// The longest step during a request: well below a hedge, in case a busy thread was overlooked.
+const WAITING_STEP_MAX: Duration = Duration::from_millis(10);
 /// The clock's first reading. Daemons subtract from it.
 const START: Duration = Duration::from_secs(1_000_000);
 /// Between the daemons' starts. Timers of the same instant would race, and share a write only in some runs.
@@ -69,9 +71,7 @@ impl Stepped {
     /// Moves the clock from timer to timer, never faster than real time.
     pub(super) async fn run_until(&mut self, end: Duration) -> anyhow::Result<()> {
         while self.now < end {
-            let next = self.probes.values().try_fold(end, |next, probe| probe.due().map(|due| due.min(next)))?;
-            let step = next.saturating_sub(self.now).max(TICK);
-            self.advance(step)?;
+            let step = self.advance(end)?;
             self.settle(step).await?;
         }
         Ok(())
@@ -80,20 +80,24 @@ impl Stepped {
     /// Waits for a request and for all work that it causes. The clock moves only if the answer needs a timer.
     pub(super) async fn complete<T>(&mut self, request: impl Future<Output = T>) -> anyhow::Result<T> {
         let mut request = pin!(request);
+        let mut step = TICK;
         loop {
             {
-                let mut settled = pin!(self.settle(TICK));
+                let mut settled = pin!(self.settle(step));
                 tokio::select! {
                     biased;
                     answer = &mut request => return settled.await.map(|()| answer),
                     outcome = &mut settled => outcome?,
                 }
             }
-            self.advance(TICK)?;
+            step = self.advance(self.now + WAITING_STEP_MAX)?;
         }
     }
 
-    fn advance(&mut self, step: Duration) -> io::Result<()> {
+    /// Moves the clock to the next timer or to `end`, and returns how far that was.
+    fn advance(&mut self, end: Duration) -> io::Result<Duration> {
+        let next = self.probes.values().try_fold(end, |next, probe| probe.due().map(|due| due.min(next)))?;
+        let step = next.saturating_sub(self.now).max(TICK);
         self.now += step;
         self.probes.values().try_for_each(|probe| probe.set_clock(self.now))?;
         for probe in self.probes.values() {
@@ -101,7 +105,7 @@ impl Stepped {
                 probe.send(Command::ReadClock)?;
             }
         }
-        Ok(())
+        Ok(step)
     }
 
     /// Waits until no thread has work, in the daemons or in this process, which has the links and the client.
