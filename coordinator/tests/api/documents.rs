@@ -171,7 +171,9 @@ async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it(
     assert_eq!(failed(&sign_one(&fixture, dispensing(2, &certificate)).await), ("prescription-unverified", 400));
 
     // So must one who names a pinned CA.
-    let namesake = Ca::new(AnchorKind::HpkiSigning, DOCTORS);
+    let namesake = Ca::with(AnchorKind::HpkiSigning, DOCTORS, |params| {
+        params.distinguished_name.remove(rcgen::DnType::CountryName);
+    });
     let forged = namesake.certify(4, key.verifying_key().as_bytes(), &subject, "Medical Doctor", |params| {
         params.use_authority_key_identifier_extension = false;
     });
