@@ -129,7 +129,9 @@ impl Stepped {
 }
 
 fn is_busy(process: u32, watcher: &Path) -> io::Result<bool> {
-    for thread in std::fs::read_dir(format!("/proc/{process}/task"))? {
+    // An interrupted run kills its daemons, and cannot end while they are waited for.
+    let Ok(threads) = std::fs::read_dir(format!("/proc/{process}/task")) else { return Ok(false) };
+    for thread in threads {
         let thread = thread?.path();
         // In proc_pid_stat(5), the state follows the id and a name of at most 15 bytes in brackets.
         let mut stat = [0; 32];
