@@ -74,7 +74,7 @@ class Guide(Week):
         def has_come() -> bool:
             self.sit(officer)
             rows = self.browser.ask(f"return [...document.querySelectorAll('{among}')].map(it => it.innerText).join()")
-            return (text in rows) == is_listed and "+)" not in self.browser.text()
+            return (text in " ".join(rows.split())) == is_listed and "+)" not in self.browser.text()
 
         until(f"the row {text}", has_come, seconds=KEY_SECONDS, pause=3)
 
@@ -144,7 +144,7 @@ class Guide(Week):
         self.go("紛失として停止")
         self.photograph("lost-card", "カード 1 枚を一時停止")
         self.sign()
-        self.await_row("operator-1", "新しいカードでの申請", among=f'tr:has([href$="{DOCTOR}"])')
+        self.await_row("operator-1", f"{DOCTOR} 新しいカードでの申請")
         self.play("new-card", 1001)
         self.approve("申請の受理", "operator-1")
         self.approve("カードの承認", "operator-2", "security-1", "security-2")
