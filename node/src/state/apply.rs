@@ -64,9 +64,8 @@ impl StateDatabase {
 /// person waits for a login or a stop, so a batch that has one keeps the priority of signing.
 fn at_their_priority<T: Send>(entries: &[EntryBytes], work: impl FnOnce() -> T + Send) -> T {
     let mut decoded = entries.iter().filter_map(|entry| LogEntry::decode(entry.payload.as_ref()?).ok());
-    let is_awaited = decoded.any(|LogEntry { command, .. }| {
-        matches!(command, Command::SessionOpened(_)) || command.as_stop().is_some()
-    });
+    let is_awaited = decoded
+        .any(|LogEntry { command, .. }| matches!(command, Command::SessionOpened(_)) || command.as_stop().is_some());
     if is_awaited { work() } else { blocking::behind_signing(work) }
 }
 
