@@ -207,8 +207,8 @@ pub(super) fn unused_row(dossier: &Dossier) -> Option<Row> {
         person: Some((dossier.holder.clone(), dossier.application.name.to_string())),
         owed: text!("証明書の失効", "Revoke the certificate"),
         details: vec![text!(
-            "シリアル番号 {serial}（使われなかった次の鍵）",
-            "serial number {serial} (unused next key)"
+            "シリアル番号 {serial}（使われなかった次の鍵。未検証のため、この番号で加入者が見つからないことを先に確認してください）",
+            "serial number {serial} (unused next key, as the registrar says: first check that a search for it finds nobody)"
         )],
         by: Party::Ca,
         since: Some(unused.since),

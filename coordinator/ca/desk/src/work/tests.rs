@@ -145,6 +145,11 @@ fn a_decision_and_an_unused_certificate_are_each_due_in_a_week() {
     sources.take_unused(Err(Text::default()));
     let WorkList { rows, gaps } = WorkList::derive(sources, &cluster(), NOW);
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.due)), [7, 8].map(|days| Some(NOW.plus(days * DAY))));
-    assert_eq!(rows[1].details[0].en, format!("serial number {serial} (unused next key)"));
+    assert_eq!(
+        rows[1].details[0].en,
+        format!(
+            "serial number {serial} (unused next key, as the registrar says: first check that a search for it finds nobody)"
+        )
+    );
     assert!(matches!(gaps[..], [Gap::More { .. }, Gap::Registrar(_)]));
 }

@@ -21,9 +21,14 @@ use super::office::{Office, Signed, Step};
 use super::relay::Relay;
 use super::tamper::{LIE_DEADLINE, Lie, Trick, tricks};
 
-/// The registrar's routes whose answers no officer acts on.
-const DISPLAY_ONLY: [&str; 4] =
-    ["GET /v1/licences", "POST /v1/applications", "GET /v1/applications/{id}", "GET /v1/erasures"];
+/// The registrar's routes whose answers no officer acts on. The work list tells her to check an unused certificate first.
+const DISPLAY_ONLY: [&str; 5] = [
+    "GET /v1/licences",
+    "POST /v1/applications",
+    "GET /v1/applications/{id}",
+    "GET /v1/erasures",
+    "GET /v1/unused-certificates",
+];
 /// The routes that no ordinary sitting calls, and whose lies `super::applications` tells.
 const COVERED_ELSEWHERE: [&str; 2] = ["GET /v1/dossiers/{id}/original", "GET /v1/holders/{licence}/{number}"];
 
