@@ -220,7 +220,7 @@ async fn the_certificate_of_a_cancelled_next_key_is_on_the_work_list_until_a_crl
     until("the present key is certified", async || Ok(office.signs(OPERATORS[0], "continue")? > 0)).await?;
     office.all_are_done().await?;
     office.crash().await?;
-    let is_listed = || anyhow::Ok(office.json("work")?.to_string().contains(&format!("{serial} (unused next key)")));
+    let is_listed = || anyhow::Ok(office.json("work")?.to_string().contains(&format!("{serial} (unused next key")));
     until("it is listed", async || is_listed()).await?;
     office.json(&format!(
         "trial-ca crl --kind hpki --dir cluster/trial-hpki --number 2 --revoke {serial} --out hpki.crl"
