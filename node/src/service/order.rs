@@ -11,7 +11,7 @@ use warifu_protocol::limits::{
     CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
 };
 use warifu_protocol::transport::RpcRefusal;
-use warifu_protocol::wire::{CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{Applied, CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
     CardClosing, CeremonyId, Command, InboxPage, InboxState, LogEntry, LogEntryError, Name, NodeId, Order, OrderId,
     PeerId, Refusal, SessionClosing,
@@ -178,6 +178,8 @@ impl OrderService {
                     && matches!(command, Command::SessionOpened(_))
                 {
                     self.refusals.logged_login(peer, &command, refusal).await;
+                } else if let OrderReply::Verdict(Verdict { outcome: Ok(Applied::CrlsTaken(taken)), .. }) = &reply {
+                    self.refusals.crls(peer, &command, &taken.refused).await;
                 }
                 reply
             }
@@ -462,7 +464,6 @@ const fn refused(refusal: Refusal) -> OrderReply {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::wire::Applied;
 
     use super::*;
     use crate::raft::LogPosition;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::join_all;
 use tokio::sync::Semaphore;
 use warifu_core::site::RateBound;
 use warifu_protocol::audit_query::{AuditRefusal, SignedCall};
@@ -62,6 +63,23 @@ impl Refusals {
             refusal: CallRefusal::Denied { detail: refusal.code() },
         })
         .await;
+    }
+
+    /// Records the CRLs that were refused in a piece of a set, each with its SHA-256. The log's own entry shows the
+    /// piece as accepted, and must be the same at nodes of every release.
+    pub(super) async fn crls(&self, peer: PeerId, piece: &Command, refused: &[(Sha256, Refusal)]) {
+        let mut writes = Vec::with_capacity(refused.len());
+        for (crl, refusal) in refused {
+            let event = AuditEvent::CallRefused {
+                peer: peer.clone(),
+                call: "CRL of a set".to_owned(),
+                subject: piece.subject(),
+                request: Some(*crl),
+                refusal: CallRefusal::Refused(refusal.clone()),
+            };
+            writes.push(self.record(move || event));
+        }
+        join_all(writes).await;
     }
 
     /// Records that something else of this peer was looked at and refused; `request` is what came.

@@ -14,9 +14,9 @@ use warifu_protocol::wire::{
     SignCall, SignItem, SignWork, StopAnswer,
 };
 use warifu_protocol::{
-    AuditEvent, AuditSubject, Blob, BootId, CallRefusal, CeremonyId, ClusterId, Command, CredentialId, DocumentKind,
-    ImportPacket, NodeId, Order, OrderCommand, OrderId, Policy, Refusal, RepairPart, RepairPartKind, Sha256,
-    SignedRequest, StopCommand,
+    AuditEvent, AuditSubject, Blob, BootId, CallRefusal, CeremonyId, ClusterId, Command, CredentialId, CrlSet,
+    DocumentKind, ImportPacket, NodeId, Order, OrderCommand, OrderId, Policy, Refusal, RepairPart, RepairPartKind,
+    Sha256, SignedRequest, StopCommand,
 };
 use warifu_testkit::{Wait, eventually};
 
@@ -144,6 +144,22 @@ async fn a_refused_login_names_its_holder(clinic: &Clinic, node: NodeId) -> anyh
     Ok(())
 }
 
+async fn each_refused_crl_of_a_set_is_recorded(clinic: &Clinic, node: NodeId) -> anyhow::Result<()> {
+    let (cluster, id) = (&clinic.cluster, 177);
+    let malformed: [&[u8]; 2] = [&[0x30, 1, 1], &[0x30, 1, 2]];
+    let set = CrlSet::pack(malformed);
+    clinic.must_apply(Command::Order(cluster.order(id, set.announce(Vec::new()), 1))).await?;
+    let piece = Command::CrlChunk { order: OrderId::new([id; 16]), index: 0, bytes: Blob(set.pieces().concat()) };
+    let verdict = cluster.propose(node, piece).await?;
+    ensure!(verdict.outcome.is_ok(), "{verdict:?}");
+    for crl in malformed {
+        let (subject, refusal) = until_recorded(cluster, node, &coordinator(), "CRL of a set", Some(crl)).await?;
+        assert_eq!(subject, about_order(id));
+        assert!(matches!(&refusal, CallRefusal::Refused(why) if why.code() == "crl-refused"), "{refusal:?}");
+    }
+    Ok(())
+}
+
 fn about_order(id: u8) -> AuditSubject {
     AuditSubject { order: Some(OrderId::new([id; 16])), ..AuditSubject::default() }
 }
@@ -155,6 +171,7 @@ async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who
     let nodes = [1, 2].map(node_id);
     let node = nodes[0];
     a_refused_login_names_its_holder(&clinic, node).await?;
+    each_refused_crl_of_a_set_is_recorded(&clinic, node).await?;
     let session = clinic.log_in(physician, 1).await?;
     let ended = clinic.log_in(physician, 2).await?;
     clinic.must_apply(Command::SessionClosed(ended.closing())).await?;
