@@ -220,9 +220,8 @@ impl<'a> VerifiedPath<'a> {
 ///
 /// Every certificate, the anchor included, must be valid at `now`; names must chain byte for byte, key identifiers
 /// where both are there; issuers need basicConstraints and keyCertSign; the end entity must not be a CA and must have a
-/// critical keyUsage of exactly nonRepudiation (signing) or digitalSignature (cards); every certificate below the
-/// anchor must name one of the anchor's policies (an intermediate may name anyPolicy). Revocation is not looked at: see
-/// `Crl::check_not_revoked`.
+/// critical keyUsage of exactly [`end_entity_usage`]; every certificate below the anchor must name one of the anchor's
+/// policies (an intermediate may name anyPolicy). Revocation is not looked at: see `Crl::check_not_revoked`.
 ///
 /// # Errors
 ///
@@ -238,7 +237,8 @@ pub fn verify_path<'a>(
 }
 
 /// As [`verify_path`] for [`AnchorKind::HpkiSigning`], for the signature certificate of a My Number Card. Its keyUsage
-/// is digitalSignature and nonRepudiation. No cluster pins its CAs, so the caller gives them as anchors of that kind.
+/// is digitalSignature and nonRepudiation. The caller gives its CAs as anchors of that kind, although a strict cluster
+/// pins them as [`AnchorKind::ApplicantJpki`].
 ///
 /// # Errors
 ///
