@@ -43,18 +43,6 @@ pub(crate) async fn serve(
     crate::daemon::run(config, found, stopped).await
 }
 
-/// Does the work, and then overwrites `BYTES` of the stack that it used.
-pub(crate) fn wiping_stack<const BYTES: usize, T>(work: impl FnOnce() -> T) -> T {
-    // Inlined work would use the caller's frame, which is not overwritten.
-    #[inline(never)]
-    fn in_own_frame<U>(work: impl FnOnce() -> U) -> U {
-        work()
-    }
-    let result = in_own_frame(work);
-    zeroize::zeroize_stack::<BYTES>();
-    result
-}
-
 /// Disables core dumps and debuggers, and locks memory if the limit allows it.
 pub(crate) fn harden() {
     if let Err(error) = secmem_proc::harden_process() {

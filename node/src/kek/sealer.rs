@@ -5,11 +5,11 @@ use std::fmt;
 
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce, UnboundKey};
 use parking_lot::RwLock;
+use warifu_threshold::wiping_stack;
 use zeroize::Zeroizing;
 
 use super::file_kek::random;
 use super::provider::{KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
-use crate::process::wiping_stack;
 
 /// AWS-LC leaves blocks of the plaintext and the record's derived keys on the stack, in a frame of under 1 kB.
 const CIPHER_STACK_BYTES: usize = 4 * 1024;

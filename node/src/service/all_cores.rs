@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use warifu_core::site::MapItems;
-
-use crate::process::wiping_stack;
+use warifu_threshold::wiping_stack;
 
 /// The stack on which signing leaves copies of an Ed25519 share: about twice what a release build uses for them.
 pub(super) const SIGNING_STACK_BYTES: usize = 16 * 1024;

@@ -11,6 +11,7 @@ use warifu_core::site::{MapItems as _, REFUSALS_AUDITED_PER_SECOND, RateBound, S
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::wire::{FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
 use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, Epoch, Name, NodeId, Refusal};
+use warifu_threshold::wiping_stack;
 
 use super::all_cores::{AllCores, SIGNING_STACK_BYTES};
 use crate::background::Bulk;
@@ -19,7 +20,6 @@ use crate::gate::Gate;
 use crate::holds::Holds;
 use crate::local::{AuditWrite, LocalStore, LocalStoreError};
 use crate::metrics::NodeMetrics;
-use crate::process::wiping_stack;
 use crate::state::StateDatabase;
 
 /// The service that answers coordinators' requests for commitments and signature shares.

@@ -40,6 +40,7 @@ pub mod ed25519;
 mod group_key;
 mod key_share;
 pub mod rsa;
+mod stack;
 mod suite;
 
 pub use combination::{Begun, Combination, Combined, Verdict};
@@ -47,4 +48,5 @@ pub use contribution::{Contribution, GiveError, Given, SignersError};
 pub use group_key::{GroupKey, GroupKeyError};
 pub use key_share::{KeyShare, KeyShareError};
 pub use rsa::SiteSet;
+pub use stack::wiping_stack;
 pub use suite::{ParseSuiteError, PublicKeyBytes, Suite};

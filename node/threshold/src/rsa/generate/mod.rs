@@ -46,13 +46,14 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use rand_core::CryptoRngCore;
-use zeroize::{Zeroizing, zeroize_stack};
+use zeroize::Zeroizing;
 
 pub use self::abort::{Abort, Check};
 pub use self::parameters::{Parameters, Unsupported};
 use self::site::{Progress, Site};
 pub use self::workers::{OneThread, STACK_WIPED_BYTES, Workers};
 use super::{KeyOrder, KeySize, Packet};
+use crate::wiping_stack;
 
 /// The length of the longest message: step 10 at 3072 bits and 3 of 11, where a site is in 45 sets.
 pub const BODY_BYTES_MAX: usize = 45 * biprime::BASES_PER_REVEAL * KeySize::Rsa3072.bytes();
@@ -119,8 +120,8 @@ impl<K: OneTimeKey> Generation<K> {
     /// A message is missing or fails a check. The attempt is then over, and its secrets are wiped.
     pub fn advance(self, received: Mail, workers: &dyn Workers) -> Result<Next<K>, Abort> {
         let Self { site, key } = self;
-        let progress = site.advance(received, key.as_deref().map(|key| key as &dyn OneTimeKey), workers);
-        zeroize_stack::<STACK_WIPED_BYTES>();
+        let one_time_key = key.as_deref().map(|key| key as &dyn OneTimeKey);
+        let progress = wiping_stack::<STACK_WIPED_BYTES, _>(|| site.advance(received, one_time_key, workers));
         Ok(match progress? {
             Progress::Next(site, mail) => Next::Round(Self { key: key.filter(|_| site.needs_key()), site }, mail),
             Progress::Done(order, packet) => Next::Done(order, packet),

@@ -45,8 +45,6 @@ impl Site {
         matches!(self.step, Step::Keys(_) | Step::Seeds(_))
     }
 
-    // The caller wipes the stack below its own frame, which would miss the locals of an inlined function.
-    #[inline(never)]
     pub(super) fn advance(
         mut self,
         received: Mail,

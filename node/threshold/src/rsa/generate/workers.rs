@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use zeroize::zeroize_stack;
+use crate::wiping_stack;
 
 /// The stack that is overwritten after each round, because hash functions leave their input there. It is several times
 /// what the arithmetic of a round uses.
@@ -31,15 +31,10 @@ impl Workers for OneThread {
 pub(super) fn map<T: Send + Sync>(workers: &dyn Workers, count: usize, compute: impl Fn(usize) -> T + Sync) -> Vec<T> {
     let results = Vec::from_iter((0..count).map(|_| OnceLock::new()));
     let next = AtomicUsize::new(0);
-    workers.run(&|| {
-        fill(&results, &next, &compute);
-        zeroize_stack::<STACK_WIPED_BYTES>();
-    });
+    workers.run(&|| wiping_stack::<STACK_WIPED_BYTES, _>(|| fill(&results, &next, &compute)));
     results.into_iter().map(|result| result.into_inner().expect("a worker has run to the end")).collect()
 }
 
-// The caller wipes the stack below its own frame, which would miss the locals of an inlined function.
-#[inline(never)]
 fn fill<T>(results: &[OnceLock<T>], next: &AtomicUsize, compute: &impl Fn(usize) -> T) {
     loop {
         let place = next.fetch_add(1, Ordering::Relaxed);

@@ -9,7 +9,8 @@ use warifu_protocol::generation::{GenerationFailure, GenerationStep};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, UnixMillis};
 use warifu_threshold::rsa::generate::{Abort, Generation, Mail, Next, OneTimeKey, STACK_WIPED_BYTES};
 use warifu_threshold::rsa::{KeyOrder, KeyState, Packet, Shares};
-use zeroize::{Zeroizing, zeroize_stack};
+use warifu_threshold::wiping_stack;
+use zeroize::Zeroizing;
 
 use super::driver::{GenerationEffect, GenerationInputs};
 use super::mailbox::Mailbox;
@@ -106,9 +107,8 @@ impl<M: OneTimeKeys + Clone> Stage<M> {
 
     fn storing(terms: &Terms, key: &KeyOrder, packet: &Packet, since: UnixMillis) -> Option<Self> {
         let public = key.check(terms.epoch.0).ok()?;
-        let shares = Shares::from_packet(&public, terms.own.get(), packet);
-        // The seeds have just been hashed.
-        zeroize_stack::<STACK_WIPED_BYTES>();
+        // Hashing leaves the seeds on the stack.
+        let shares = wiping_stack::<STACK_WIPED_BYTES, _>(|| Shares::from_packet(&public, terms.own.get(), packet));
         let shares = ShareRecord::of_rsa(terms.credential, &shares.ok()?);
         Some(Self::Storing { key: Blob(key.encode()), public, shares, since })
     }
