@@ -137,3 +137,19 @@ impl RaftConfig {
         .validate()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn at_most_every_second_heartbeat_is_skipped_and_none_under_a_short_election_timeout() {
+        for (election_millis, skipped) in [(300, 0), (599, 0), (600, 1), (1_100, 1)] {
+            let mut config = RaftConfig::new(NodeId::new(1).expect("a node id"), PathBuf::new());
+            config.election_min = Duration::from_millis(election_millis);
+            let raft = config.openraft().expect("valid settings");
+            let rest = raft.heartbeat_min_interval.expect("a rest");
+            assert_eq!(rest / raft.heartbeat_interval, skipped, "{election_millis} ms");
+        }
+    }
+}

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use warifu_core::ceremony::{GenerationEffect, GenerationInputs, RsaGenerations, SystemKeys};
 use warifu_core::registry::GenerationReads as _;
 use warifu_core::site::DELIVERY_MILLIS;
-use warifu_protocol::generation::RoundMessage;
+use warifu_protocol::generation::{GenerationStatus, RoundMessage};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply, Verdict};
 use warifu_protocol::{Command, Epoch, Genesis, NodeId};
@@ -109,7 +109,10 @@ impl GenerationService {
                     () = tokio::time::sleep(held.unwrap_or(tick).min(tick)) => {}
                 }
                 while calls.try_join_next().is_some() {}
-                if !changes.take() && Instant::now() < quiet_until && self.is_idle() {
+                let NodeContext { gate, metrics, .. } = &self.context;
+                let quiet_left = quiet_until.saturating_duration_since(Instant::now());
+                let away = self.orders.peer_watch.away();
+                if may_skip(metrics.generation(), changes.take(), quiet_left, gate.is_open(), away) {
                     continue;
                 }
                 quiet_until = Instant::now() + QUIET_MAX;
@@ -124,15 +127,6 @@ impl GenerationService {
             _ = stop.wait_for(|stop| *stop) => {}
             () = work => {}
         }
-    }
-
-    /// Returns true if the last step found no key to generate, and its inputs from outside the stores still hold.
-    fn is_idle(&self) -> bool {
-        let Some(status) = self.context.metrics.generation() else { return false };
-        status.queued == 0
-            && status.batches.is_none()
-            && self.context.gate.is_open()
-            && Some(status.away) == self.orders.peer_watch.away()
     }
 
     async fn step_and_perform(self: &Arc<Self>, calls: &mut JoinSet<()>) -> anyhow::Result<()> {
@@ -217,6 +211,44 @@ impl GenerationService {
             Err(error) => {
                 tracing::info!(%to, round, error = &error as &dyn std::error::Error, "a message of a key generation was not delivered")
             }
+        }
+    }
+}
+
+/// Returns true if the last step is recent, found no key to generate, and its inputs still hold.
+fn may_skip(
+    last: Option<GenerationStatus>,
+    has_changed: bool,
+    quiet_left: Duration,
+    is_confirmed: bool,
+    away: Option<Vec<NodeId>>,
+) -> bool {
+    let Some(last) = last else { return false };
+    !has_changed
+        && !quiet_left.is_zero()
+        && last.queued == 0
+        && last.batches.is_none()
+        && is_confirmed
+        && Some(last.away) == away
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_is_skipped_only_while_nothing_is_queued_or_has_changed() {
+        let status = |queued, batches| Some(GenerationStatus { queued, batches, ..GenerationStatus::default() });
+        let nobody = || Some(Vec::new());
+        assert!(may_skip(status(0, None), false, QUIET_MAX, true, nobody()));
+        for last in [None, status(1, None), status(0, Some(0))] {
+            assert!(!may_skip(last.clone(), false, QUIET_MAX, true, nobody()), "{last:?}");
+        }
+        assert!(!may_skip(status(0, None), true, QUIET_MAX, true, nobody()), "a store has committed");
+        assert!(!may_skip(status(0, None), false, Duration::ZERO, true, nobody()), "the last step is old");
+        assert!(!may_skip(status(0, None), false, QUIET_MAX, false, nobody()), "the node is not confirmed");
+        for away in [None, NodeId::new(2).map(|node| vec![node])] {
+            assert!(!may_skip(status(0, None), false, QUIET_MAX, true, away.clone()), "{away:?}");
         }
     }
 }
