@@ -138,7 +138,9 @@ fn her_history_names_a_key_as_the_table_of_keys_does() {
 
 #[test]
 fn a_retired_holders_card_is_not_offered_for_resumption() {
-    for (state, is_offered) in [(CredentialState::Active, true), (CredentialState::Revoked, false)] {
+    for (state, is_offered) in
+        [(CredentialState::Active, true), (CredentialState::Revoked, false), (CredentialState::Destroyed, false)]
+    {
         let mut person = holder_of(2);
         person.row.state = state;
         assert_eq!(holder::view(&page(Language::English, ""), &person).0.contains("Found: resume"), is_offered);
