@@ -1,15 +1,23 @@
 //! Verification that a coordinator's response is the requested document, correctly signed.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use parking_lot::Mutex;
 use warifu_document::{Embedding, Gap, SignaturePlace, XmlDocument};
 use warifu_pki::path::{INTERMEDIATES_MAX, names_issuer};
 use warifu_pki::{Certificate, TrustAnchor, verify_path};
-use warifu_prescription::{PartIds, SignatureFields, render_with, uri};
+use warifu_prescription::{PartIds, SignatureFields, render_hashed, uri};
 use warifu_protocol::AnchorEntry;
 use warifu_protocol::{AnchorKind, Request};
 
 use super::error::TerminalError;
+
+/// The certificates of earlier responses, by their bytes. An entry implies no trust.
+static CERTIFICATES: Mutex<BTreeMap<Vec<u8>, Certificate>> = Mutex::new(BTreeMap::new());
+/// At this many certificates, the cache is emptied.
+const CERTIFICATES_MAX: usize = 256;
 
 /// Rebuilds the signed document from the terminal's own document and request and from the response's certificate and
 /// signature value. The result must equal the response byte for byte, the signature must verify under the certificate's
@@ -41,7 +49,7 @@ pub(super) fn check_in_place(
     (anchors, intermediates): (&[TrustAnchor], &[Certificate]),
 ) -> Result<Certificate, TerminalError> {
     let refused = |reason: &str| TerminalError::Answer { reason: reason.to_owned() };
-    let certificate = Certificate::parse(&certificate_of(signed, request)?)?;
+    let certificate = parse_cached(&certificate_of(signed, request)?)?;
     let fields = SignatureFields {
         kind: request.kind,
         request: request.hash(),
@@ -52,7 +60,7 @@ pub(super) fn check_in_place(
     let key = certificate.key();
     let suite =
         key.suite().ok_or_else(|| refused("its certificate has a type of key that Warifu does not sign with"))?;
-    let rendered = render_with(&fields, suite).map_err(|error| refused(&error.to_string()))?;
+    let rendered = render_hashed(&fields, suite, certificate.hash()).map_err(|error| refused(&error.to_string()))?;
     key.verify_threshold(&rendered.signed_info, signature)
         .map_err(|_| refused("the signature does not verify under its certificate"))?;
     if gap.fill(document, &rendered.signature_element(signature)) != signed {
@@ -62,6 +70,21 @@ pub(super) fn check_in_place(
     let issuers = intermediates.iter().filter(|issuer| names_issuer(&certificate, issuer));
     let issuers = Vec::from_iter(issuers.take(INTERMEDIATES_MAX).cloned());
     verify_path(&certificate, &issuers, anchors, AnchorKind::HpkiSigning, request.signing_time)?;
+    Ok(certificate)
+}
+
+/// Parses a response's certificate once for all documents of its holder. A [`Certificate`] remembers the key under which
+/// its signature has verified, so that is not repeated either. The rest of its path is checked for each document.
+pub(super) fn parse_cached(der: &[u8]) -> Result<Certificate, TerminalError> {
+    if let Some(known) = CERTIFICATES.lock().get(der) {
+        return Ok(known.clone());
+    }
+    let certificate = Certificate::parse(der)?;
+    let mut known = CERTIFICATES.lock();
+    if known.len() >= CERTIFICATES_MAX {
+        known.clear();
+    }
+    known.insert(der.to_vec(), certificate.clone());
     Ok(certificate)
 }
 

@@ -7,7 +7,7 @@ use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{DocumentDigest, DocumentId, DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
 
-use super::answer::check_in_place;
+use super::answer::{check_in_place, parse_cached};
 use super::error::TerminalError;
 use crate::keys::{LocalKey, LocalKeyError};
 
@@ -183,7 +183,7 @@ pub async fn sign_all(
         return Err(TerminalError::Answer { reason: "it does not have one result for each document".to_owned() });
     }
     let sent = sent.into_iter().flatten().take(documents.len() * INTERMEDIATES_MAX);
-    let sent = sent.filter_map(|der| Certificate::parse(der.as_slice()).ok());
+    let sent = sent.filter_map(|der| parse_cached(der.as_slice()).ok());
     let intermediates = &Vec::from_iter(sent.chain(intermediates.iter().cloned()));
     Ok(documents.iter().zip(results).map(|(document, result)| document.check(result, anchors, intermediates)).collect())
 }
