@@ -68,7 +68,7 @@ const fn first_record(kind: DocumentKind) -> &'static str {
 }
 
 /// Wraps this data in an unsigned prescription. It has no id, which the national service assigns to the signed
-/// document.
+/// document. It is always [dispensable](crate::is_dispensable).
 ///
 /// # Errors
 /// Fails if the data is refused or visibly cut off.
@@ -144,6 +144,15 @@ mod tests {
             assert_eq!(check(data), expected, "{:?}", String::from_utf8_lossy(&data[..data.len().min(40)]));
         }
         assert_eq!(check_data(b"CJ1\n1,2", DocumentKind::Dispensing), Ok(()));
+    }
+
+    #[test]
+    fn wrapped_data_of_any_size_is_dispensable() {
+        let start = "SJ1\n1,<a xmlns:b='relative' id='Dispensing'/>&#13;";
+        for length in [0, 1, 2, DATA_BYTES_MAX - start.len() - 1] {
+            let xml = prescription_of_data(format!("{start}{}\n", "=".repeat(length)).as_bytes()).expect("good data");
+            assert!(crate::is_dispensable(&XmlDocument::parse(xml.as_bytes()).expect("a document")), "{length}");
+        }
     }
 
     #[test]

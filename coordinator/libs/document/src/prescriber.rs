@@ -23,7 +23,16 @@ impl Prescriber {
     #[must_use]
     pub fn at(document: &XmlDocument<'_>, place: SignaturePlace) -> Self {
         let Ok(element) = place.signed_element(document) else { return Self::default() };
-        let records = Records::inside(document, element);
+        Self::of_records(&Records::inside(document, element))
+    }
+
+    /// Reads a prescription's data before it is wrapped in XML.
+    #[must_use]
+    pub fn of_data(data: &[u8]) -> Self {
+        Self::of_records(&Records::of_data(data))
+    }
+
+    fn of_records(records: &Records) -> Self {
         let facility = |[schedule, code, prefecture]: [&str; 3]| format!("{prefecture}{schedule:?<1}{code}");
         let names = records.numbered(5).map(|[_, _, name]| name.to_owned());
         let latest = records.numbered(51).filter_map(|[day]| date(day)).max();
@@ -64,7 +73,9 @@ mod tests {
     }
 
     fn of_data(data: impl AsRef<[u8]>) -> Prescriber {
-        of_base64(&BASE64.encode(data))
+        let bare = Prescriber::of_data(data.as_ref());
+        assert_eq!(of_base64(&BASE64.encode(data)), bare, "wrapping changes nothing");
+        bare
     }
 
     #[test]

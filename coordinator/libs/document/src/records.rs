@@ -30,7 +30,7 @@ impl Records {
         Self::of_data(&Vec::from_iter(pieces.flat_map(|piece| BASE64.decode(piece).unwrap_or_default())))
     }
 
-    fn of_data(data: &[u8]) -> Self {
+    pub(crate) fn of_data(data: &[u8]) -> Self {
         // A byte order mark overrides either encoding.
         let (text, _, is_damaged) = UTF_8.decode(data);
         let text = match is_damaged.then(|| SHIFT_JIS.decode(data)) {

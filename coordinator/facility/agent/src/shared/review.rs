@@ -28,19 +28,23 @@ impl Agent {
         report
     }
 
-    /// Reviews the documents of one holder.
-    pub(crate) async fn review(&self, state: &HolderState, drafts: &[&Draft]) -> Vec<Review> {
+    /// Reviews the documents of one holder. A prescription that the agent has wrapped itself comes with its prescriber,
+    /// and its XML can raise no concern.
+    pub(crate) async fn review(&self, state: &HolderState, drafts: &[(&Draft, Option<&Prescriber>)]) -> Vec<Review> {
         let verifier = &self.trust.authorities().verifier;
         let (mut reports, concerns): (Vec<Report>, Vec<Vec<Concern>>) = drafts
             .iter()
-            .filter(|draft| draft.kind == DocumentKind::Dispensing)
-            .map(|draft| block_in_place(|| verifier.verify_draft(draft.xml.as_bytes(), now())))
+            .filter(|(draft, _)| draft.kind == DocumentKind::Dispensing)
+            .map(|(draft, _)| block_in_place(|| verifier.verify_draft(draft.xml.as_bytes(), now())))
             .unzip();
         verifier.check_revocation_at(&self.coordinators, &mut reports, now()).await;
         let mut dispensings = reports.iter().zip(concerns);
         let name = state.signer.particulars().name;
-        let review = |draft: &&Draft| match draft.kind {
-            DocumentKind::Prescription => self.review_prescription(draft, name.as_deref()),
+        let review = |&(draft, prescriber): &(&Draft, Option<&Prescriber>)| match draft.kind {
+            DocumentKind::Prescription => match prescriber {
+                Some(prescriber) => self.review_prescriber(prescriber, name.as_deref(), Vec::new()),
+                None => self.review_prescription(draft, name.as_deref()),
+            },
             DocumentKind::Dispensing => {
                 let (report, own) = dispensings.next().expect("a report for each");
                 self.review_dispensing(draft, report, own)
@@ -53,7 +57,11 @@ impl Agent {
         // Signing refuses a malformed document, and names its fault.
         let Ok(document) = XmlDocument::parse(draft.xml.as_bytes()) else { return Review::default() };
         let prescriber = Prescriber::at(&document, SignaturePlace::Prescription);
-        let Prescriber { facilities, names, .. } = &prescriber;
+        self.review_prescriber(&prescriber, name, Concern::before_signing(&document))
+    }
+
+    fn review_prescriber(&self, prescriber: &Prescriber, name: Option<&str>, of_xml: Vec<Concern>) -> Review {
+        let Prescriber { facilities, names, .. } = prescriber;
         let code = Some(self.config.facility.as_str())
             .filter(|id| id.len() == 10 && id.bytes().all(|byte| byte.is_ascii_digit()));
         let is_compared = code.is_some() && name.is_some() && !facilities.is_empty() && !names.is_empty();
@@ -64,11 +72,7 @@ impl Agent {
         ];
         self.refuse_mismatch(
             Code::DocumentRefused,
-            found
-                .into_iter()
-                .filter_map(|(one, is_so)| is_so.then_some(one))
-                .chain(Concern::before_signing(&document))
-                .collect(),
+            found.into_iter().filter_map(|(one, is_so)| is_so.then_some(one)).chain(of_xml).collect(),
         )
     }
 

@@ -12,7 +12,7 @@ use warifu_api::{ApiError, StatusAnswer};
 use warifu_client::clock::now;
 use warifu_client::terminal::{Draft, Numbering, Prepared, SignedDocument, TerminalError, sign_all};
 use warifu_client::verify::Warning;
-use warifu_document::{check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
+use warifu_document::{Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
@@ -32,6 +32,8 @@ struct Job {
     /// SHA-256 of the unsigned document, in hexadecimal.
     content: String,
     draft: Draft,
+    /// Present for a prescription that the agent has wrapped itself.
+    prescriber: Option<Prescriber>,
 }
 
 type Outcome = Result<SignedResponse, ErrorBody>;
@@ -108,6 +110,7 @@ impl Agent {
         self.holder(&holder)?;
         let refused = |error| ErrorBody::from(&error);
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned).map_err(refused);
+        let mut prescriber = None;
         let xml = match (kind, csv, xml, prescription) {
             (_, None, Some(xml), None) => {
                 let xml = text(&xml)?;
@@ -115,7 +118,9 @@ impl Agent {
                 xml
             }
             (DocumentKind::Prescription, Some(data), None, None) => {
-                prescription_of_data(data.as_slice()).map_err(|error| refused(error.into()))?
+                let xml = prescription_of_data(data.as_slice()).map_err(|error| refused(error.into()))?;
+                prescriber = Some(Prescriber::of_data(data.as_slice()));
+                xml
             }
             (DocumentKind::Dispensing, Some(data), None, Some(signed)) => {
                 dispensing_of_data(data.as_slice(), &text(&signed)?).map_err(refused)?
@@ -138,7 +143,7 @@ impl Agent {
         // The same content without an id is the same document.
         let id = id.unwrap_or_else(|| content[..REFERENCE_DIGITS].parse().expect("hexadecimal digits are allowed"));
         let draft = Draft { xml, kind, reference: Some(id.clone()), accept_unverified_prescription };
-        Ok(Job { index, reference: Reference { holder, kind, id }, content, draft })
+        Ok(Job { index, reference: Reference { holder, kind, id }, content, draft, prescriber })
     }
 
     /// Signs the documents of one holder.
@@ -147,7 +152,8 @@ impl Agent {
             Ok(state) => state,
             Err(failure) => return documents.iter().map(|document| (document.index, Err(failure.clone()))).collect(),
         };
-        let reviews = self.review(&state, &Vec::from_iter(documents.iter().map(|document| &document.draft))).await;
+        let drafts = Vec::from_iter(documents.iter().map(|document| (&document.draft, document.prescriber.as_ref())));
+        let reviews = self.review(&state, &drafts).await;
         let (mut outcomes, mut new, mut concerns) = (Vec::new(), Vec::new(), BTreeMap::new());
         let unwritable = self.stores.results.flush().err().map(|error| self.disk_failed(&error));
         for (document, review) in documents.into_iter().zip(reviews) {
