@@ -10,7 +10,6 @@ use warifu_protocol::{
     Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, NodeSigned, Refusal, RepairPartKind,
     SealingKey, Sha256, StateMark, StateRoot, UnixMillis,
 };
-use warifu_threshold::wiping_stack;
 
 use super::gate::Gate;
 use super::own_shares::{OwnShares, ShareCheck};
@@ -29,8 +28,6 @@ use crate::signer::MonotonicMillis;
 pub const DELIVERY_MILLIS: u64 = 5_000;
 /// The pause between two scans of this node's shares. A scan finds damage on disk, which is rare.
 pub const SHARES_REST_MILLIS: u64 = 60 * 60 * 1000;
-/// The stack that is overwritten after a step of the Ed25519 ceremonies, because scalars are copied freely.
-const ED25519_STACK_BYTES: usize = 64 * 1024;
 
 /// Why something cannot go on at this node.
 pub(super) type Cause = Box<dyn std::error::Error + Send + Sync>;
@@ -174,8 +171,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         {
             let mut dkg = self.dkg.lock();
             dkg.allow_starts(starts);
-            let effects = wiping_stack::<ED25519_STACK_BYTES, _>(|| dkg.step(now, state, local, rng));
-            step.take("a ceremony cannot continue on this node", effects);
+            step.take("a ceremony cannot continue on this node", dkg.step(now, state, local, rng));
             step.starts_wait |= dkg.starts_wait();
         }
         step.take("an import cannot continue on this node", self.imports.lock().step(now, state));
@@ -201,8 +197,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         {
             let mut repairs = self.repairs.lock();
             repairs.allow_starts(starts);
-            let effects = wiping_stack::<ED25519_STACK_BYTES, _>(|| repairs.step(now, state, local, rng));
-            step.take("a repair cannot continue on this node", effects);
+            step.take("a repair cannot continue on this node", repairs.step(now, state, local, rng));
             step.starts_wait |= repairs.starts_wait();
         }
         {
