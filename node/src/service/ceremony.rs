@@ -75,30 +75,6 @@ struct Step {
     held: Option<Duration>,
 }
 
-/// The work that a step leaves for the next.
-#[derive(Debug, Default)]
-struct WorkLeft {
-    has_failed: bool,
-    is_busy: bool,
-    lacks_shares: bool,
-    has_refreshes_due: bool,
-    is_dealing: bool,
-    checks_shares: bool,
-    sweeps: bool,
-}
-
-impl WorkLeft {
-    const fn is_empty(&self) -> bool {
-        !self.has_failed
-            && !self.is_busy
-            && !self.lacks_shares
-            && !self.has_refreshes_due
-            && !self.is_dealing
-            && !self.checks_shares
-            && !self.sweeps
-    }
-}
-
 impl CeremonyService {
     /// Puts the parts together; no secret of an earlier process is left.
     #[must_use]
@@ -303,16 +279,14 @@ impl CeremonyService {
         if !effects.is_empty() {
             pace.worked(clock::now(), started.elapsed());
         }
-        let left = WorkLeft {
-            has_failed: !is_well,
-            is_busy,
-            lacks_shares: missing != 0,
-            has_refreshes_due: metrics.refreshes_due.get() != 0,
-            is_dealing: !view.open_dealings(1).is_ok_and(|open| open.is_empty()),
-            checks_shares: !self.ceremonies.is_share_check_resting(now),
-            sweeps: !self.sweep.lock().is_resting(clock::now()),
-        };
-        Step { effects, is_busy, is_idle: left.is_empty(), held: starts_wait.then_some(held) }
+        let is_idle = is_well
+            && !is_busy
+            && missing == 0
+            && metrics.refreshes_due.get() == 0
+            && view.open_dealings(1).is_ok_and(|open| open.is_empty())
+            && self.ceremonies.is_share_check_resting(now)
+            && self.sweep.lock().is_resting(clock::now());
+        Step { effects, is_busy, is_idle, held: starts_wait.then_some(held) }
     }
 
     /// Carries effects out: shares are stored before anything that follows them, in order; what is proposed goes on
@@ -440,22 +414,6 @@ fn has_newest_nodes(applied: &ClusterRecord, newest: &ClusterRecord) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn any_work_that_is_left_keeps_the_short_tick() {
-        assert!(WorkLeft::default().is_empty());
-        for left in [
-            WorkLeft { has_failed: true, ..WorkLeft::default() },
-            WorkLeft { is_busy: true, ..WorkLeft::default() },
-            WorkLeft { lacks_shares: true, ..WorkLeft::default() },
-            WorkLeft { has_refreshes_due: true, ..WorkLeft::default() },
-            WorkLeft { is_dealing: true, ..WorkLeft::default() },
-            WorkLeft { checks_shares: true, ..WorkLeft::default() },
-            WorkLeft { sweeps: true, ..WorkLeft::default() },
-        ] {
-            assert!(!left.is_empty(), "{left:?}");
-        }
-    }
 
     #[test]
     fn ceremonies_wait_only_while_a_newer_roster_has_other_nodes() {

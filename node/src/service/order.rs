@@ -464,7 +464,6 @@ const fn refused(refusal: Refusal) -> OrderReply {
 
 #[cfg(test)]
 mod tests {
-
     use super::*;
     use crate::raft::LogPosition;
 
