@@ -20,8 +20,8 @@ pub(crate) const CHAOS_COMMAND: &str = "__chaos";
 /// The working directory and the output format.
 #[derive(Debug, Clone, clap::Args)]
 pub struct CommonOptions {
-    /// Working directory, which must be on a disk and not in memory. It is removed at the end. Default: a new directory
-    /// under the system's temporary directory.
+    /// Working directory, which must be on a disk and not in memory. The run's files are removed at the end. Default:
+    /// the system's temporary directory.
     #[arg(long)]
     pub dir: Option<PathBuf>,
     /// Print the report as one JSON object.

@@ -1,12 +1,17 @@
 //! Callgrind's command line and its profiles.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::Context as _;
 
 /// Callgrind counts `rep movsb` once for each byte, so the C library must copy and fill without it.
 const TUNABLES: &str =
     "GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=1073741824:glibc.cpu.x86_rep_stosb_threshold=1073741824";
+
+pub(super) fn check_installed() -> anyhow::Result<()> {
+    Command::new("valgrind").arg("--version").output().map(drop).context("cannot run valgrind; install it")
+}
 
 /// The arguments of `env` that run a program under callgrind.
 pub(super) fn arguments(profile: &Path) -> [String; 6] {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
+use std::io::Write as _;
 use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use serde::Serialize;
 
 use crate::command::Outcome;
@@ -19,10 +20,20 @@ pub(super) type Roles = BTreeMap<String, Counts>;
 /// By operation.
 pub(super) type Figures = BTreeMap<String, Roles>;
 
-/// A file that does not exist has no figures.
-pub(super) fn load(file: &Path) -> anyhow::Result<Figures> {
+/// Reads the stored figures. For an update the file may be new, but its directory must be writable.
+pub(super) fn load(file: &Path, for_update: bool) -> anyhow::Result<Figures> {
+    let cannot = |verb| format!("cannot {verb} {}; run from the repository's root, or pass --figures", file.display());
+    if for_update {
+        tempfile::tempfile_in(file.with_file_name("."))
+            .and_then(|mut trial| trial.write_all(HEADER.as_bytes()))
+            .with_context(|| cannot("write"))?;
+    }
+    if !file.exists() {
+        ensure!(for_update, cannot("find"));
+        return Ok(Figures::new());
+    }
     let read = || anyhow::Ok(toml::from_str::<Figures>(&std::fs::read_to_string(file)?)?);
-    if file.exists() { read().with_context(|| format!("cannot read {}", file.display())) } else { Ok(Figures::new()) }
+    read().with_context(|| format!("cannot read {}", file.display()))
 }
 
 pub(super) fn store(file: &Path, figures: &Figures) -> anyhow::Result<()> {
@@ -34,13 +45,17 @@ pub(super) fn store(file: &Path, figures: &Figures) -> anyhow::Result<()> {
             writeln!(text, "{role} = {{ {} }}", fields.join(", "))?;
         }
     }
-    std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
+    Ok(warifu_client::files::replace(file, text.as_bytes(), 0o644)?)
 }
 
 /// Each figure that is stored or was measured, by its full name.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     figures: BTreeMap<String, Compared>,
+    /// The operations that were neither counted nor compared.
+    left_out: Vec<String>,
+    /// Whether the measured figures have since replaced the stored ones.
+    pub(super) updated: bool,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -60,15 +75,16 @@ fn named(figures: &Figures) -> Vec<(String, f64)> {
 }
 
 impl Report {
-    pub(super) fn new(stored: &Figures, measured: &Figures) -> Self {
+    pub(super) fn new(mut stored: Figures, measured: &Figures, left_out: Vec<String>) -> Self {
+        stored.retain(|operation, _| !left_out.contains(operation));
         let mut figures = BTreeMap::<String, Compared>::new();
-        for (name, count) in named(stored) {
+        for (name, count) in named(&stored) {
             figures.entry(name).or_default().stored = Some(count);
         }
         for (name, count) in named(measured) {
             figures.entry(name).or_default().measured = Some(count);
         }
-        Self { figures }
+        Self { figures, left_out, updated: false }
     }
 }
 
@@ -82,7 +98,7 @@ impl Compared {
 
 impl Outcome for Report {
     fn passes(&self) -> bool {
-        !self.figures.is_empty() && self.figures.values().all(|figure| figure.fault().is_none())
+        self.updated || (!self.figures.is_empty() && self.figures.values().all(|figure| figure.fault().is_none()))
     }
 }
 
@@ -98,8 +114,13 @@ impl fmt::Display for Report {
             figure.fault().iter().try_for_each(|fault| write!(f, "  {fault}"))?;
             writeln!(f)?;
         }
-        if self.passes() {
-            write!(f, "PASS: no figure has grown by more than {GROWTH_PERCENT_MAX} %")
+        if !self.left_out.is_empty() {
+            writeln!(f, "Not counted: {}", self.left_out.join(", "))?;
+        }
+        if self.updated {
+            write!(f, "UPDATED: the measured figures have replaced the stored ones")
+        } else if self.passes() {
+            write!(f, "PASS: no counted figure has grown by more than {GROWTH_PERCENT_MAX} %")
         } else {
             write!(f, "FAIL: every figure must be measured, and at most {GROWTH_PERCENT_MAX} % above a stored one. ")?;
             write!(f, "Find a cause with --profiles, or accept a change with --update.")
@@ -109,14 +130,29 @@ impl fmt::Display for Report {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser as _;
+
     use super::*;
+    use crate::counts::Options;
 
     fn figures(counts: &str) -> Figures {
         toml::from_str(&format!("login.leader = {{ {counts} }}")).expect("figures")
     }
 
     fn passes(stored: &str, measured: &str) -> bool {
-        Report::new(&figures(stored), &figures(measured)).passes()
+        Report::new(figures(stored), &figures(measured), Vec::new()).passes()
+    }
+
+    #[test]
+    fn only_an_operation_that_was_left_out_may_go_unmeasured() {
+        let stored: Figures = toml::from_str("login.leader.bytes = 1\ncandidates.node.bytes = 1").expect("figures");
+        for (arguments, expected) in
+            [("", false), ("--only login,candidates", false), ("--only login", true), ("--program old", true)]
+        {
+            let options = Options::parse_from(format!("counts {arguments}").split_whitespace());
+            let report = Report::new(stored.clone(), &figures("bytes = 1"), options.left_out());
+            assert_eq!(report.passes(), expected, "{arguments}");
+        }
     }
 
     #[test]
@@ -141,9 +177,9 @@ mod tests {
     fn stored_figures_are_read_back() {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("counts.toml");
-        assert!(load(&file).expect("no file").is_empty());
+        assert!(load(&file, true).expect("no file").is_empty());
         let written = figures("instructions = 12345678901, flushes = 0.031");
         store(&file, &written).expect("written");
-        assert_eq!(load(&file).expect("read"), written);
+        assert_eq!(load(&file, false).expect("read"), written);
     }
 }

@@ -9,12 +9,13 @@ use crate::command::ClusterOptions;
 
 /// Count the instructions, flushes and bytes of operations, and compare them with the stored figures.
 ///
-/// The exit code is 1 if a figure has grown by more than 5 %, is not stored, or was not measured. It needs valgrind.
+/// The exit code is 1 if a figure has grown by more than 5 %, is not stored, or was not measured. It needs valgrind
+/// and a C compiler.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "counts", version)]
 #[command(after_help = "Examples:\n  chaos counts\n  chaos counts --only login --profiles /var/tmp/profiles")]
 pub(crate) struct Options {
-    /// Count only these operations.
+    /// Count and compare only these operations.
     #[arg(long, value_delimiter = ',', value_name = "OPERATION")]
     only: Vec<Operation>,
     /// The file of the stored figures.
@@ -42,7 +43,17 @@ pub(super) enum Operation {
 
 impl Options {
     pub(super) fn wants(&self, operation: Operation) -> bool {
-        self.only.is_empty() || self.only.contains(&operation)
+        if self.only.is_empty() {
+            operation != Operation::Candidates || self.cluster.program.is_none()
+        } else {
+            self.only.contains(&operation)
+        }
+    }
+
+    /// Returns the names of the operations that are not counted.
+    pub(super) fn left_out(&self) -> Vec<String> {
+        let all = Operation::value_variants().iter();
+        all.filter(|operation| !self.wants(**operation)).map(Operation::to_string).collect()
     }
 
     pub(super) fn wants_daemons(&self) -> bool {

@@ -47,8 +47,19 @@ const DOCUMENTS: [Series; 3] = [
 ];
 
 pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
-    let mut stored = figures::load(&options.figures)?;
+    ensure!(
+        options.cluster.program.is_none() || !options.wants(Operation::Candidates),
+        "`candidates` counts this program's own code; leave it or --program out"
+    );
+    let mut stored = figures::load(&options.figures, options.update)?;
     let directory = options.cluster.common.working_directory(PROGRESS)?;
+    // LD_PRELOAD splits at the first two, and valgrind expands the third.
+    ensure!(
+        !directory.path().to_string_lossy().contains([' ', ':', '%']),
+        "the path {} has a space, colon or percent sign; pass another --dir",
+        directory.path().display()
+    );
+    callgrind::check_installed()?;
     if let Some(profiles) = &options.profiles {
         std::fs::create_dir_all(profiles).with_context(|| format!("cannot create {}", profiles.display()))?;
     }
@@ -57,16 +68,18 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
     } else {
         Figures::new()
     };
-    if options.wants(Operation::Candidates) && options.cluster.program.is_none() {
+    if options.wants(Operation::Candidates) {
         PROGRESS.tell("candidates")?;
         let counts = candidates::count(directory.path(), options.profiles.as_deref()).await?;
         measured.insert(Operation::Candidates.to_string(), Roles::from([("node".to_owned(), counts)]));
     }
+    let mut report = Report::new(stored.clone(), &measured, options.left_out());
     if options.update {
-        stored.extend(measured.clone());
+        stored.extend(measured);
         figures::store(&options.figures, &stored)?;
+        report.updated = true;
     }
-    Ok(Report::new(&stored, &measured))
+    Ok(report)
 }
 
 async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Figures> {
