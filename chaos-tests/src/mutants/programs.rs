@@ -13,8 +13,9 @@ use cargo_metadata::{Message, TargetKind};
 use super::tree::Tree;
 use super::weakening::{Test, TestProgram, VARIABLE};
 
-/// Longest time of one test. One that hangs in a weakened program has noticed it.
-const TEST_DEADLINE: Duration = Duration::from_secs(240);
+/// A test that takes longer hangs, as in .config/nextest.toml. A hang counts as detecting a weakening, so this must be
+/// far more than any test needs on a busy machine.
+const TEST_DEADLINE: Duration = Duration::from_secs(20 * 60);
 
 /// The program that has the simulator, and tests with which cargo builds it.
 const SIMULATOR: &str = "chaos";
