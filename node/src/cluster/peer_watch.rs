@@ -144,7 +144,7 @@ async fn compare(watch: &PeerWatch, context: &NodeContext, raft: &NodeRaft) {
     *watch.majority_offset.lock() = majority.map(|peer| peer.clock_offset_millis);
     if let Some(successor) = majority.filter(|_| raft.status().is_leader) {
         tracing::warn!(to = %successor.node, "this node's clock differs from the majority's; transferring leadership");
-        raft.transfer_leadership(successor.node).await;
+        raft.transfer_leadership(successor.node);
     }
 }
 

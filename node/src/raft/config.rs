@@ -91,7 +91,7 @@ impl RaftConfig {
 
     /// Returns the length of the alternating silent and active periods of a leader that has lost its majority.
     /// Followers that still hear it stand for election and vote only while it is silent. On busy machines, votes may
-    /// split more than once in that time.
+    /// split more than once in that time. A former leader abstains for as long.
     pub(super) const fn probe(&self) -> Duration {
         self.election_max.saturating_mul(4)
     }

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
 
+use super::abstention;
 use super::compaction::Compaction;
 use super::config::RaftConfig;
 use super::inspect::InspectEntries;
@@ -44,6 +45,7 @@ struct Inner<S: ReplicatedState, I> {
     state: Arc<S>,
     liveness: Arc<LeaderLiveness>,
     silence_max: Duration,
+    abstention: Duration,
     /// Ends with the last handle.
     _background: JoinSet<()>,
 }
@@ -151,8 +153,10 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let raft = Raft::new(me, Arc::new(settings), network, log.clone(), machine)
             .await
             .map_err(|error| raft_error(&error))?;
+        let abstention = config.probe();
         let mut background = JoinSet::new();
-        background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends));
+        background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends, abstention));
+        background.spawn(abstention::abstain_when_replaced(raft.clone(), abstention));
         let compaction = Compaction { snapshot_every: config.snapshot_every, entries_kept: config.entries_kept };
         background.spawn(compaction.run(raft.clone(), Arc::clone(&snapshots)));
         background.spawn(renewal::renew_when_refused(raft.clone(), renewal));
@@ -169,6 +173,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
                 state,
                 liveness,
                 silence_max,
+                abstention,
                 _background: background,
             }),
         };
@@ -261,10 +266,9 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         tokio::time::timeout(deadline, change).await.unwrap_or_else(|_| Err(late()))
     }
 
-    /// Hands leadership to another node, before a planned stop. Returns when asked, not when done.
-    pub async fn transfer_leadership(&self, to: NodeId) {
-        // If raft has stopped there is nothing to hand over.
-        let _ = self.inner.raft.trigger().transfer_leader(u64::from(to.get())).await;
+    /// Hands leadership to another node, in the background.
+    pub fn transfer_leadership(&self, to: NodeId) {
+        tokio::spawn(abstention::hand_over(self.inner.raft.clone(), to.get().into(), self.inner.abstention));
     }
 
     /// Has the cluster elect another leader, whether or not the present one agrees: this node begins a new term, in

@@ -6,6 +6,7 @@
 //!
 //! [`RaftHandle::start`] runs a node over a [`ReplicatedState`]; [`RaftService`] answers the other nodes' requests.
 
+mod abstention;
 mod append_queue;
 mod compaction;
 mod config;

@@ -216,7 +216,7 @@ pub(super) async fn anywhere<S: ReplicatedState, I: InspectEntries>(
 }
 
 /// Waits until this node knows of another leader.
-async fn led_by_another_than<S: ReplicatedState>(raft: &Raft<TypeConfig, StateMachine<S>>, leader: u64) {
+pub(super) async fn led_by_another_than<S: ReplicatedState>(raft: &Raft<TypeConfig, StateMachine<S>>, leader: u64) {
     let mut metrics = raft.metrics();
     loop {
         if metrics.borrow_watched().current_leader.is_some_and(|now| now != leader) {

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
+use super::abstention::hand_over;
 use super::state::ReplicatedState;
 use super::state_machine::StateMachine;
 use super::types::TypeConfig;
@@ -63,6 +64,7 @@ impl SlowAppends {
 pub(super) async fn hand_over_when_slow<S: ReplicatedState>(
     raft: Raft<TypeConfig, StateMachine<S>>,
     appends: Arc<SlowAppends>,
+    abstention: Duration,
 ) {
     loop {
         appends.counted.notified().await;
@@ -82,8 +84,7 @@ pub(super) async fn hand_over_when_slow<S: ReplicatedState>(
             successor,
             "this node's links to all its followers are slow, so it is transferring leadership; check its network link"
         );
-        // If raft has stopped there is nothing to hand over.
-        let _ = raft.trigger().transfer_leader(successor).await;
+        hand_over(raft.clone(), successor, abstention).await;
         sleep(HANDOVER_PAUSE).await;
         appends.counts.lock().clear();
     }

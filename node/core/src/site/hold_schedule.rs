@@ -12,6 +12,9 @@ const PROPOSE_PAUSE_MILLIS: u64 = 10_000;
 const LEADER_PATIENCE_MILLIS: u64 = 5_000;
 /// Time for an election, after which the next leader is given the stop.
 const ELECTION_MILLIS: u64 = 2_000;
+/// The pause after a node has replaced a leader, however many stops it holds. Each election restarts the transfer of a
+/// large entry, so without it the stops behind that entry would never arrive over a slow link.
+const SUCCESSOR_PATIENCE_MILLIS: u64 = 2 * LEADER_PATIENCE_MILLIS;
 /// Pauses double up to this: a cluster that cannot log anything is not helped by more elections.
 const PAUSE_MILLIS_MAX: u64 = 60_000;
 
@@ -44,6 +47,11 @@ impl HoldSchedule {
             next_replacement: after(now, LEADER_PATIENCE_MILLIS + turn),
             replacement_pause: LEADER_PATIENCE_MILLIS,
         }
+    }
+
+    /// Postpones the next replacement, because this node has replaced a leader at `replaced`.
+    pub(super) fn spare_successor(&mut self, replaced: MonotonicMillis) {
+        self.next_replacement = self.next_replacement.max(after(replaced, SUCCESSOR_PATIENCE_MILLIS));
     }
 
     /// Returns the action that is due. Each action is returned once, and then again after a pause that doubles up to

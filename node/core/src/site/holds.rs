@@ -43,6 +43,8 @@ struct Index {
     taken: u64,
     objects: BTreeMap<StopObject, Held>,
     open: BTreeMap<StopId, OpenHold>,
+    /// When this node last replaced a leader.
+    replaced: Option<MonotonicMillis>,
 }
 
 #[derive(Debug, Default)]
@@ -167,7 +169,11 @@ impl Holds {
     /// that it knows to be committed. Only then does it blame the leader for a missing stop.
     pub fn due(&self, now: MonotonicMillis, follows: bool) -> HoldsDue {
         let mut due = HoldsDue::default();
-        for hold in self.index.write().open.values_mut() {
+        let Index { open, replaced, .. } = &mut *self.index.write();
+        for hold in open.values_mut() {
+            if let Some(replaced) = *replaced {
+                hold.schedule.spare_successor(replaced);
+            }
             let step = hold.schedule.step(now);
             if hold.is_stranded {
                 due.stranded.extend(step.propose.then_some((hold.object, hold.kind)));
@@ -175,6 +181,9 @@ impl Holds {
             }
             due.propose.extend(step.propose.then(|| hold.stop.clone()));
             due.replace_leader |= step.replace_leader && follows;
+        }
+        if due.replace_leader {
+            *replaced = Some(now);
         }
         due
     }
@@ -290,6 +299,19 @@ mod tests {
             Some(Refusal::Stopped { object }) => Some(object),
             Some(other) => panic!("{other}"),
             None => None,
+        }
+    }
+
+    #[test]
+    fn a_stop_each_second_costs_one_leader_in_ten_seconds() {
+        for (follows_from, expected) in [(0, [5, 15, 25]), (7, [7, 17, 27])] {
+            let holds = Holds::new(Vec::new(), 0, MonotonicMillis(0));
+            let replacements = (0..30).filter(|second| {
+                let now = MonotonicMillis(1_000 * u64::from(*second));
+                holds.hold(suspend(*second), true, now);
+                holds.due(now, *second >= follows_from).replace_leader
+            });
+            assert_eq!(Vec::from_iter(replacements), expected);
         }
     }
 

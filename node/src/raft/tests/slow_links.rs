@@ -8,6 +8,7 @@ use openraft::network::RPCOption;
 use openraft::raft::AppendEntriesRequest;
 use openraft::{RaftNetworkFactory as _, RaftNetworkV2 as _, Vote};
 use tokio::time::sleep;
+use warifu_protocol::NodeId;
 
 use super::harness::{Cluster, keep_leader};
 use crate::raft::network::Network;
@@ -44,6 +45,52 @@ async fn a_leader_that_reaches_everybody_slowly_hands_over() {
     }
     cluster.must_propose(slow, b"after").await;
     cluster.must_agree_and_have(&[b"after"]).await;
+}
+
+/// Gives the leader a large entry that reaches nobody, while its heartbeats and votes still arrive.
+async fn stall_leader(cluster: &Cluster) -> NodeId {
+    let slow = cluster.leader().await;
+    let last = Some(cluster.must_propose(slow, b"before").await.position.index);
+    cluster.must_agree_and_have(&[b"before"]).await;
+    cluster.lines.delay(|_, bytes| Duration::from_secs(if bytes > 10_000 { 600 } else { 0 }));
+    tokio::select! {
+        _ = cluster.must_propose(slow, &[0; 11_000]) => panic!("the entry has reached a follower"),
+        () = cluster.eventually("the longest log", || cluster.status(slow).last_log_index > last) => slow,
+    }
+}
+
+async fn leader_after(cluster: &Cluster, term: u64) -> NodeId {
+    cluster.eventually("a new term", || cluster.statuses().all(|status| status.term > term)).await;
+    cluster.leader().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replaced_leader_is_not_elected_again_for_its_longer_log() {
+    let cluster = Cluster::start(keep_leader).await;
+    let slow = stall_leader(&cluster).await;
+    let term = cluster.status(slow).term;
+    cluster.nodes[&cluster.follower_of(slow)].raft.replace_leader().await;
+    assert_ne!(leader_after(&cluster, term).await, slow);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_successor_lacks_an_entry_is_not_elected_again() {
+    let cluster = Cluster::start(keep_leader).await;
+    let slow = stall_leader(&cluster).await;
+    let term = cluster.status(slow).term;
+    cluster.nodes[&slow].raft.transfer_leadership(cluster.follower_of(slow));
+    assert_ne!(leader_after(&cluster, term).await, slow);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replaced_leader_is_elected_again_if_no_other_node_can_win() {
+    let mut cluster = Cluster::start(keep_leader).await;
+    let slow = stall_leader(&cluster).await;
+    let term = cluster.status(slow).term;
+    let [follower, lost] = cluster.followers_of(slow);
+    cluster.stop_node(lost).await;
+    cluster.nodes[&follower].raft.replace_leader().await;
+    assert_eq!(leader_after(&cluster, term).await, slow);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
