@@ -228,6 +228,17 @@ mod tests {
     }
 
     #[test]
+    fn the_cache_of_certificates_is_bounded() {
+        let mut der = Signer::new(1).certificate;
+        for number in 0..=CERTIFICATES_MAX {
+            // The signature comes last, and parsing does not verify it.
+            *der.last_chunk_mut().expect("a signature") = number.to_be_bytes();
+            assert_eq!(parse_cached(&der).expect("a certificate").der(), der);
+        }
+        assert!(CERTIFICATES.lock().len() <= CERTIFICATES_MAX);
+    }
+
+    #[test]
     fn a_document_of_the_other_kind_is_refused_before_it_is_sent() {
         let key = LocalKey::generate(KeyKind::Ed25519).expect("a key");
         let prepare =
