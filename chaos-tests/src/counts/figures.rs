@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
-use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
@@ -24,9 +23,7 @@ pub(super) type Figures = BTreeMap<String, Roles>;
 pub(super) fn load(file: &Path, for_update: bool) -> anyhow::Result<Figures> {
     let cannot = |verb| format!("cannot {verb} {}; run from the repository's root, or pass --figures", file.display());
     if for_update {
-        tempfile::tempfile_in(file.with_file_name("."))
-            .and_then(|mut trial| trial.write_all(HEADER.as_bytes()))
-            .with_context(|| cannot("write"))?;
+        warifu_client::files::check_place(file).with_context(|| cannot("write"))?;
     }
     if !file.exists() {
         ensure!(for_update, cannot("find"));

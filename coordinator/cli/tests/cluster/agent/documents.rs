@@ -45,21 +45,19 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     ensure!(!file("bad.xml").exists(), "nothing is replaced");
     ensure_eq!(sign("in.csv", "out.xml", &[])?.status.code(), Some(1), "nothing is replaced");
     ensure!(sign("in.csv", "x.xml", &["--session", "session.json"])?.status.code() == Some(2));
-    let mut full = Command::new("sh");
-    full.args([
-        "-c",
-        "trap '' XFSZ; ulimit -f 1; exec \"$0\" \"$@\"",
-        env!("CARGO_BIN_EXE_warifu"),
-        "terminal",
-        "sign",
-    ]);
-    full.args(["in.csv", "half.xml", "--holder", "dr-1"]);
-    let full = full.current_dir(run.directory.path()).env("WARIFU_AGENT", config_of(&agent)).output()?;
+    let sign_with_room = |from: &str, blocks: u8| {
+        let mut command = Command::new("sh");
+        command.arg("-c").arg(format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\""));
+        command.args([env!("CARGO_BIN_EXE_warifu"), "terminal", "sign", from, "half.xml", "--holder", "dr-1"]);
+        command.current_dir(run.directory.path()).env("WARIFU_AGENT", config_of(&agent)).output()
+    };
+    let full = sign_with_room("in.csv", 1)?;
     ensure!(full.status.code() == Some(1) && !file("half.xml").exists(), "no half a document: {full:?}");
     let number = agent.next_number("dr-1")?;
     std::fs::write(file("new.csv"), sample::prescription_data().replace("試験", "新規"))?;
     let nowhere = sign("new.csv", "missing/out.xml", &[])?;
     ensure!(nowhere.status.code() == Some(1), "{nowhere:?}");
+    ensure_eq!(sign_with_room("new.csv", 0)?.status.code(), Some(1), "the disk is full");
     agent.must_be_at("dr-1", number, "nothing is signed in vain")?;
     std::fs::write(file("long.csv"), vec![b'1'; 10 * 1024 * 1024])?;
     let long = sign("long.csv", "long.xml", &[])?;

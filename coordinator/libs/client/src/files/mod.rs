@@ -174,9 +174,11 @@ pub fn only_line(bytes: &[u8]) -> Option<Zeroizing<String>> {
     lines.next().is_none().then(|| Zeroizing::new(line.to_owned()))
 }
 
-/// Checks that a file can be created at `path`, before any work is done for it.
+/// Checks that a file can be created at `path` and that the disk is not full, before any work is done for it.
 pub fn check_place(path: &Path) -> Result<(), FileError> {
-    NamedTempFile::new_in(directory(path)).map(drop).map_err(|source| system("create", path, source))
+    NamedTempFile::new_in(directory(path))
+        .and_then(|trial| trial.as_file().write_all(&[0]))
+        .map_err(|source| system("create", path, source))
 }
 
 /// Writes a new file, durable when this returns. An existing file is never overwritten, and a partly written one is
