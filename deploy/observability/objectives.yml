@@ -24,11 +24,18 @@ groups:
           - sum by (coordinator) (increase(warifu_coordinator_platform_document_seconds_bucket{le=~"1|1\\.0"}[5m]))
         labels: { objective: signing-latency }
 
+      # Agents send no login while every coordinator reports an outage, so those logins are estimated from the last hour's.
+      # Agents wait for an election, so only an outage that pages counts.
+      - record: warifu:logins_not_sent:increase5m
+        expr: >-
+          sum by (coordinator) (increase(warifu_coordinator_logins_total{outcome="opened"}[1h])) / 12
+          * on () group_left min(1 - avg_over_time(warifu_coordinator_logins_possible[5m]))
+          and on (coordinator) max_over_time(warifu:coordinator_paged[5m])
       - record: warifu:objective_events:increase5m
-        expr: sum by (coordinator) (increase(warifu_coordinator_logins_total{outcome!="refused"}[5m]))
+        expr: sum by (coordinator) (increase(warifu_coordinator_logins_total{outcome!="refused"}[5m]) or warifu:logins_not_sent:increase5m)
         labels: { objective: logins }
       - record: warifu:objective_failures:increase5m
-        expr: sum by (coordinator) (increase(warifu_coordinator_logins_total{outcome="failed"}[5m]))
+        expr: sum by (coordinator) (increase(warifu_coordinator_logins_total{outcome="failed"}[5m]) or warifu:logins_not_sent:increase5m)
         labels: { objective: logins }
 
       # The coordinators whose failures have a page already.

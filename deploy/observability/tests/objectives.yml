@@ -60,6 +60,42 @@ tests:
       - { eval_time: 17m, alertname: WarifuBudgetBurnFast }
       - { eval_time: 20m, alertname: WarifuBudgetBurnFast }
 
+  - name: the logins that agents do not send during an outage count as failed
+    interval: 1m
+    input_series:
+      - { series: 'warifu_coordinator_logins_total{coordinator="c1",outcome="opened"}', values: "0x1 1200x20" }
+      - { series: 'warifu_coordinator_logins_total{coordinator="c1",outcome="failed"}', values: "0x22" }
+      - { series: 'warifu_coordinator_logins_possible{coordinator="c1",instance="c1"}', values: "1x3 0x9" }
+      - { series: 'warifu_coordinator_logins_possible{coordinator="c2",instance="c2"}', values: "1x3 0x9" }
+    promql_expr_test:
+      - expr: sum(warifu:objective_failures:increase5m{objective="logins"} == warifu:objective_events:increase5m)
+        eval_time: 10m
+        exp_samples: [{ labels: "{}", value: 100 }]
+
+  - name: no login is missing while another coordinator takes them
+    interval: 1m
+    input_series:
+      - { series: 'warifu_coordinator_logins_total{coordinator="c1",outcome="opened"}', values: "0x1 1200x20" }
+      - { series: 'warifu_coordinator_logins_total{coordinator="c1",outcome="failed"}', values: "0x22" }
+      - { series: 'warifu_coordinator_logins_possible{coordinator="c1",instance="c1"}', values: "1x3 0x9" }
+      - { series: 'warifu_coordinator_logins_possible{coordinator="c2",instance="c2"}', values: "1x13" }
+    promql_expr_test:
+      - expr: sum(warifu:objective_failures:increase5m{objective="logins"} == warifu:objective_events:increase5m)
+        eval_time: 10m
+        exp_samples: [{ labels: "{}", value: 0 }]
+
+  - name: no login is missing for an election
+    interval: 1m
+    input_series:
+      - { series: 'warifu_coordinator_logins_total{coordinator="c1",outcome="opened"}', values: "0x1 1200x20" }
+      - { series: 'warifu_coordinator_logins_total{coordinator="c1",outcome="failed"}', values: "0x22" }
+      - { series: 'warifu_coordinator_logins_possible{coordinator="c1",instance="c1"}', values: "1x7 0 1x4" }
+      - { series: 'warifu_coordinator_logins_possible{coordinator="c2",instance="c2"}', values: "1x7 0 1x4" }
+    promql_expr_test:
+      - expr: sum(warifu:objective_failures:increase5m{objective="logins"} == warifu:objective_events:increase5m)
+        eval_time: 10m
+        exp_samples: [{ labels: "{}", value: 0 }]
+
   - name: a stale CRL explains the failures of every coordinator
     interval: 1m
     input_series:
