@@ -99,6 +99,7 @@ pub(crate) async fn run(options: &ClusterOptions, links: &[Link], crl_bytes: u32
 enum Step {
     Log,
     Dealing,
+    Stop,
     Ceremony,
     Majority,
     Snapshot,
@@ -106,9 +107,10 @@ enum Step {
     Leader,
 }
 
-const STEPS: [(&str, Step); 7] = [
+const STEPS: [(&str, Step); 8] = [
     ("log: the node catches up on a CRL that it missed", Step::Log),
     ("dealing: an RSA key is generated and dealt to all nodes", Step::Dealing),
+    ("stop: it reaches the node behind a CRL, without an election", Step::Stop),
     ("ceremony: the node takes part in generating 256 keys", Step::Ceremony),
     ("CRL: it is uploaded while two other nodes are down", Step::Majority),
     ("snapshot: the node starts on an empty store", Step::Snapshot),
@@ -154,6 +156,7 @@ impl Trial {
                 ensure!(!self.has_installed_snapshot()?, "it was sent a snapshot and not the log");
             }
             Step::Dealing => self.fixture.take_rsa_doctor().await?,
+            Step::Stop => self.suspend_behind_crl().await?,
             Step::Ceremony => {
                 let keys = CEREMONY_CREDENTIALS_MAX as u32;
                 let bulk = self.fixture.bulk(PROGRESS, keys, DEADLINE);
@@ -189,6 +192,20 @@ impl Trial {
             }
         }
         Ok(began.elapsed())
+    }
+
+    async fn suspend_behind_crl(&self) -> anyhow::Result<()> {
+        let (cluster, credential) = (&self.fixture.cluster, self.fixture.credential());
+        bring_large_crl(cluster, self.crl_bytes).await?;
+        cluster.order(OrderCommand::Suspend { credential }, None).await?;
+        cluster.order(OrderCommand::Resume { credential }, None).await?;
+        let end = cluster.node_status(leader(cluster).await).await.context("the leader does not respond")?.applied;
+        while cluster.node_status(self.site).await.is_none_or(|status| status.applied < end) {
+            sleep(POLL).await;
+        }
+        let replaced = metric(cluster, self.site, "warifu_node_leaders_replaced_total").await;
+        ensure!(replaced == Some(0.0), "it replaced the leader because of its own link");
+        Ok(())
     }
 
     fn put_behind_link(&self, node: NodeId) {

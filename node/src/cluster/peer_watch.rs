@@ -21,6 +21,8 @@ use crate::service::NodeContext;
 
 /// Pause between two comparisons, and the time for a peer to answer.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// An entry that has been missing for less time may be on its way over a sound link.
+const MISSING_MILLIS_MIN: u64 = 1_000;
 
 /// The result of the comparisons.
 #[derive(Debug, Default)]
@@ -57,6 +59,13 @@ impl PeerWatch {
     #[must_use]
     pub fn is_clock_wrong(&self) -> bool {
         self.majority_offset.lock().is_some()
+    }
+
+    /// Returns whether an honest peer has applied entries that are missing from a log which ends at `last_index`.
+    /// A leader cannot make this true for a majority, because it needs one to commit an entry.
+    pub(crate) fn lacks_entries(&self, last_index: u64, now_millis: u64) -> bool {
+        // The meter forgets what an index covers, and these entries may not be applied yet.
+        self.lag.lock().clone().lag_millis(last_index, now_millis) >= MISSING_MILLIS_MIN
     }
 
     /// Returns the last comparison with each peer; `None` for one that did not respond.
@@ -185,6 +194,15 @@ mod tests {
         for (applied, lag_millis) in [(9, 4_000), (10, 2_000), (11, 0)] {
             watch.note(&[node(2)], 5_000, 11, &second(applied));
             assert_eq!(watch.comparisons(), [lags(lag_millis)]);
+        }
+    }
+
+    #[test]
+    fn a_log_lacks_an_entry_from_a_second_after_peers_have_applied_it() {
+        let watch = PeerWatch::default();
+        watch.lag.lock().expect(10, 5_000);
+        for (last_index, now_millis, expected) in [(9, 5_999, false), (10, 6_000, false), (9, 6_000, true)] {
+            assert_eq!(watch.lacks_entries(last_index, now_millis), expected, "{last_index} at {now_millis}");
         }
     }
 

@@ -131,8 +131,10 @@ impl StopService {
             let status = self.raft.status();
             let is_behind =
                 status.applied.map(|position| position.index) != status.committed.map(|position| position.index);
+            // The stop may be among the missing entries, and an election would restart their transfer.
+            let lacks_entries = self.orders.peer_watch.lacks_entries(status.last_log_index.unwrap_or(0), now.0);
             // A node whose clock is wrong refuses the entries of every leader, so another one would not help.
-            let takes_entries = !is_behind && !self.orders.peer_watch.is_clock_wrong();
+            let takes_entries = !is_behind && !lacks_entries && !self.orders.peer_watch.is_clock_wrong();
             let due = self.context.holds.due(now, status.leader.is_some() && !status.is_leader && takes_entries);
             for (object, kind) in due.stranded {
                 tracing::error!(
