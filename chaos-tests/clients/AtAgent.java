@@ -14,7 +14,7 @@ final class AtAgent extends Trial {
         var doctor = setup("/clinic/holder");
         var status = clinic.status("5" /* facility */);
         check(status.getCluster().getReachable(), status);
-        var session = clinic.logIn(new SessionRequest().holder(doctor).hours(8) /* facility */);
+        var session = clinic.logIn(new SessionRequest().holder(doctor).hours(8), "5" /* facility */);
         check(session.getNotAfter() > now(), session);
         check(session.getSigner().getCredential().equals(setup("/clinic/credential")), session);
 

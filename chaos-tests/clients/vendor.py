@@ -69,6 +69,7 @@ def start_registrar(stack: contextlib.ExitStack, cluster: Path, setup: Any) -> d
         desk=spki["ca-desk"],
         policy=JPKI_SIGNATURE_POLICY,
         keys="at_sites = true",
+        chain="",
         program=json.dumps(WARIFU),
     )
     (home / "registrar.toml").write_text(settings)
