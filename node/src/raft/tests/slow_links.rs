@@ -85,11 +85,11 @@ async fn a_leader_whose_successor_lacks_an_entry_is_not_elected_again() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replaced_leader_is_elected_again_if_no_other_node_can_win() {
     let mut cluster = Cluster::start(keep_leader).await;
+    let lost = cluster.follower_of(cluster.leader().await);
+    cluster.stop_node(lost).await;
     let slow = stall_leader(&cluster).await;
     let term = cluster.status(slow).term;
-    let [follower, lost] = cluster.followers_of(slow);
-    cluster.stop_node(lost).await;
-    cluster.nodes[&follower].raft.replace_leader().await;
+    cluster.nodes[&cluster.follower_of(slow)].raft.replace_leader().await;
     assert_eq!(leader_after(&cluster, term).await, slow);
 }
 
