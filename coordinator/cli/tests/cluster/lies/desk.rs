@@ -393,7 +393,7 @@ impl Case {
                 cluster.import(&new, SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng)).await?;
             values.insert("{credential}", credential.to_string());
             if given >= Given::Certificate {
-                cluster.certify(credential, &["Medical Doctor"]).await?;
+                cluster.certify(credential, &["Dentist"]).await?;
                 let (own, algorithm, terminal) =
                     (directory.join("own"), CardAlgorithm::EcdsaP384Sha384, TerminalKey::load(&run.clinic)?);
                 let doctor =
