@@ -21,7 +21,9 @@ use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statemen
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
-use crate::shared::error_body::{Code, ErrorBody};
+#[cfg(feature = "gateway")]
+use crate::shared::error_body::Code;
+use crate::shared::error_body::ErrorBody;
 use crate::shared::holder_state::{HolderState, has_logged_out};
 use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
 use crate::shared::obstacles::answer;
