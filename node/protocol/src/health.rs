@@ -167,10 +167,17 @@ impl LagMeter {
         self.pending.push_back((index, since));
     }
 
-    /// Milliseconds for which the oldest entry after `applied` has been expected; 0 if there is none.
+    /// Forgets the entries up to `applied`, and returns [`Self::missing_millis`] for the others.
     pub fn lag_millis(&mut self, applied: u64, now_millis: u64) -> u64 {
         self.pending.retain(|(index, _)| *index > applied);
-        self.pending.front().map_or(0, |(_, since)| now_millis.saturating_sub(*since))
+        self.missing_millis(applied, now_millis)
+    }
+
+    /// Milliseconds for which the oldest entry after `last_index` has been expected; 0 if there is none.
+    #[must_use]
+    pub fn missing_millis(&self, last_index: u64, now_millis: u64) -> u64 {
+        let oldest = self.pending.iter().find(|(index, _)| *index > last_index);
+        oldest.map_or(0, |(_, since)| now_millis.saturating_sub(*since))
     }
 }
 
@@ -201,6 +208,7 @@ mod tests {
         for (second, index) in [(0, 10), (1, 10), (2, 11), (3, 12)] {
             meter.expect(index, second * 1_000);
         }
+        assert_eq!([12, 10].map(|last_index| meter.missing_millis(last_index, 6_000)), [0, 4_000]);
         assert_eq!([9, 10, 11, 12].map(|applied| meter.lag_millis(applied, 6_000)), [6_000, 4_000, 3_000, 0]);
         meter.expect(20, 7_000);
         meter.expect(13, 8_000);

@@ -64,8 +64,7 @@ impl PeerWatch {
     /// Returns whether an honest peer has applied entries that are missing from a log which ends at `last_index`.
     /// A leader cannot make this true for a majority, because it needs one to commit an entry.
     pub(crate) fn lacks_entries(&self, last_index: u64, now_millis: u64) -> bool {
-        // The meter forgets what an index covers, and these entries may not be applied yet.
-        self.lag.lock().clone().lag_millis(last_index, now_millis) >= MISSING_MILLIS_MIN
+        self.lag.lock().missing_millis(last_index, now_millis) >= MISSING_MILLIS_MIN
     }
 
     /// Returns the last comparison with each peer; `None` for one that did not respond.
