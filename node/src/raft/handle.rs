@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
 
-use super::abstention;
+use super::abstention::{self, Abstention};
 use super::compaction::Compaction;
 use super::config::RaftConfig;
 use super::inspect::InspectEntries;
@@ -45,7 +45,7 @@ struct Inner<S: ReplicatedState, I> {
     state: Arc<S>,
     liveness: Arc<LeaderLiveness>,
     silence_max: Duration,
-    abstention: Duration,
+    abstention: Abstention,
     /// Ends with the last handle.
     _background: JoinSet<()>,
 }
@@ -153,10 +153,10 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let raft = Raft::new(me, Arc::new(settings), network, log.clone(), machine)
             .await
             .map_err(|error| raft_error(&error))?;
-        let abstention = config.probe();
+        let abstention = Abstention::new(config.probe());
         let mut background = JoinSet::new();
-        background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends, abstention));
-        background.spawn(abstention::abstain_when_replaced(raft.clone(), abstention));
+        background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends, abstention.clone()));
+        background.spawn(abstention::abstain_when_replaced(raft.clone(), abstention.clone()));
         let compaction = Compaction { snapshot_every: config.snapshot_every, entries_kept: config.entries_kept };
         background.spawn(compaction.run(raft.clone(), Arc::clone(&snapshots)));
         background.spawn(renewal::renew_when_refused(raft.clone(), renewal));
@@ -268,7 +268,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
 
     /// Hands leadership to another node, in the background.
     pub fn transfer_leadership(&self, to: NodeId) {
-        tokio::spawn(abstention::hand_over(self.inner.raft.clone(), to.get().into(), self.inner.abstention));
+        tokio::spawn(abstention::hand_over(self.inner.raft.clone(), to.get().into(), self.inner.abstention.clone()));
     }
 
     /// Has the cluster elect another leader, whether or not the present one agrees: this node begins a new term, in

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::abstention::hand_over;
+use super::abstention::{Abstention, hand_over};
 use super::state::ReplicatedState;
 use super::state_machine::StateMachine;
 use super::types::TypeConfig;
@@ -64,7 +64,7 @@ impl SlowAppends {
 pub(super) async fn hand_over_when_slow<S: ReplicatedState>(
     raft: Raft<TypeConfig, StateMachine<S>>,
     appends: Arc<SlowAppends>,
-    abstention: Duration,
+    abstention: Abstention,
 ) {
     loop {
         appends.counted.notified().await;
@@ -84,7 +84,7 @@ pub(super) async fn hand_over_when_slow<S: ReplicatedState>(
             successor,
             "this node's links to all its followers are slow, so it is transferring leadership; check its network link"
         );
-        hand_over(raft.clone(), successor, abstention).await;
+        hand_over(raft.clone(), successor, abstention.clone()).await;
         sleep(HANDOVER_PAUSE).await;
         appends.counts.lock().clear();
     }
