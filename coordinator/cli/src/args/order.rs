@@ -394,10 +394,14 @@ pub(crate) fn print_outcomes(console: Console, orders: &[OrderFile], outcomes: V
     console.data_all(&written.collect::<Vec<_>>(), texts);
 }
 
-/// Reports that an order is in the log, and at which index.
+/// Reports that an order took effect, and at which log index. Nodes enforce a stop before the log has it.
 #[must_use]
 pub(crate) fn applied_text(Outcome { order, answer }: &Outcome) -> String {
-    let place = answer.index.map(|index| format!(" at index {index}")).unwrap_or_default();
+    let place = match answer.index.or_else(|| answer.stop.as_ref()?.logged) {
+        Some(index) => format!(" at index {index}"),
+        None if answer.stop.is_some() => " by the nodes that gave receipts; its log entry is not confirmed".to_owned(),
+        None => String::new(),
+    };
     format!("order {order} was applied{place}")
 }
 
@@ -461,3 +465,39 @@ const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 /// One day, because the officers may work at different places.
 const VALID_HOURS: u64 = 24;
 const VALID_HOURS_MAX: u64 = limits::ORDER_MILLIS_MAX / HOUR_MILLIS;
+
+#[cfg(test)]
+mod tests {
+    use warifu_api::{StopReport, StopReportState};
+    use warifu_protocol::wire::Applied;
+    use warifu_protocol::{StopId, StopKind, StopObject};
+
+    use super::*;
+
+    #[test]
+    fn a_stop_without_a_log_index_is_not_reported_as_logged() {
+        let stop = |logged| StopReport {
+            stop: StopId::new([1; 32]),
+            object: StopObject::Credential(CredentialId::new([1; 16])),
+            kind: StopKind::Destroy,
+            state: StopReportState::Done,
+            until: None,
+            needed: 0,
+            liars: 0,
+            receipts: Vec::new(),
+            missing: Vec::new(),
+            logged,
+            gone: Vec::new(),
+        };
+        for (index, stop, end) in [
+            (None, Some(stop(None)), "its log entry is not confirmed"),
+            (None, Some(stop(Some(7))), "was applied at index 7"),
+            (Some(8), Some(stop(None)), "was applied at index 8"),
+            (None, None, "was applied"),
+        ] {
+            let answer = OrderAnswer { index, applied: Applied::Done, stop };
+            let text = applied_text(&Outcome { order: OrderId::new([2; 16]), answer });
+            assert!(text.ends_with(end), "{text}");
+        }
+    }
+}
