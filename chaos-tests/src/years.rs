@@ -242,7 +242,7 @@ impl Scenario {
         let proof = self.verified(&receipts).await?;
         let (given, needed) = (proof.nodes.len(), proof.needed);
         ensure!(given >= needed, "the receipts prove too little: {proof:?}");
-        Ok(format!("{given} of {needed} receipts that are needed, verified offline\nits next document: {refusal:#}"))
+        Ok(format!("receipts: {given} verified offline, {needed} needed\nits next document: {refusal:#}"))
     }
 
     async fn destroy(&self, condemned: &Holder) -> anyhow::Result<String> {

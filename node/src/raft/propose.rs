@@ -63,7 +63,7 @@ pub enum ProposeError {
         reason: String,
     },
     /// No answer in time. The command may be in the log or still come into it.
-    #[error("no leader applied the command within {deadline:?} (last: {last}); it may still be applied")]
+    #[error("no leader applied the command within {deadline:.1?} (last: {last}); it may still be applied")]
     Deadline {
         /// How long was tried.
         deadline: Duration,

@@ -249,7 +249,7 @@ fn reasons(report: &StopReport) -> Vec<ReceiptFault> {
 #[must_use]
 pub fn stop_text(report: &StopReport) -> Text {
     let object = &report.object;
-    let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
+    let given = format!("receipts: {} given, {} needed (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
         (StopReportState::Done, _) if report.kind == StopKind::Destroy && report.gone.len() < report.receipts.len() => {
             text!(
