@@ -53,7 +53,7 @@ impl History {
     }
 
     /// Appends days to the log in a node's data directory, and moves the whole log into its archive.
-    pub(super) async fn write(&self, data: &Path, node: NodeId, days: Range<u64>) -> anyhow::Result<()> {
+    pub(super) async fn write(&self, data: &Path, node: NodeId, days: u64) -> anyhow::Result<()> {
         let options = DatabaseOptions { cache_bytes: StoreSection::default().local_cache_bytes };
         let open = || {
             anyhow::Ok(LocalStore::open_locked(Database::open(&data.join("local.redb"), options)?, node, self.cluster)?)
@@ -65,10 +65,8 @@ impl History {
         let close =
             || anyhow::Ok(local.close_segments(local.positions()?.end, SEGMENT_ENTRIES, &Retention::default())?);
         let mut unclosed = 0;
-        if days.start == 0 {
-            local.record_applied(self.enrolments()?, through).await?;
-        }
-        for day in days {
+        local.record_applied(self.enrolments()?, through).await?;
+        for day in 0..days {
             let (logins, sessions) = self.logins(day)?;
             local.record_applied(logins, through).await?;
             for seq in 1..=SIGNATURES_PER_HOLDER {

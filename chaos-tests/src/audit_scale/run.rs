@@ -1,4 +1,4 @@
-//! Fills a node's log to each size, and measures the node.
+//! Fills one node's log in each of two clusters, and measures the two nodes by turns.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -72,82 +72,123 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     ensure!(few < many && many <= 3_000, "--large must be at least a day more than --small, and at most 3,000 days");
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     let program = options.cluster.program()?;
-    let mut cluster = Fixture::found(&directory.path().join("cluster"), &program, 1).await?;
-    cluster.start()?;
-    cluster.wait_ready(DEADLINE).await?;
-    let start = now().minus((many + 1) * DAY);
-    let history = History { cluster: cluster.genesis().cluster(), holders: options.holders, start };
-    let small = measure(&mut cluster, &program, &history, 0..few, options.starts).await?;
-    let large = measure(&mut cluster, &program, &history, few..many, options.starts).await?;
-    let restored_seconds = lose_and_restore(&mut cluster, &program, &history, many - 1).await?;
-    Ok(Report { small, large, restored_seconds })
+    let mut small = Trial::prepare(&directory.path().join("small"), &program, options.holders, few).await?;
+    let mut large = Trial::prepare(&directory.path().join("large"), &program, options.holders, many).await?;
+
+    // The sizes take turns, so that the machine's other load falls on both.
+    PROGRESS.tell("starting the nodes and searching")?;
+    for round in 0..options.starts {
+        small.measure(round).await?;
+        large.measure(round).await?;
+    }
+    PROGRESS.tell("exporting all signatures")?;
+    Ok(Report {
+        small: small.summarize().await?,
+        large: large.summarize().await?,
+        restored_seconds: lose_and_restore(&mut large.cluster, &program, &large.history, many - 1).await?,
+    })
 }
 
-/// Adds days to the node's log, and measures the node.
-async fn measure(
-    cluster: &mut LocalCluster,
-    program: &Path,
-    history: &History,
-    days: Range<u64>,
-    starts: u32,
-) -> anyhow::Result<Measured> {
-    let (data, per_day) = (cluster.node_directory(NODE).join("data"), u64::from(history.holders) * ENTRIES_PER_HOLDER);
-    let entries = days.end * per_day;
-    PROGRESS.tell(&format!("writing the log up to {entries} entries"))?;
-    block_in_place(|| cluster.stop_node(NODE));
-    history.write(&data, NODE, days.clone()).await?;
+/// A cluster whose node has a log of one size, and the samples that were taken from it.
+struct Trial {
+    cluster: LocalCluster,
+    commands: Commands,
+    history: History,
+    days: u64,
+    entries: u64,
+    indexed_per_second: f64,
+    samples: Samples,
+}
 
-    PROGRESS.tell("indexing it")?;
-    let since = Instant::now();
-    start(cluster).await?;
-    find_a_day(cluster, history, days.end - 1).await?;
-    let indexed_per_second = ((days.end - days.start) * per_day) as f64 / since.elapsed().as_secs_f64();
+#[derive(Default)]
+struct Samples {
+    ready_seconds: Vec<f64>,
+    peak_bytes: Vec<f64>,
+    search_millis: Vec<f64>,
+    copy_seconds: Vec<f64>,
+}
 
-    PROGRESS.tell("starting the node and searching")?;
-    let (mut ready, mut peaks, mut searches) = (Vec::new(), Vec::new(), Vec::new());
-    for round in 0..starts {
-        cluster.kill_node(NODE);
-        ready.push(start(cluster).await?);
-        let auditor = open_auditor(cluster).await?;
+impl Trial {
+    /// Founds a cluster, writes the days into the node's log, and waits for their index.
+    async fn prepare(directory: &Path, program: &Path, holders: u32, days: u64) -> anyhow::Result<Self> {
+        let mut cluster = Fixture::found(directory, program, 1).await?;
+        cluster.start()?;
+        cluster.wait_ready(DEADLINE).await?;
+
+        let entries = days * u64::from(holders) * ENTRIES_PER_HOLDER;
+        PROGRESS.tell(&format!("writing a log of {entries} entries"))?;
+        let history = History { cluster: cluster.genesis().cluster(), holders, start: now().minus((days + 1) * DAY) };
+        block_in_place(|| cluster.stop_node(NODE));
+        history.write(&cluster.node_directory(NODE).join("data"), NODE, days).await?;
+
+        PROGRESS.tell("indexing it")?;
+        let since = Instant::now();
+        start(&mut cluster).await?;
+        find_a_day(&cluster, &history, days - 1).await?;
+        let indexed_per_second = entries as f64 / since.elapsed().as_secs_f64();
+
+        let commands = Commands::of(&cluster, program);
+        let trial = Self { cluster, commands, history, days, entries, indexed_per_second, samples: Samples::default() };
+        // The first search builds the copy's index.
+        trial.search_the_copy().await?;
+        Ok(trial)
+    }
+
+    /// Kills and starts the node, then searches at the node and in a copy of its archive.
+    async fn measure(&mut self, round: u32) -> anyhow::Result<()> {
+        self.cluster.kill_node(NODE);
+        self.samples.ready_seconds.push(start(&mut self.cluster).await?);
+        let auditor = open_auditor(&self.cluster).await?;
         for number in round * SEARCHES..(round + 1) * SEARCHES {
-            let holder = History::holder(number % history.holders);
-            let filter = Filter { holder: Some(holder), ..signatures_in(history.day(u64::from(number) % days.end)) };
+            let holder = History::holder(number % self.history.holders);
+            let day = self.history.day(u64::from(number) % self.days);
+            let filter = Filter { holder: Some(holder), ..signatures_in(day) };
             let since = Instant::now();
             let found = auditor.entries(&filter, Records::Omit, ROWS_MAX, &Silent).await?;
-            searches.push(since.elapsed().as_secs_f64() * 1e3);
+            self.samples.search_millis.push(since.elapsed().as_secs_f64() * 1e3);
             let (count, warnings) = (found.entries.len(), found.coverage.warnings());
             ensure!(count == SIGNATURES_PER_HOLDER as usize, "{filter}: {count} entries; {warnings:?}");
         }
-        peaks.push(Memory::of(cluster.node_process(NODE).context("the node is not running")?)?.peak_bytes as f64);
+        let process = self.cluster.node_process(NODE).context("the node is not running")?;
+        self.samples.peak_bytes.push(Memory::of(process)?.peak_bytes as f64);
+        let seconds = self.search_the_copy().await?;
+        self.samples.copy_seconds.push(seconds);
+        Ok(())
     }
-    let bytes = DiskBytes {
-        segments: bytes_in(&data.join("archive"), "segment")?,
-        records: bytes_in(&data.join("archive"), "records")?,
-        index: bytes_in(&data.join("index"), "sqlite")?,
-        local_store: data.join("local.redb").metadata()?.len(),
-    };
-    let (commands, Range { start, end }) = (Commands::of(cluster, program), history.day(0));
-    let day = format!(
-        "--archive node-{NODE}/data/archive --index index --holder {} --from {start} --to {end}",
-        History::holder(1)
-    );
-    let mut copies = Vec::new();
-    // The first run builds the index.
-    for _ in 0..=starts.max(2) {
-        copies.push(export(cluster, &commands, &day, SIGNATURES_PER_HOLDER.into()).await?.0);
+
+    /// Returns the seconds that the command takes to find one holder's day in the archive's files.
+    async fn search_the_copy(&self) -> anyhow::Result<f64> {
+        let Range { start, end } = self.history.day(0);
+        let holder = History::holder(1);
+        let day =
+            format!("--archive node-{NODE}/data/archive --index index --holder {holder} --from {start} --to {end}");
+        Ok(export(&self.cluster, &self.commands, &day, SIGNATURES_PER_HOLDER.into()).await?.0)
     }
-    let all = entries / ENTRIES_PER_HOLDER * u64::from(SIGNATURES_PER_HOLDER);
-    Ok(Measured {
-        entries,
-        copy_seconds: median(&copies[1..]),
-        export_bytes: export(cluster, &commands, &format!("--limit {entries}"), all).await?.1,
-        ready_seconds: median(&ready),
-        peak_bytes: median(&peaks),
-        search_millis: median(&searches),
-        indexed_per_second,
-        bytes,
-        logins: entries / ENTRIES_PER_HOLDER,
-    })
+
+    /// Returns the medians of the samples, the sizes of the files, and the memory of an export of all signatures.
+    async fn summarize(&self) -> anyhow::Result<Measured> {
+        let Self { cluster, commands, entries, samples, .. } = self;
+        let data = cluster.node_directory(NODE).join("data");
+        let bytes = DiskBytes {
+            segments: bytes_in(&data.join("archive"), "segment")?,
+            records: bytes_in(&data.join("archive"), "records")?,
+            index: bytes_in(&data.join("index"), "sqlite")?,
+            local_store: data.join("local.redb").metadata()?.len(),
+        };
+        let logins = entries / ENTRIES_PER_HOLDER;
+        let signatures = logins * u64::from(SIGNATURES_PER_HOLDER);
+        Ok(Measured {
+            entries: *entries,
+            copy_seconds: median(&samples.copy_seconds),
+            export_bytes: export(cluster, commands, &format!("--limit {entries}"), signatures).await?.1,
+            ready_seconds: median(&samples.ready_seconds),
+            peak_bytes: median(&samples.peak_bytes),
+            search_millis: median(&samples.search_millis),
+            indexed_per_second: self.indexed_per_second,
+            bytes,
+            logins,
+        })
+    }
 }
 
 /// Exports signatures with the command, and returns its seconds and its peak memory.
