@@ -43,8 +43,10 @@ install_cargo_tool() {
     if ! is_installed && command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$TOOLS/$name" -c conda-forge "$name>=$oldest,<=$version" || echo "micromamba has no $name"
     fi
+    # A tool's own manifest may optimize all its dependencies, even with --debug.
     is_installed || RUSTC_WORKSPACE_WRAPPER='' CARGO_PROFILE_DEV_DEBUG=0 \
-        cargo install "$name" --debug --locked --version "$version" --root "$TOOLS/$name"
+        cargo install "$name" --debug --locked --version "$version" --root "$TOOLS/$name" \
+        --config 'profile.dev.package."*".opt-level=0'
     hash -r
 }
 
