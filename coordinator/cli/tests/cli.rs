@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
+use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::KeyRules;
 use warifu_testkit::Officers;
@@ -70,8 +71,22 @@ impl Desk {
         assert!(!told.contains("panicked"), "{words}: {told}");
     }
 
-    /// An unsigned genesis of three sites with four officers, made by the commands alone.
-    fn found(&self) {
+    /// Creates an officer's key with the command, and returns her entry for the genesis.
+    fn new_officer(&self, id: &str, role: &str) -> String {
+        self.must(&format!("officer new-key --id {id} --role {role} --out {id}.key --passphrase-file passphrase"))
+    }
+
+    /// As [`Self::new_officer`], with a key that is cheap to unlock. Unlocking would take most of a test's time.
+    fn cheap_officer(&self, id: &str, role: &str) -> String {
+        let passphrase = Passphrase::read(&self.path("passphrase")).unwrap();
+        let role = serde_json::from_value(role.into()).unwrap();
+        let file = self.path(&format!("{id}.key"));
+        let key = OfficerKeyFile::create_with(Kdf::Cheap, &file, id.parse().unwrap(), role, &passphrase).unwrap();
+        toml::to_string(key.officer()).unwrap()
+    }
+
+    /// Writes an unsigned genesis of three sites with four officers.
+    fn found(&self, new_officer: fn(&Self, &str, &str) -> String) {
         for id in 1..=3 {
             let node = NodeKeys::init(&self.path(&format!("n{id}")), warifu_testkit::node(id), "h:1").unwrap();
             self.write(&format!("n{id}.toml"), toml::to_string(&node).unwrap());
@@ -79,9 +94,7 @@ impl Desk {
         let entry = self.must("genesis new-coordinator --id c1 --dir c1");
         self.write("c1.toml", entry);
         for (id, role) in OFFICERS {
-            let entry = self
-                .must(&format!("officer new-key --id {id} --role {role} --out {id}.key --passphrase-file passphrase"));
-            self.write(&format!("{id}.toml"), entry);
+            self.write(&format!("{id}.toml"), new_officer(self, id, role));
         }
         self.must("trial-ca new --kind hpki --dir hpki");
         self.must("trial-ca new --kind jpki --dir jpki");
@@ -91,7 +104,7 @@ impl Desk {
     /// With a genesis that every officer has signed.
     fn founded() -> Self {
         let desk = Self::new();
-        desk.found();
+        desk.found(Self::cheap_officer);
         for (id, _) in OFFICERS {
             desk.must(&format!("{} --yes", sign_genesis(id)));
         }
@@ -241,14 +254,14 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
 #[test]
 fn a_genesis_is_signed_by_every_officer_once_and_only_by_them() {
     let desk = Desk::new();
-    desk.found();
+    desk.found(Desk::new_officer);
     desk.refuses("genesis check genesis.toml", 1, "officer op-1 has not signed");
     desk.refuses(&sign_genesis("op-1"), 1, "pass `--yes`");
     for (id, _) in OFFICERS {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }
     let twice = format!("{} --yes", sign_genesis("op-1"));
-    desk.must("officer new-key --id eve --role operator --out eve.key --passphrase-file passphrase");
+    desk.new_officer("eve", "operator");
     let stranger = format!("{} --yes", sign_genesis("eve"));
     desk.refuses(&twice, 1, "has signed this genesis already");
     desk.refuses(&stranger, 1, "does not name officer eve");
@@ -518,8 +531,7 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     );
     let mut spares = String::new();
     for (id, role) in [("op-3", "operator"), ("so-3", "security-officer")] {
-        let new = format!("officer new-key --id {id} --role {role} --out {id}.key --passphrase-file passphrase");
-        desk.write(&format!("{id}.toml"), desk.must(&new));
+        desk.write(&format!("{id}.toml"), desk.cheap_officer(id, role));
         spares.push_str(&format!(" --officer {id}.toml"));
     }
     fs::remove_file(desk.path("genesis.toml")).unwrap();
