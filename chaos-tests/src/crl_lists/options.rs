@@ -8,6 +8,7 @@ use crate::command::ClusterOptions;
 /// login latency and memory with those of a cluster that has two CRLs.
 ///
 /// Each cluster has five nodes with threshold three and one coordinator, as processes on the loopback interface.
+/// The nodes have page caches of 1 MiB, so the memory compared is that which no setting bounds.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "crl-lists", version)]
 pub struct Options {

@@ -10,6 +10,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_document::sample;
 use warifu_measure::{Latencies, Memory, Spread, load_average};
+use warifu_node::config::StoreSection;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CrlSet, DocumentKind, NodeId};
 use warifu_trial::card::new_trial_card_at;
@@ -19,7 +20,7 @@ use warifu_trial::pki::TrialJpki;
 use super::options::Options;
 use super::report::{Day, Logins, Report};
 use crate::command::Progress;
-use crate::fixture::{Fixture, document_id, opening};
+use crate::fixture::{Fixture, NODES, document_id, opening};
 use crate::sign_latency::throughput;
 
 const PROGRESS: Progress = Progress("crl-lists");
@@ -36,6 +37,9 @@ const CALLERS: (u32, u32) = (4, 32);
 /// Time for them; it ends when the sessions' numbers are spent.
 const DAY: Duration = Duration::from_secs(60);
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+/// The size of each page cache. The CRLs would fill caches of the default size and the other cluster's work would not,
+/// so the ratio would measure a setting.
+const CACHE_BYTES: usize = 1 << 20;
 
 /// Sets up two clusters, measures, and takes them down.
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
@@ -43,8 +47,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let program = options.cluster.program()?;
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     PROGRESS.tell("founding two clusters")?;
-    let mut few = Fixture::set(&directory.path().join("few"), &program).await?;
-    let mut many = Fixture::set(&directory.path().join("many"), &program).await?;
+    let mut few = start_cluster(&directory.path().join("few"), &program).await?;
+    let mut many = start_cluster(&directory.path().join("many"), &program).await?;
     let doctors = [doctor_of_a_municipality(&few).await?, doctor_of_a_municipality(&many).await?];
     let mut session = many.log_in().await?;
     let mut days = Vec::new();
@@ -70,6 +74,19 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     }
     let days = <[Day; 2]>::try_from(days).ok().context("two days")?;
     Ok(Report { load_average: [before, after], few, days, many })
+}
+
+async fn start_cluster(directory: &Path, program: &Path) -> anyhow::Result<Fixture> {
+    let cluster = Fixture::found(directory, program, 1).await?;
+    for node in (1..=NODES).filter_map(NodeId::new) {
+        let store = StoreSection {
+            state_cache_bytes: CACHE_BYTES,
+            log_cache_bytes: CACHE_BYTES,
+            local_cache_bytes: CACHE_BYTES,
+        };
+        cluster.configure_node(node, |config| config.store = store)?;
+    }
+    Fixture::open(cluster).await
 }
 
 fn point(municipality: u32) -> String {
