@@ -1,6 +1,6 @@
 //! A gauge of the machine's speed during another measurement.
 //!
-//! Now and then a thread makes one signature of the [floor](super::floor) and notes the processor time that it took.
+//! Now and then a thread makes one signature of the [floor](super::floor()) and notes the processor time that it took.
 //! Waiting for the cluster's threads does not count in that; a host that gives less for the same time does.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};

@@ -1,4 +1,4 @@
-//! `torment`: the real daemons run as processes behind [proxies](crate::proxy), under combined faults and signing load.
+//! `torment`: the real daemons run as processes behind proxies, under combined faults and signing load.
 //! Afterwards every disk is read and the invariants are checked across all of them.
 
 mod checker;

@@ -1,4 +1,4 @@
-//! One node's view of a repair attempt, from which the [terms](crate::ceremony::terms) of its scalars follow.
+//! One node's view of a repair attempt, from which the [terms] of its scalars follow.
 
 use warifu_protocol::Sha256;
 
