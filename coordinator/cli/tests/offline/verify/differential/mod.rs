@@ -17,7 +17,7 @@ use self::rules::{EXPIRED, Findings, NO_CRL, NO_POLICY, PATH_TOO_LONG, REVOKED, 
 
 const CASES: u64 = 10;
 /// Seeds for the classes that the first cases lack. After a change of the generator, take them from a long run.
-const RARE_SEEDS: [u64; 12] = [12, 19, 45, 49, 59, 73, 141, 145, 154, 184, 194, 893];
+const RARE_SEEDS: [u64; 13] = [12, 19, 45, 49, 59, 73, 141, 145, 154, 184, 194, 378, 893];
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {

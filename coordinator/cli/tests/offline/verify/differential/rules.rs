@@ -29,7 +29,7 @@ impl Verdict {
 pub(super) enum Rule {
     /// One clean path suffices. OpenSSL judges only the first that it finds.
     EveryPathIsTried,
-    /// An anchor needs no CRL, also if it is no root.
+    /// An anchor needs no CRL, also if it is no root. Its issuer is not listed, so a CRL of that CA does not count.
     AnchorNeedsNoCrl,
     /// A path without a CRL still fails for its other faults. OpenSSL stops at the missing CRL.
     MissingCrlHidesNothing,
@@ -95,8 +95,10 @@ impl<'a> Findings<'a> {
         let Self { hierarchy, on_all, paths, .. } = self;
         let (own, best) = (Verdict::of(on_all), self.verdict(&[]));
         let mut on_paths = paths.iter().flat_map(|(path, _)| path);
-        let is_about_anchor =
-            |path: &[&Certificate]| *on_all == [(NO_CRL, path.len() - 1)] && !path[path.len() - 1].is_root();
+        let is_about_anchor = |path: &[&Certificate]| {
+            let anchor = path.len() - 1;
+            (*on_all == [(NO_CRL, anchor)] || *on_all == [(REVOKED, anchor)]) && !path[anchor].is_root()
+        };
         let has_higher_crl = |one: &&Certificate| {
             one.is_link() && hierarchy.crls[one.key] != Crl::Fresh && hierarchy.crls[one.issuer] != Crl::Missing
         };
