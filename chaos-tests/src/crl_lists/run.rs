@@ -86,7 +86,9 @@ async fn start_cluster(directory: &Path, program: &Path) -> anyhow::Result<Fixtu
         };
         cluster.configure_node(node, |config| config.store = store)?;
     }
-    Fixture::open(cluster).await
+    let mut fixture = Fixture::open(cluster).await?;
+    fixture.take_rsa_doctor().await?;
+    Ok(fixture)
 }
 
 fn point(municipality: u32) -> String {
