@@ -85,7 +85,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     Ok(Report {
         small: small.summarize().await?,
         large: large.summarize().await?,
-        restored_seconds: lose_and_restore(&mut large.cluster, &program, &large.history, many - 1).await?,
+        restored_seconds: large.lose_and_restore().await?,
     })
 }
 
@@ -189,6 +189,29 @@ impl Trial {
             logins,
         })
     }
+
+    /// Replaces the node's disk, and returns the seconds from the return of its old archive until a search is complete.
+    async fn lose_and_restore(&mut self) -> anyhow::Result<f64> {
+        let Self { cluster, commands, history, days, .. } = self;
+        let day = *days - 1;
+        PROGRESS.tell("replacing the node's disk")?;
+        let lost = site::lose_disk(cluster, NODE)?;
+        site::replace_store(cluster, commands, NODE).await?;
+        cluster.wait_ready(DEADLINE).await?;
+        let without = search_a_day(&open_auditor(cluster).await?, history, day).await?;
+        let is_named = without.coverage.unheard.iter().any(|unheard| unheard.log == LogId { node: NODE, store: 0 });
+        ensure!(without.rows.is_empty() && is_named, "the lost log is not named: {:?}", without.warnings());
+
+        PROGRESS.tell("searching its old archive")?;
+        let (archive, since) = (cluster.node_directory(NODE).join("data/archive"), Instant::now());
+        std::fs::create_dir_all(&archive)?;
+        for store in std::fs::read_dir(lost.join("archive"))? {
+            let store = store?;
+            std::fs::rename(store.path(), archive.join(store.file_name()))?;
+        }
+        find_a_day(cluster, history, day).await?;
+        Ok(since.elapsed().as_secs_f64())
+    }
 }
 
 /// Exports signatures with the command, and returns its seconds and its peak memory.
@@ -209,32 +232,6 @@ async fn export(cluster: &LocalCluster, commands: &Commands, options: &str, rows
     let (seconds, lines) = (since.elapsed().as_secs_f64(), BufReader::new(File::open(file)?).lines().count() as u64);
     ensure!(lines == rows + 1, "`{line}` wrote {lines} lines for {rows} signatures");
     Ok((seconds, peak as f64))
-}
-
-/// Replaces the node's disk, and returns the seconds from the return of its old archive until a search is complete.
-async fn lose_and_restore(
-    cluster: &mut LocalCluster,
-    program: &Path,
-    history: &History,
-    day: u64,
-) -> anyhow::Result<f64> {
-    PROGRESS.tell("replacing the node's disk")?;
-    let (lost, commands) = (site::lose_disk(cluster, NODE)?, Commands::of(cluster, program));
-    site::replace_store(cluster, &commands, NODE).await?;
-    cluster.wait_ready(DEADLINE).await?;
-    let without = search_a_day(&open_auditor(cluster).await?, history, day).await?;
-    let is_named = without.coverage.unheard.iter().any(|unheard| unheard.log == LogId { node: NODE, store: 0 });
-    ensure!(without.rows.is_empty() && is_named, "the lost log is not named: {:?}", without.warnings());
-
-    PROGRESS.tell("searching its old archive")?;
-    let (archive, since) = (cluster.node_directory(NODE).join("data/archive"), Instant::now());
-    std::fs::create_dir_all(&archive)?;
-    for store in std::fs::read_dir(lost.join("archive"))? {
-        let store = store?;
-        std::fs::rename(store.path(), archive.join(store.file_name()))?;
-    }
-    find_a_day(cluster, history, day).await?;
-    Ok(since.elapsed().as_secs_f64())
 }
 
 /// Searches for a facility's day, which takes several pages, until no log reports a gap.
