@@ -8,6 +8,7 @@ use tokio::time::timeout;
 use warifu_api::{FactsAnswer, Problem, ProblemCode};
 use warifu_protocol::Fault;
 use warifu_protocol::facts::{FactQuery, QUESTIONS_MAX, Question};
+use warifu_protocol::limits::{CERTIFICATE_BYTES_MAX, REVOCATION_QUERIES_MAX};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
@@ -41,9 +42,11 @@ pub(super) async fn facts(
         None
     };
     if !query.is_within_limits() {
-        return Err(
-            malformed(format!("a query may have at most {QUESTIONS_MAX} questions, each with a short key")).into()
+        let detail = format!(
+            "a query may have at most {QUESTIONS_MAX} questions, each with a short key, or {REVOCATION_QUERIES_MAX} \
+             certificates of at most {CERTIFICATE_BYTES_MAX} bytes"
         );
+        return Err(malformed(detail).into());
     }
     let too_old = || {
         let detail = "the nodes sign facts only once all of them run version 0.4.0; upgrade the remaining nodes";

@@ -21,6 +21,9 @@ use crate::{
 
 /// Questions in one query, where each row of a page counts as one. An asker with more sends several.
 pub const QUESTIONS_MAX: usize = 256;
+/// A question with a certificate counts as this many, because every node parses the certificate.
+#[cfg(feature = "version-5")]
+const CERTIFICATE_WEIGHT: usize = QUESTIONS_MAX / crate::limits::REVOCATION_QUERIES_MAX;
 
 /// Questions for every node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -97,6 +100,9 @@ pub enum Question {
     /// Which credentials has this holder had? Since version 5.
     #[cfg(feature = "version-5")]
     CredentialsOf(Name),
+    /// Does an active CRL list this certificate? It counts as 8 questions. Since version 5.
+    #[cfg(feature = "version-5")]
+    Revocation(crate::wire::RevocationQuery),
 }
 
 /// The digest of no order. [`Question::Order`] shows it as applied once any credential has a next or a former key. Nodes
@@ -167,6 +173,9 @@ pub enum Answer {
     /// The oldest first, including destroyed ones.
     #[cfg(feature = "version-5")]
     CredentialsOf(Vec<CredentialId>),
+    /// Absent if the certificate cannot be read.
+    #[cfg(feature = "version-5")]
+    Revocation(Option<crate::wire::RevocationView>),
 }
 
 /// How far a cluster is on its way to being strict.
@@ -277,6 +286,9 @@ impl FactQuery {
             Question::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX => None,
             #[cfg(feature = "version-5")]
             Question::Due(query) => (query.limit > 0).then_some(usize::from(query.limit)),
+            #[cfg(feature = "version-5")]
+            Question::Revocation(query) => (query.certificate.as_slice().len() <= crate::limits::CERTIFICATE_BYTES_MAX)
+                .then_some(CERTIFICATE_WEIGHT),
             _ => Some(1),
         };
         self.questions.iter().map(weight).sum::<Option<usize>>().is_some_and(|all| all <= QUESTIONS_MAX)

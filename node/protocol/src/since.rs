@@ -249,7 +249,8 @@ impl Question {
             | Self::Redrafted(_)
             | Self::Due(_)
             | Self::Career(_)
-            | Self::CredentialsOf(_) => 5,
+            | Self::CredentialsOf(_)
+            | Self::Revocation(_) => 5,
             Self::Credentials(_)
             | Self::Shares(_)
             | Self::Note(_)

@@ -1,8 +1,9 @@
 //! The count of signed answers.
 
 use warifu_protocol::facts::{Answer, AnswerFault, Answers, FactQuery, Question, TallyError};
-use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{Challenge, ClusterId, NodeSigned, ObjectVersion, Sha256};
+use warifu_protocol::limits::{CERTIFICATE_BYTES_MAX, REVOCATION_QUERIES_MAX};
+use warifu_protocol::wire::{ObjectRef, RevocationQuery};
+use warifu_protocol::{Blob, Challenge, ClusterId, NodeSigned, ObjectVersion, Sha256, SpkiHash};
 use warifu_testkit::{cluster_record, identity, node, node_entry_of};
 
 const CLUSTER: ClusterId = ClusterId::new([0x0c; 32]);
@@ -75,4 +76,15 @@ fn false_third_answer_makes_no_fact() {
         let expected = TallyError::TooFew { signed: 2, needed: 3, faults: Vec::from_iter(fault) };
         assert_eq!(query(1).tally(&cluster, CHAIN, &all), Err(expected), "{case}");
     }
+}
+
+#[test]
+fn the_certificates_of_a_query_are_bounded_in_number_and_size() {
+    let is_answered = |count: usize, bytes: usize| {
+        let one = RevocationQuery { certificate: Blob(vec![0; bytes]), issuer: SpkiHash::new([1; 32]) };
+        FactQuery { questions: vec![Question::Revocation(one); count], ..query(1) }.is_within_limits()
+    };
+    assert!(is_answered(REVOCATION_QUERIES_MAX, CERTIFICATE_BYTES_MAX));
+    assert!(!is_answered(REVOCATION_QUERIES_MAX + 1, 1));
+    assert!(!is_answered(1, CERTIFICATE_BYTES_MAX + 1));
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
+use warifu_api::RevocationsBody;
 use warifu_protocol::directory::{Annotation, CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::handover::{HANDOVER_NEWS_MAX, HandoverNews, Handovers};
-use warifu_protocol::wire::ObjectRef;
+use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
+use warifu_protocol::wire::{ObjectRef, RevocationQuery, RevocationView};
 use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId, UnixMillis};
 
 use crate::directory::{self, CredentialRef, DirectoryError};
@@ -148,6 +150,25 @@ impl Sites {
     pub async fn card_owners(&self, cards: &[Sha256]) -> Result<Vec<Option<CredentialId>>, FactsError> {
         let owner = |answer| if let Answer::CardOwner(owner) = answer { Some(owner) } else { None };
         Ok(self.typed(cards, Question::CardOwner, owner).await?.ok_or(DirectoryError::Unsupported)?)
+    }
+
+    /// Returns the revocation status of each certificate. If a legacy cluster seems too old to sign it, a coordinator's
+    /// answer is taken, so that applications go on during an upgrade.
+    pub async fn revocations(&self, queries: &[RevocationQuery]) -> Result<Vec<RevocationView>, FactsError> {
+        let view = |answer| if let Answer::Revocation(view) = answer { view } else { None };
+        let mut all = Vec::with_capacity(queries.len());
+        for part in queries.chunks(REVOCATION_QUERIES_MAX) {
+            let questions = Vec::from_iter(part.iter().cloned().map(Question::Revocation));
+            let views: Vec<_> = match self.ask_since_5(&questions).await? {
+                Some(answers) => answers.into_iter().filter_map(view).collect(),
+                None => self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results,
+            };
+            if views.len() != part.len() {
+                return Err(DirectoryError::Unexpected.into());
+            }
+            all.extend(views);
+        }
+        Ok(all)
     }
 
     /// Returns the sites that have consented to each of these replacements of a store, or `None` after a fallback.

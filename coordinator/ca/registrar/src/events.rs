@@ -6,9 +6,7 @@ use futures::future::join_all;
 use tokio::task::block_in_place;
 use warifu_application::{CHECKS_MAX, Dossier, Hindrance, Hold, Licence, Reason, RegistrationNumber, Stage};
 use warifu_client::clock::now;
-use warifu_facts::applications::{
-    Checks, Event, Existing, Need, Observed, Rules, advance, has_card, need, observe, revocations,
-};
+use warifu_facts::applications::{Checks, Event, Existing, Need, Observed, Rules, advance, has_card, need, observe};
 use warifu_facts::directory::Lookup;
 use warifu_pages::text;
 use warifu_protocol::wire::RevocationQuery;
@@ -102,7 +100,7 @@ impl Registrar {
                 queries.push(RevocationQuery { certificate: application.card_certificate.clone(), issuer });
             }));
         }
-        let views = revocations(self.sites.client(), &queries).await.map_err(Failure::unavailable)?;
+        let views = self.sites.revocations(&queries).await.map_err(Failure::unavailable)?;
         let owners = self.sites.card_owners(&digests).await.map_err(Failure::unavailable)?;
         for ((place, view), owner) in places.into_iter().zip(views).zip(owners) {
             results[place] = if view.listed {

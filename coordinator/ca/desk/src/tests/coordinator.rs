@@ -11,8 +11,8 @@ use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
     CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, InboxChanged,
-    KeyReceiptsAnswer, OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer,
-    StopReport, StopReportState, paths,
+    KeyReceiptsAnswer, OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RevocationsAnswer, RevocationsBody,
+    RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -23,7 +23,7 @@ use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _, in
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
-use warifu_protocol::wire::{Applied, Read};
+use warifu_protocol::wire::{Applied, Read, RevocationView};
 use warifu_protocol::{
     BootId, Command, Consent, CredentialId, FinishedPlan, InboxCommand, InboxEntry, InboxPage, InboxQuery, LogEntry,
     NodeSigned, Order, PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
@@ -167,6 +167,7 @@ impl Coordinator {
             .route(paths::CREDENTIALS, get(credentials))
             .route(paths::CREDENTIAL, get(credential))
             .route(paths::FACTS, post(facts))
+            .route(paths::REVOCATIONS, post(call_all_revoked))
             .route(paths::ORDERS, post(order))
             .route(paths::KEY_RECEIPTS, get(async |State(script): Shared| Json(script.lock().key_receipts.clone())))
             .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
@@ -223,6 +224,11 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
     let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
+}
+
+async fn call_all_revoked(Json(body): Json<RevocationsBody>) -> Json<RevocationsAnswer> {
+    let revoked = RevocationView { listed: true, fresh_until: None };
+    Json(RevocationsAnswer { results: vec![revoked; body.certificates.len()] })
 }
 
 async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Json<InboxPage> {

@@ -10,5 +10,6 @@ mod next_keys;
 mod origins;
 mod plans;
 mod results;
+mod revocations;
 mod rosters;
 mod strict_orders;

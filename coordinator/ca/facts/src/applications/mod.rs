@@ -22,7 +22,7 @@ pub use machine::{Checks, Event, Rejection, advance};
 pub use name::verified_name;
 pub use needs::{Changes, Need, Pause, Rules, need};
 pub use next_key::{is_handle_of, mark_of, new_handle};
-pub use observed::{Observed, observe, open_entries, revocations};
+pub use observed::{Observed, observe, open_entries};
 pub use obstacle::Obstacle;
 pub use orders::{carries_out, credentials_of, orders_for};
 pub use rivals::gives_way;

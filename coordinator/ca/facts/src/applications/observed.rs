@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::{ApiClient, RevocationsBody};
+use warifu_api::ApiClient;
 use warifu_application::{Dossier, Outlook, Stage, Task};
 use warifu_pki::Certificate;
 use warifu_protocol::directory::Annotation;
 use warifu_protocol::facts::{Answer, Cards, Question};
 use warifu_protocol::handover::Handovers;
 use warifu_protocol::key_directory::KeysRow;
-use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
-use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
+use warifu_protocol::wire::{CredentialState, RevocationQuery};
 use warifu_protocol::{
     Blob, ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis,
 };
@@ -43,9 +42,9 @@ pub struct Observed {
     pub notice_ends: Option<UnixMillis>,
     /// For a withdrawal, on a coordinator's word: true if an order for it is open.
     pub has_open_order: bool,
-    /// Likewise: true if a CRL lists the certificate that the CA issued for it.
+    /// For a withdrawal: true if a CRL lists the certificate that the CA issued for it.
     pub is_issued_revoked: bool,
-    /// At any stage, on a coordinator's word: true if a CRL lists its unused certificate.
+    /// At any stage: true if a CRL lists its unused certificate.
     pub is_unused_revoked: bool,
 }
 
@@ -133,11 +132,11 @@ pub async fn observe(
             observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
             if let Some(issued) = &dossier.issued {
                 observed.is_issued_revoked =
-                    is_listed(client, cluster, &issued.certificate, &issued.intermediates).await?;
+                    is_listed(sites, cluster, &issued.certificate, &issued.intermediates).await?;
             }
         }
         if let Some(unused) = &dossier.findings.unused {
-            observed.is_unused_revoked = is_listed(client, cluster, &unused.certificate, &unused.intermediates).await?;
+            observed.is_unused_revoked = is_listed(sites, cluster, &unused.certificate, &unused.intermediates).await?;
         }
         all.push(observed);
     }
@@ -157,18 +156,9 @@ async fn notice_end(client: &ApiClient, Dossier { standing, application, .. }: &
     pending.iter().find(|one| one.card == application.binding.card).map(|one| one.effective_at)
 }
 
-/// Asks a coordinator whether the cluster's CRLs list these certificates.
-pub async fn revocations(client: &ApiClient, queries: &[RevocationQuery]) -> Result<Vec<RevocationView>, FactsError> {
-    let mut all = Vec::with_capacity(queries.len());
-    for part in queries.chunks(REVOCATION_QUERIES_MAX) {
-        all.extend(client.revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results);
-    }
-    if all.len() == queries.len() { Ok(all) } else { Err(DirectoryError::Unexpected.into()) }
-}
-
 /// Asks about a certificate under each key of its CA.
 async fn is_listed(
-    client: &ApiClient,
+    sites: &Sites,
     cluster: &ClusterRecord,
     certificate: &Blob,
     intermediates: &[Blob],
@@ -182,7 +172,7 @@ async fn is_listed(
         .filter(|authority| own.as_ref().is_ok_and(|own| own.issuer() == authority.subject()))
         .map(|issuer| RevocationQuery { certificate: certificate.clone(), issuer: issuer.spki_hash() })
         .collect();
-    Ok(revocations(client, &queries).await?.iter().any(|view| view.listed))
+    Ok(sites.revocations(&queries).await?.iter().any(|view| view.listed))
 }
 
 /// Lists the open orders of the inbox, without verifying them.
