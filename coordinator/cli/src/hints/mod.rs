@@ -4,6 +4,7 @@ mod client;
 mod desk;
 
 use warifu_agent::{AgentClientError, Code};
+use warifu_api::ProblemCode;
 use warifu_application::RegistrarError;
 use warifu_client::cluster::ClusterFileError;
 use warifu_client::error::chain;
@@ -41,6 +42,9 @@ impl Hint for CommandError {
             }
             Self::Application(ApplicationError::Facts(error)) => error.hint(),
             Self::Registrar(RegistrarError::Connection(error)) => error.hint(),
+            Self::Registrar(RegistrarError::Problem(problem)) if problem.is(ProblemCode::Unavailable) => {
+                Some("this is no refusal: repeat the command later / 却下ではありません。後でやり直してください。")
+            }
             Self::Connection(error) | Self::Console(ConsoleError::Connection(error)) => error.hint(),
             Self::Credential(error) => error.hint(),
             Self::Directory(error) => error.hint(),
@@ -85,6 +89,15 @@ mod tests {
         let problem = warifu_api::Problem::from(&warifu_protocol::Refusal::CrlOlder);
         let hint = warifu_desk::orders::OrderError::Api(ApiError::Problem(problem.into())).hint();
         assert!(hint.is_some_and(|hint| hint.contains("higher number")), "{hint:?}");
+    }
+
+    #[test]
+    fn an_applicant_is_told_to_repeat_only_after_an_outage() {
+        let has_hint = |code| {
+            let problem = warifu_api::Problem::of(503, code, warifu_protocol::Fault::Cluster, "a cause");
+            CommandError::Registrar(RegistrarError::Problem(problem.into())).hint().is_some()
+        };
+        assert_eq!([ProblemCode::Unavailable, ProblemCode::ApplicationClosed].map(has_hint), [true, false]);
     }
 
     #[test]

@@ -111,7 +111,7 @@ pub(super) fn details(dossier: &Dossier) -> String {
         (
             "revocation",
             format!(
-                "not listed in {}CRL {} ({})",
+                "the signature certificate is not listed in {}CRL {} ({})",
                 if dossier.is_signer_invalid() { "the earlier " } else { "" },
                 signer.crl_number,
                 signer.crl
