@@ -117,7 +117,7 @@ impl People {
         self.keys.borrow_mut().entry(seed).or_insert_with(|| SigningKey::from_bytes(&seed)).clone()
     }
 
-    /// An order with exactly the approvals that it needs, for its object as `state` knows it.
+    /// An approved order, for its object as `state` knows it.
     pub(super) fn order(
         &self,
         state: &MemoryStore,
@@ -126,10 +126,14 @@ impl People {
         command: OrderCommand,
     ) -> Option<Order> {
         let object_version = state.version_for(&command).ok()?;
-        let body = OrderBody { cluster: self.cluster(), id, not_after, object_version, command };
+        Some(self.approve(OrderBody { cluster: self.cluster(), id, not_after, object_version, command }))
+    }
+
+    /// Gives an order exactly the approvals that it needs.
+    pub(super) fn approve(&self, body: OrderBody) -> Order {
         let rules = self.genesis.body().policy.rules_for(body.command.class());
         let approvals = rules.iter().flat_map(|rule| self.approvals(&body, rule.role, rule.count.into())).collect();
-        Some(Order { body, approvals, consents: Vec::new() })
+        Order { body, approvals, consents: Vec::new() }
     }
 
     /// Approvals of so many officers with this role.

@@ -247,6 +247,7 @@ impl World {
         self.replay_lost();
         self.bring_packets();
         self.go_on_dealing();
+        self.approve_redrafts();
         if self.bring_lists() || self.equip_clinic() || self.officers_act() {
             return;
         }

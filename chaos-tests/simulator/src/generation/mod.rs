@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::ceremony::GenerationEffect;
 use warifu_core::origin::parameters;
-use warifu_core::registry::{CredentialRecord, GenerationReads as _};
+use warifu_core::registry::{CredentialRecord, GenerationReads as _, inbox_page};
 use warifu_protocol::generation::GenerationStep;
-use warifu_protocol::{AuditEntry, Command, CredentialId, Epoch, NodeId, OrderCommand, OrderId, Sha256};
+use warifu_protocol::{
+    AuditEntry, Command, CredentialId, Epoch, InboxQuery, InboxSelection, NodeId, OrderCommand, OrderId, Sha256,
+};
 
 use self::seeds::Seeds;
 use self::trouble::Trouble;
@@ -24,6 +26,8 @@ pub(super) const BITS: u16 = 2048;
 const KEYS_MAX: u64 = 2;
 /// Chance in a thousand, at each look at a key in the queue, that officers revoke its credential.
 const WITHDRAWN: u32 = 1;
+/// Chance in a thousand, at each step of the workload, that officers notice keys that wait for a new approval.
+const NOTICED: u32 = 20;
 
 #[derive(Default)]
 pub(super) struct Generating {
@@ -57,6 +61,20 @@ impl World {
         };
         self.begin_errand(Some(number), Command::Order(order));
         true
+    }
+
+    /// Now and then officers approve the orders that the sites have redrafted after a change of the nodes.
+    pub(super) fn approve_redrafts(&mut self) {
+        let waiting = self.truth().waiting_keys().expect("a map in memory does not fail");
+        if waiting.count == 0 || !self.workload.dice.permille(NOTICED) {
+            return;
+        }
+        let open = inbox_page(self.truth(), &InboxQuery { select: InboxSelection::Open, from: 0 });
+        let entries = open.expect("a map in memory does not fail").entries.into_iter();
+        for order in entries.filter(|entry| Some(entry.batch) == waiting.batch).filter_map(|entry| entry.order) {
+            self.counters.injected("generation: order approved again", 1);
+            self.begin_errand(None, Command::Order(self.people.approve(order.body)));
+        }
     }
 
     /// Now and then officers revoke a credential whose key is in the queue.
@@ -147,19 +165,37 @@ mod tests {
     use super::super::scenarios::faultless;
     use super::*;
 
+    fn started() -> World {
+        let plan = Plan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(3, 2, 0) };
+        let mut world = World::found(plan, false).expect("a world");
+        world.start();
+        world.is_warming = false;
+        world
+    }
+
+    #[track_caller]
+    fn run_until(world: &mut World, is_there: fn(&World) -> bool) {
+        while !is_there(world) {
+            world.run_for(1);
+            assert!(world.violations.is_empty() && world.now < 60_000, "{:?}", world.violations);
+        }
+    }
+
+    #[test]
+    fn a_key_returns_to_the_queue_after_a_site_is_replaced() {
+        let mut world = started();
+        run_until(&mut world, |world| world.generating.is_open);
+        world.replace_site(world.places()[0].node);
+        run_until(&mut world, |world| world.truth().waiting_keys().is_ok_and(|keys| keys.count == 1));
+        let credential = world.workload.holders[0].credential;
+        run_until(&mut world, |world| world.truth().generation().is_ok_and(|record| record.queued == 1));
+        assert_eq!(world.truth().first_queued().expect("a state").map(|(id, _)| id), Some(credential));
+    }
+
     /// It ends with the first batch, so it costs far less than a key.
     #[test]
     fn the_observer_knows_the_seeds_of_an_attempt_and_a_crash_makes_it_void() {
-        let plan = Plan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(3, 2, 0) };
-        let mut world = World::found(plan, false).expect("a world");
-        let run_until = |world: &mut World, is_there: fn(&World) -> bool| {
-            while !is_there(world) {
-                world.run_for(1);
-                assert!(world.violations.is_empty() && world.now < 60_000, "{:?}", world.violations);
-            }
-        };
-        world.start();
-        world.is_warming = false;
+        let mut world = started();
         run_until(&mut world, |world| world.generating.seeds.hashes.len() == 3);
         assert_eq!(world.secrets.len(), 9, "each pair of nodes has two contributions and a seed");
         world.run_for(10);
