@@ -100,7 +100,8 @@ pub enum Question {
     /// Which credentials has this holder had? Since version 5.
     #[cfg(feature = "version-5")]
     CredentialsOf(Name),
-    /// Does an active CRL list this certificate? It counts as 8 questions. Since version 5.
+    /// Does an active CRL of this issuer list this certificate, which has at most 8,192 bytes? Nodes do not verify that
+    /// the issuer signed it. It counts as 8 questions. Since version 5.
     #[cfg(feature = "version-5")]
     Revocation(crate::wire::RevocationQuery),
 }
@@ -173,7 +174,7 @@ pub enum Answer {
     /// The oldest first, including destroyed ones.
     #[cfg(feature = "version-5")]
     CredentialsOf(Vec<CredentialId>),
-    /// Absent if the certificate cannot be read.
+    /// Null if the certificate cannot be read.
     #[cfg(feature = "version-5")]
     Revocation(Option<crate::wire::RevocationView>),
 }
@@ -250,7 +251,7 @@ impl NodeStatement for Answers {
 /// Signed answers make no facts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TallyError {
-    #[error("{signed} of {needed} nodes signed the answer{}", .faults.iter().map(|fault| format!("; {fault}")).collect::<String>())]
+    #[error("{signed} of the {needed} required nodes signed the answer{}", .faults.iter().map(|fault| format!("; {fault}")).collect::<String>())]
     TooFew {
         signed: usize,
         needed: usize,

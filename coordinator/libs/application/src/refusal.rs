@@ -148,7 +148,7 @@ reasons! {
         "HPKI の証明書には生年月日がありません。生年月日を記入して申請してください。",
         "An HPKI certificate has no birth date. State it in the application.";
     CardRefused = "card-refused",
-        "カードの利用者証明用（認証用）証明書またはその署名を受け付けられません。証明書が失効または期限切れの場合は、再発行を受けてから申請してください。",
+        "カードの利用者証明用（認証用）証明書またはその署名を受け付けられません。カードを確認してください。証明書が失効または期限切れの場合は、再発行を受けてから申請してください。",
         "The card's authentication certificate or its signature is not accepted. Check the card, and apply again.";
     CardInUse = "card-in-use",
         "このカードは、別の鍵か処理中の別の申請に使われています。1 枚のカードで使える鍵は 1 つです。2 つ目の資格は、HPKI カードなど別のカードで申請してください。お心当たりがなければ、登録局にご連絡ください。",

@@ -162,7 +162,7 @@ async fn a_roster_file_vouches_for_its_own_replacements() {
 async fn a_terminal_takes_only_a_chain_that_t_nodes_sign_for_its_nonce() {
     let served = Served::founded(true).with_ca(2);
     let unapplied = Served { applied_at: vec![1, 2, 2], ..served.clone() };
-    must_refuse(&served.terminal(None), unapplied.coordinator(), "2 of 3 nodes").await;
+    must_refuse(&served.terminal(None), unapplied.coordinator(), "2 of the 3 required nodes").await;
     let replaying = Served { replayed: Some(Arc::default()), ..served };
     must_take(&replaying.terminal(None), &replaying).await;
     must_refuse(&replaying.terminal(None), replaying.coordinator(), "another query").await;
