@@ -20,6 +20,8 @@ use crate::sites::Sites;
 const NAMES_DEADLINE: Duration = Duration::from_millis(750);
 /// The time for the validity of cards. The page then says that it is unknown.
 const CARDS_DEADLINE: Duration = Duration::from_secs(5);
+const UNSIGNED_REVOCATIONS: &str = "UNVERIFIED: the revocation status of certificates rests on the coordinator alone, \
+    because it or the nodes seem older than version 0.5.0";
 
 /// A value that t nodes have signed. Only [`Sites`] makes one. It holds a coordinator's answer only after a fallback,
 /// of which the user has been warned.
@@ -157,11 +159,18 @@ impl Sites {
     pub async fn revocations(&self, queries: &[RevocationQuery]) -> Result<Vec<RevocationView>, FactsError> {
         let view = |answer| if let Answer::Revocation(view) = answer { view } else { None };
         let mut all = Vec::with_capacity(queries.len());
+        // Outdated nodes are recognized only after retries, which must not be repeated for each part.
+        let mut is_outdated = false;
         for part in queries.chunks(REVOCATION_QUERIES_MAX) {
             let questions = Vec::from_iter(part.iter().cloned().map(Question::Revocation));
-            let views: Vec<_> = match self.ask_since_5(&questions).await? {
+            let signed = if is_outdated { None } else { self.ask_since_5(&questions).await? };
+            let views: Vec<_> = match signed {
                 Some(answers) => answers.into_iter().filter_map(view).collect(),
-                None => self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results,
+                None => {
+                    is_outdated = true;
+                    self.warn_once(UNSIGNED_REVOCATIONS.to_owned());
+                    self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results
+                }
             };
             if views.len() != part.len() {
                 return Err(DirectoryError::Unexpected.into());

@@ -13,7 +13,7 @@ use super::{queries, rows};
 use crate::registry::{
     GenerationReads as _, KeyReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number,
     crls_after, expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents,
-    revocation_views,
+    revocation_view,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -81,9 +81,7 @@ pub fn answer_all(
             Question::Due(query) => return Ok(due_page(state, index, query)?.map(Answer::Due)),
             Question::Career(id) => Answer::Career(career(state, &cluster.policy, *id)?.map(Box::new)),
             Question::CredentialsOf(holder) => Answer::CredentialsOf(credentials_of(state, index, holder)?),
-            Question::Revocation(query) => Answer::Revocation(
-                revocation_views(state, std::slice::from_ref(query))?.and_then(|mut views| views.pop()),
-            ),
+            Question::Revocation(query) => Answer::Revocation(revocation_view(state, &cluster.policy, query)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::{ApiClient, ApiError, Open, RevocationsBody};
+use warifu_api::{ApiClient, Open};
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
-use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
 use warifu_protocol::{Blob, Name, Sha256, UnixMillis};
 
 use super::enrol::{each_credential, rsa_key_of, unsigned_rows};
 use crate::directory::{DirectoryError, Lookup};
+use crate::facts::FactsError;
+use crate::orders::Desk;
 use crate::rsa_keys::{KeyFault, KeyReason, KeyToImport, KnownCredential, PathCertificate};
 
 /// The cluster's credentials, as far as an import depends on them.
@@ -167,16 +168,14 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
 
 /// Looks the certificates up in the cluster's CRLs, and returns the faults.
 pub(super) async fn check_revocation(
-    client: &ApiClient,
+    desk: &Desk,
     lookups: &[(&KeyToImport, PathCertificate, RevocationQuery)],
     now: UnixMillis,
-) -> Result<Vec<KeyFault>, ApiError> {
+) -> Result<Vec<KeyFault>, FactsError> {
+    let queries = Vec::from_iter(lookups.iter().map(|(.., query)| query.clone()));
     let mut faults = Vec::new();
-    for part in lookups.chunks(REVOCATION_QUERIES_MAX) {
-        let body = RevocationsBody { certificates: part.iter().map(|(.., query)| query.clone()).collect() };
-        for ((key, what, _), view) in part.iter().zip(client.revocations(&body).await?.results) {
-            faults.extend(revocation_fault(*what, view, now).map(|reason| KeyFault::file(&key.source, reason)));
-        }
+    for ((key, what, _), view) in lookups.iter().zip(desk.sites()?.revocations(&queries).await?) {
+        faults.extend(revocation_fault(*what, view, now).map(|reason| KeyFault::file(&key.source, reason)));
     }
     Ok(faults)
 }

@@ -104,7 +104,7 @@ pub async fn examine(
     let to_certify: Vec<&KeyToImport> = keys.iter().filter(|key| !known.has_certified(key)).collect();
     let knows_anchors = client.is_some() || check != ClusterCheck::Optional { roster_is_current: false };
     let current = current.as_ref().unwrap_or(desk);
-    faults.extend(certificate_faults(&to_certify, client.as_ref(), current, knows_anchors, progress).await);
+    faults.extend(certificate_faults(&to_certify, client.is_some(), current, knows_anchors, progress).await);
 
     let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(KeyFault::faulty_file).collect();
     keys.retain(|key| !faulty_files.contains(&key.source));
@@ -179,10 +179,10 @@ async fn await_earlier_run(
     Ok(())
 }
 
-/// Checks certificates against the currently pinned CAs and the cluster's CRLs, as far as a coordinator provides them.
+/// Checks certificates against the currently pinned CAs and, if it is online, the cluster's CRLs.
 async fn certificate_faults(
     keys: &[&KeyToImport],
-    client: Option<&ApiClient>,
+    is_online: bool,
     desk: &Desk,
     knows_anchors: bool,
     progress: &dyn Progress,
@@ -202,8 +202,8 @@ async fn certificate_faults(
         }
         lookups.extend(check.to_look_up.into_iter().map(|(what, query)| (key, what, query)));
     }
-    if let Some(client) = client {
-        match check_revocation(client, &lookups, now()).await {
+    if is_online {
+        match check_revocation(desk, &lookups, now()).await {
             Ok(found) => faults.extend(found),
             // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
             Err(error) => progress.warn(&Text::new(

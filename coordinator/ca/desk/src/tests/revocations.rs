@@ -1,13 +1,20 @@
 //! The revocation status of certificates, through a coordinator that calls all of them revoked.
 
+use rcgen::PublicKeyData as _;
 use warifu_api::paths;
+use warifu_client::clock::now;
+use warifu_client::files::{MODE_SECRET, replace};
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::RevocationQuery;
-use warifu_protocol::{Blob, KeyRules};
-use warifu_testkit::{Card, MockTls, World};
+use warifu_protocol::{AnchorKind, Blob, KeyRules};
+use warifu_testkit::{Ca, Card, DAY, MockTls, World, set_validity, trial_key_der, trial_key_pair};
 
 use super::coordinator::{Coordinator, Facts, desk};
+use super::origins::holder;
+use crate::Silent;
+use crate::credential::{ClusterCheck, examine};
+use crate::rsa_keys::{KeyFiles, KeyPassphrase};
 
 fn query(world: &World, serial: u64) -> RevocationQuery {
     let issuer = Certificate::parse(world.card_ca.der.as_slice()).expect("a CA").spki_hash();
@@ -41,5 +48,41 @@ async fn only_a_legacy_cluster_may_be_too_old_to_sign_a_revocation() {
         let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::TooOldForQuestions);
         let views = desk(&world, &tls, &[&one]).sites().expect("a client").revocations(&[query(&world, 77)]).await;
         assert_eq!(views.ok().map(|views| views[0].listed), expected);
+    }
+}
+
+#[tokio::test]
+async fn outdated_sites_are_asked_once_for_any_number_of_certificates() {
+    let (tls, world) = (MockTls::default(), World::founded());
+    let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::TooOldForQuestions);
+    let queries = vec![query(&world, 77); 3 * REVOCATION_QUERIES_MAX];
+    desk(&world, &tls, &[&one]).sites().expect("a client").revocations(&queries).await.expect("views");
+    // The second call for facts asks whether there are next keys.
+    assert_eq!((one.calls(paths::FACTS), one.calls(paths::REVOCATIONS)), (2, 3));
+}
+
+#[tokio::test]
+async fn an_import_refuses_only_a_certificate_that_the_sites_call_revoked() {
+    let (tls, ca) = (MockTls::default(), Ca::at(AnchorKind::HpkiSigning, "Present CA", now()));
+    let mut world = World::founded_with(|body| body.anchors[0] = ca.anchor());
+    world.now = now();
+    world.must_load_list(&ca.crl(1, world.now, &[78]), 1);
+    let one = Coordinator::of(&world, &tls);
+    let desk = desk(&world, &tls, &[&one]);
+    let directory = tempfile::tempdir().expect("a directory");
+    let [key, issued] = ["dr-1.key", "issued.der"].map(|name| directory.path().join(name));
+    replace(&key, trial_key_der(2), MODE_SECRET).expect("writes");
+    let passphrase = KeyPassphrase::Prompt(|| Err(std::io::Error::other("nobody to ask")));
+    let files = KeyFiles { keys: vec![key], list: None, as_written: false, certificates: vec![issued], passphrase };
+
+    for (serial, expected) in [(77, 0), (78, 1)] {
+        let certificate =
+            ca.certify(serial, trial_key_pair(2).der_bytes(), &holder(1).subject, "Medical Doctor", |params| {
+                set_validity(params, now().minus(DAY), now().plus(DAY));
+            });
+        std::fs::write(&files.certificates[0], certificate.as_slice()).expect("writes");
+        let found = examine(&desk, &files, (None, None), ClusterCheck::Required, &Silent).await.expect("read");
+        let faults = Vec::from_iter(found.faults.iter().map(ToString::to_string));
+        assert!(faults.len() == expected && faults.iter().all(|fault| fault.contains("revoked")), "{faults:?}");
     }
 }

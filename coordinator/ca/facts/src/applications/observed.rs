@@ -1,6 +1,6 @@
 //! What the cluster shows of an application.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_api::ApiClient;
 use warifu_application::{Dossier, Outlook, Stage, Task};
@@ -97,7 +97,7 @@ pub async fn observe(
     cluster: &ClusterRecord,
     dossiers: &[Dossier],
 ) -> Result<Vec<Observed>, FactsError> {
-    let (client, withdraws) = (sites.client(), |dossier: &Dossier| dossier.standing.stage == Stage::Withdrawal);
+    let client = sites.client();
     // The inbox is read first, so that an order which is applied meanwhile is not missed by both reads.
     let open = if dossiers.iter().any(withdraws) { open_entries(client).await? } else { Vec::new() };
     let open = Vec::from_iter(open.iter().filter_map(|entry| Some(&entry.order.as_ref()?.body.command)));
@@ -113,6 +113,7 @@ pub async fn observe(
     let recovered_at = sites.recovered_at();
     let renewals = open_credentials(dossiers, |one| matches!(one.task, Task::Renewal { .. }));
     let keys = sites.keys(&renewals).await?.unwrap_or_default();
+    let revoked = revoked_certificates(sites, cluster, dossiers).await?;
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
         let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
@@ -130,17 +131,16 @@ pub async fn observe(
         }
         if withdraws(dossier) {
             observed.has_open_order = open.iter().any(|command| carries_out(command, dossier));
-            if let Some(issued) = &dossier.issued {
-                observed.is_issued_revoked =
-                    is_listed(sites, cluster, &issued.certificate, &issued.intermediates).await?;
-            }
+            observed.is_issued_revoked = dossier.issued.iter().any(|one| revoked.contains(&one.certificate));
         }
-        if let Some(unused) = &dossier.findings.unused {
-            observed.is_unused_revoked = is_listed(sites, cluster, &unused.certificate, &unused.intermediates).await?;
-        }
+        observed.is_unused_revoked = dossier.findings.unused.iter().any(|one| revoked.contains(&one.certificate));
         all.push(observed);
     }
     Ok(all)
+}
+
+fn withdraws(dossier: &Dossier) -> bool {
+    dossier.standing.stage == Stage::Withdrawal
 }
 
 fn open_credentials(dossiers: &[Dossier], is_wanted: fn(&Dossier) -> bool) -> Vec<CredentialId> {
@@ -156,23 +156,36 @@ async fn notice_end(client: &ApiClient, Dossier { standing, application, .. }: &
     pending.iter().find(|one| one.card == application.binding.card).map(|one| one.effective_at)
 }
 
-/// Asks about a certificate under each key of its CA.
-async fn is_listed(
+/// Returns the certificates that a CRL lists, of those that are unused or were issued for a withdrawn application.
+async fn revoked_certificates(
     sites: &Sites,
     cluster: &ClusterRecord,
-    certificate: &Blob,
-    intermediates: &[Blob],
-) -> Result<bool, FactsError> {
+    dossiers: &[Dossier],
+) -> Result<BTreeSet<Blob>, FactsError> {
+    let mut queries = Vec::new();
+    for dossier in dossiers {
+        if let Some(issued) = dossier.issued.as_ref().filter(|_| withdraws(dossier)) {
+            queries.extend(revocation_queries(cluster, &issued.certificate, &issued.intermediates));
+        }
+        if let Some(unused) = &dossier.findings.unused {
+            queries.extend(revocation_queries(cluster, &unused.certificate, &unused.intermediates));
+        }
+    }
+    let views = sites.revocations(&queries).await?;
+    Ok(queries.into_iter().zip(views).filter(|(_, view)| view.listed).map(|(query, _)| query.certificate).collect())
+}
+
+/// Returns one query for each key of the certificate's CA.
+fn revocation_queries(cluster: &ClusterRecord, certificate: &Blob, intermediates: &[Blob]) -> Vec<RevocationQuery> {
     let own = Certificate::parse(certificate.as_slice());
-    let queries: Vec<_> = cluster
+    cluster
         .node_anchors()
         .map(|anchor| &anchor.certificate)
         .chain(intermediates)
         .filter_map(|der| Certificate::parse(der.as_slice()).ok())
         .filter(|authority| own.as_ref().is_ok_and(|own| own.issuer() == authority.subject()))
         .map(|issuer| RevocationQuery { certificate: certificate.clone(), issuer: issuer.spki_hash() })
-        .collect();
-    Ok(sites.revocations(&queries).await?.iter().any(|view| view.listed))
+        .collect()
 }
 
 /// Lists the open orders of the inbox, without verifying them.

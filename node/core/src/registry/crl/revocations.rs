@@ -1,10 +1,10 @@
 //! Revocation queries against the active CRLs, for clients that check certificates before they write an order.
 
 use warifu_pki::{Certificate, ListedAt, serial_digest};
-use warifu_protocol::SpkiHash;
 use warifu_protocol::career::CrlListing;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, RevocationView};
+use warifu_protocol::{Policy, SpkiHash};
 
 use super::holds::is_held;
 use super::lookup::covering;
@@ -23,18 +23,23 @@ pub fn revocation_views<S: StateStore>(
         return Ok(None);
     }
     let policy = state.cluster()?.policy;
-    let mut views = Vec::with_capacity(queries.len());
-    for RevocationQuery { certificate, issuer } in queries {
-        let Ok(certificate) = Certificate::parse(certificate.as_slice()) else { return Ok(None) };
-        let digest = serial_digest(*issuer, certificate.serial());
-        let mut view = RevocationView { listed: false, fresh_until: None };
-        for (series, record) in covering(state, *issuer, &ListedAt::of(&certificate))? {
-            view.listed |= is_listed(state, series, record.revoked, digest)?;
-            view.fresh_until = view.fresh_until.max(Some(record.fresh_until(&policy)));
-        }
-        views.push(view);
+    queries.iter().map(|query| revocation_view(state, &policy, query)).collect()
+}
+
+/// Returns `None` for a certificate that cannot be read.
+pub(crate) fn revocation_view(
+    state: &impl StateStore,
+    policy: &Policy,
+    RevocationQuery { certificate, issuer }: &RevocationQuery,
+) -> Result<Option<RevocationView>, StateStoreError> {
+    let Ok(certificate) = Certificate::parse(certificate.as_slice()) else { return Ok(None) };
+    let digest = serial_digest(*issuer, certificate.serial());
+    let mut view = RevocationView { listed: false, fresh_until: None };
+    for (series, record) in covering(state, *issuer, &ListedAt::of(&certificate))? {
+        view.listed |= is_listed(state, series, record.revoked, digest)?;
+        view.fresh_until = view.fresh_until.max(Some(record.fresh_until(policy)));
     }
-    Ok(Some(views))
+    Ok(Some(view))
 }
 
 /// Looks a holder's certificate up in the active CRLs, fresh or not.
