@@ -77,10 +77,12 @@ impl World {
         }
     }
 
-    /// Now and then officers revoke a credential whose key is in the queue.
+    /// Now and then officers revoke a credential whose key is in the queue. They always do if the remaining nodes cannot
+    /// generate it, and the holder then gets another kind.
     pub(super) fn maybe_withdraw(&mut self, number: usize, credential: CredentialId, record: &CredentialRecord) {
         let is_queued = self.truth().has_queued_keys(record.enrolled_by) == Ok(true);
-        if is_queued && !self.is_quiet && self.workload.dice.permille(WITHDRAWN) {
+        let is_stranded = parameters(self.log.cluster(), BITS).is_err();
+        if is_queued && (is_stranded || (!self.is_quiet && self.workload.dice.permille(WITHDRAWN))) {
             self.counters.injected("generation: credential revoked", 1);
             self.stop_something(number, OrderCommand::Revoke { credential });
         }
@@ -165,8 +167,9 @@ mod tests {
     use super::super::scenarios::faultless;
     use super::*;
 
-    fn started() -> World {
-        let plan = Plan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(3, 2, 0) };
+    fn started(nodes: u8, threshold: u8) -> World {
+        let plan =
+            Plan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(nodes, threshold, 0) };
         let mut world = World::found(plan, false).expect("a world");
         world.start();
         world.is_warming = false;
@@ -183,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_key_returns_to_the_queue_after_a_site_is_replaced() {
-        let mut world = started();
+        let mut world = started(3, 2);
         run_until(&mut world, |world| world.generating.is_open);
         world.replace_site(world.places()[0].node);
         run_until(&mut world, |world| world.truth().waiting_keys().is_ok_and(|keys| keys.count == 1));
@@ -192,10 +195,21 @@ mod tests {
         assert_eq!(world.truth().first_queued().expect("a state").map(|(id, _)| id), Some(credential));
     }
 
+    #[test]
+    fn a_key_is_withdrawn_if_too_few_sites_remain_to_generate_it() {
+        let mut world = started(5, 3);
+        run_until(&mut world, |world| world.generating.is_open);
+        // No key is withdrawn by chance from here on.
+        world.is_quiet = true;
+        world.order_sites(world.log.cluster().nodes[..4].to_vec());
+        run_until(&mut world, |world| world.truth().waiting_keys().is_ok_and(|keys| keys.count == 1));
+        run_until(&mut world, |world| world.truth().waiting_keys().is_ok_and(|keys| keys.count == 0));
+    }
+
     /// It ends with the first batch, so it costs far less than a key.
     #[test]
     fn the_observer_knows_the_seeds_of_an_attempt_and_a_crash_makes_it_void() {
-        let mut world = started();
+        let mut world = started(3, 2);
         run_until(&mut world, |world| world.generating.seeds.hashes.len() == 3);
         assert_eq!(world.secrets.len(), 9, "each pair of nodes has two contributions and a seed");
         world.run_for(10);
