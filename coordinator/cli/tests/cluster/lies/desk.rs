@@ -33,7 +33,7 @@ const OTHER_ROUTES: [(&[&str], &str); 7] = [
     (&[paths::ORIGINS], "forged in `warifu_desk::tests::origins`, which need not wait for a key"),
     (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::CONSENT_RULE, paths::OPENAPI], "display only"),
     (&[paths::CREDENTIALS], "display, and the moduli that only add refusals to an import"),
-    (&[paths::OBJECT_VERSION], "used only where the result is called unverified"),
+    (&[paths::OBJECT_VERSION, paths::REVOCATIONS], "used only where the result is called unverified"),
     (
         &[paths::ROSTER_CONSENTS, paths::ROSTER_PLANS],
         "forged in the tests of `warifu_desk::facts`, as it needs a replaced store",
