@@ -86,4 +86,17 @@ mod tests {
             assert_eq!(check_in::<Promise>(&truth, &facts).is_ok(), is_allowed, "{facts:?}");
         }
     }
+
+    #[test]
+    fn a_deceived_node_may_get_deleted_shares_back_only_once() {
+        let epoch = Epoch(4);
+        let truth = with_credential(|record| (record.key, record.epoch) = (Some(RsaDealt::get().key()), epoch));
+        let (site, store, credential) = (node(1), store(1), CREDENTIAL);
+        let deleted = Fact::SharesDeleted { site, store, credential, epoch: Some(epoch) };
+        let stored =
+            Fact::SharesStored { site, store, shares: vec![(credential, epoch)], scalars: Unshown(Vec::new()) };
+        let facts = [Fact::ShownVoid { site, epoch }, deleted.clone(), stored.clone(), deleted, stored];
+        assert_eq!(check_in::<Promise>(&truth, &facts[..4]), Ok(()));
+        assert!(check_in::<Promise>(&truth, &facts).is_err());
+    }
 }
