@@ -133,7 +133,7 @@ pub(crate) enum CommandError {
     /// Orders in the inbox were signed, but the nodes do not apply them.
     #[error("{count} order(s) were not applied; the inbox shows the reasons")]
     NotApplied { count: usize },
-    #[error("{count} application(s) were left out for the reasons above; any others went on")]
+    #[error("{count} application(s) were left out or refused for the reasons above; any others went on")]
     LeftOut { count: usize, kind: ErrorKind },
     #[error("{count} row(s) have failed, are unfinished or have an unknown result; any others went on")]
     RowsNotDone { count: usize, kind: ErrorKind },
