@@ -273,6 +273,21 @@ pub enum AnswerFault {
     OtherChain(NodeId),
 }
 
+impl Question {
+    /// Returns the number of questions that this one counts as, or `None` if no query may have it.
+    fn weight(&self) -> Option<usize> {
+        match self {
+            Self::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX => None,
+            #[cfg(feature = "version-5")]
+            Self::Due(query) => (query.limit > 0).then_some(usize::from(query.limit)),
+            #[cfg(feature = "version-5")]
+            Self::Revocation(query) => (query.certificate.as_slice().len() <= crate::limits::CERTIFICATE_BYTES_MAX)
+                .then_some(CERTIFICATE_WEIGHT),
+            _ => Some(1),
+        }
+    }
+}
+
 impl FactQuery {
     /// The hash that the nodes sign with their answers.
     #[must_use]
@@ -283,16 +298,21 @@ impl FactQuery {
     /// Returns true if the query is small enough to be answered.
     #[must_use]
     pub fn is_within_limits(&self) -> bool {
-        let weight = |question: &Question| match question {
-            Question::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX => None,
-            #[cfg(feature = "version-5")]
-            Question::Due(query) => (query.limit > 0).then_some(usize::from(query.limit)),
-            #[cfg(feature = "version-5")]
-            Question::Revocation(query) => (query.certificate.as_slice().len() <= crate::limits::CERTIFICATE_BYTES_MAX)
-                .then_some(CERTIFICATE_WEIGHT),
-            _ => Some(1),
-        };
-        self.questions.iter().map(weight).sum::<Option<usize>>().is_some_and(|all| all <= QUESTIONS_MAX)
+        self.questions.iter().map(Question::weight).sum::<Option<usize>>().is_some_and(|all| all <= QUESTIONS_MAX)
+    }
+
+    /// Splits questions, in sequence, into parts that each fill one query. A question that is too large for any query
+    /// gets a part of its own, which the nodes refuse.
+    pub fn parts(questions: &[Question]) -> impl Iterator<Item = &[Question]> {
+        let mut rest = questions;
+        std::iter::from_fn(move || {
+            let mut total = 0;
+            let fitting = rest.iter().take_while(|question| {
+                total += question.weight().unwrap_or(QUESTIONS_MAX);
+                total <= QUESTIONS_MAX
+            });
+            rest.split_off(..fitting.count().max(1))
+        })
     }
 
     /// Returns the answer that t nodes of `cluster` have signed for each question. `chain` is the hash of the roster

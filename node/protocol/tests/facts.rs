@@ -1,6 +1,6 @@
 //! The count of signed answers.
 
-use warifu_protocol::facts::{Answer, AnswerFault, Answers, FactQuery, Question, TallyError};
+use warifu_protocol::facts::{Answer, AnswerFault, Answers, FactQuery, QUESTIONS_MAX, Question, TallyError};
 use warifu_protocol::limits::{CERTIFICATE_BYTES_MAX, REVOCATION_QUERIES_MAX};
 use warifu_protocol::wire::{ObjectRef, RevocationQuery};
 use warifu_protocol::{Blob, Challenge, ClusterId, NodeSigned, ObjectVersion, Sha256, SpkiHash};
@@ -87,4 +87,16 @@ fn the_certificates_of_a_query_are_bounded_in_number_and_size() {
     assert!(is_answered(REVOCATION_QUERIES_MAX, CERTIFICATE_BYTES_MAX));
     assert!(!is_answered(REVOCATION_QUERIES_MAX + 1, 1));
     assert!(!is_answered(1, CERTIFICATE_BYTES_MAX + 1));
+}
+
+#[test]
+fn questions_are_split_by_their_weight() {
+    let lengths = |questions: &[Question]| Vec::from_iter(FactQuery::parts(questions).map(<[Question]>::len));
+    let certificate = |bytes| {
+        Question::Revocation(RevocationQuery { certificate: Blob(vec![0; bytes]), issuer: SpkiHash::new([1; 32]) })
+    };
+    assert!(lengths(&[]).is_empty());
+    assert_eq!(lengths(&vec![Question::Conversion; QUESTIONS_MAX + 1]), [QUESTIONS_MAX, 1]);
+    assert_eq!(lengths(&vec![certificate(1); REVOCATION_QUERIES_MAX + 1]), [REVOCATION_QUERIES_MAX, 1]);
+    assert_eq!(lengths(&[certificate(1), certificate(CERTIFICATE_BYTES_MAX + 1), certificate(1)]), [1, 1, 1]);
 }

@@ -2,7 +2,7 @@
 //!
 //! Each function returns `None` if the cluster is too old to tell, or no genesis is known. That never means "nothing".
 
-use warifu_protocol::career::{CAREERS_MAX, Career, DuePage, DueQuery, DueRow, Duty};
+use warifu_protocol::career::{Career, DuePage, DueQuery, DueRow, Duty};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::{CredentialId, Name, UnixMillis};
 
@@ -17,18 +17,14 @@ const WHOLE_LIST_PAGE: u16 = 64;
 type Facts<T> = Result<Option<Vec<Fact<T>>>, FactsError>;
 
 impl Sites {
-    /// Returns one page for each query. That takes one request if their limits add up to at most [`CAREERS_MAX`].
+    /// Returns one page for each query. That takes one request if their limits add up to at most `CAREERS_MAX`.
     pub async fn due(&self, queries: &[DueQuery]) -> Facts<DuePage> {
-        let rows: usize = queries.iter().map(|query| usize::from(query.limit)).sum();
-        let together = if rows <= usize::from(CAREERS_MAX) { usize::from(CAREERS_MAX) } else { 1 };
+        let questions = Vec::from_iter(queries.iter().copied().map(Question::Due));
+        let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
         let mut pages = Vec::new();
-        for part in queries.chunks(together) {
-            let questions = Vec::from_iter(part.iter().copied().map(Question::Due));
-            let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
-            for answer in answers {
-                let Answer::Due(page) = answer else { return Err(DirectoryError::Unexpected.into()) };
-                pages.push(Fact(page));
-            }
+        for answer in answers {
+            let Answer::Due(page) = answer else { return Err(DirectoryError::Unexpected.into()) };
+            pages.push(Fact(page));
         }
         Ok(Some(pages))
     }

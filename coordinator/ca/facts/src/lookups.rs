@@ -157,27 +157,32 @@ impl Sites {
     /// Returns the revocation status of each certificate. If a legacy cluster seems too old to sign it, a coordinator's
     /// answer is taken, so that applications go on during an upgrade.
     pub async fn revocations(&self, queries: &[RevocationQuery]) -> Result<Vec<RevocationView>, FactsError> {
+        // The keys of an import share an intermediate CA, so each certificate is asked about once.
+        let by_key = BTreeMap::from_iter(queries.iter().map(|query| ((query.issuer, &query.certificate), query)));
+        let distinct = Vec::from_iter(by_key.values().copied().cloned());
+        let questions = Vec::from_iter(distinct.iter().cloned().map(Question::Revocation));
         let view = |answer| if let Answer::Revocation(view) = answer { view } else { None };
-        let mut all = Vec::with_capacity(queries.len());
-        // Outdated nodes are recognized only after retries, which must not be repeated for each part.
-        let mut is_outdated = false;
-        for part in queries.chunks(REVOCATION_QUERIES_MAX) {
-            let questions = Vec::from_iter(part.iter().cloned().map(Question::Revocation));
-            let signed = if is_outdated { None } else { self.ask_since_5(&questions).await? };
-            let views: Vec<_> = match signed {
-                Some(answers) => answers.into_iter().filter_map(view).collect(),
-                None => {
-                    is_outdated = true;
-                    self.warn_once(UNSIGNED_REVOCATIONS.to_owned());
-                    self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results
-                }
-            };
-            if views.len() != part.len() {
-                return Err(DirectoryError::Unexpected.into());
-            }
-            all.extend(views);
+        let views = match self.ask_since_5(&questions).await? {
+            Some(answers) => answers.into_iter().filter_map(view).collect(),
+            None => self.unsigned_revocations(&distinct).await?,
+        };
+        if views.len() != distinct.len() {
+            return Err(DirectoryError::Unexpected.into());
         }
-        Ok(all)
+        let views = BTreeMap::from_iter(by_key.into_keys().zip(views));
+        Ok(queries.iter().map(|query| views[&(query.issuer, &query.certificate)]).collect())
+    }
+
+    async fn unsigned_revocations(&self, queries: &[RevocationQuery]) -> Result<Vec<RevocationView>, FactsError> {
+        // Without a genesis, the user has already been warned of that cause.
+        if self.trust().is_some() {
+            self.warn_once(UNSIGNED_REVOCATIONS.to_owned());
+        }
+        let mut views = Vec::with_capacity(queries.len());
+        for part in queries.chunks(REVOCATION_QUERIES_MAX) {
+            views.extend(self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results);
+        }
+        Ok(views)
     }
 
     /// Returns the sites that have consented to each of these replacements of a store, or `None` after a fallback.

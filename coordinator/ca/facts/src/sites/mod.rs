@@ -227,7 +227,7 @@ impl Sites {
     /// Returns the answer that t nodes have signed for each question, or `None` after a fallback.
     pub(crate) async fn ask(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
         let mut all = Vec::with_capacity(questions.len());
-        for part in questions.chunks(QUESTIONS_MAX) {
+        for part in FactQuery::parts(questions) {
             let Some(answers) = self.ask_part(part).await? else { return Ok(None) };
             all.extend(answers);
         }
@@ -239,7 +239,7 @@ impl Sites {
     pub(crate) async fn ask_since_5(&self, questions: &[Question]) -> Result<Option<Vec<Answer>>, FactsError> {
         self.recall_chain()?;
         let mut all = Vec::with_capacity(questions.len());
-        for part in questions.chunks(QUESTIONS_MAX) {
+        for part in FactQuery::parts(questions) {
             let Some(trust) = self.trust_or_warn() else { return Ok(None) };
             match self.ask_patiently(&trust, part).await {
                 Ok(answers) => all.extend(answers),
