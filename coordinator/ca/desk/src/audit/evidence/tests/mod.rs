@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod absence;
+// These tests write an archive, which only a node does, and no node runs on Windows.
+#[cfg(unix)]
 mod archived;
 mod changes;
 mod formats;
