@@ -383,6 +383,18 @@ fn an_offline_officer_reads_the_holder_from_the_order_or_from_an_rsa_import() {
 }
 
 #[test]
+fn the_dry_run_of_an_import_says_if_no_crl_was_checked() {
+    let desk = Desk::founded();
+    let key = desk.write("dr-1.key", warifu_testkit::trial_key_der(2));
+    fs::set_permissions(key, fs::Permissions::from_mode(0o600)).unwrap();
+    let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
+        --genesis genesis.toml --dry-run";
+    assert_says(&desk.must(import), &["0 problem(s); revocation is NOT CHECKED"]);
+    let preview: serde_json::Value = serde_json::from_str(&desk.must(&format!("{import} --json"))).unwrap();
+    assert_eq!(preview["crls_not_checked"], true);
+}
+
+#[test]
 fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long() {
     let desk = Desk::founded();
     let lines =

@@ -167,6 +167,7 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     let dry = Ended::of(import(keys).args(["--dry-run", "--json"]))?;
     let preview = dry.json()?;
     anyhow::ensure!(dry.code == Some(1) && preview["to_import"].as_array().map(Vec::len) == Some(1), "{preview}");
+    anyhow::ensure!(preview.get("crls_not_checked").is_none(), "{preview}");
     for says in [
         "dr-2.pem`: holder dr-2 has credential",
         "dr-5.pem`: its certificate is revoked",

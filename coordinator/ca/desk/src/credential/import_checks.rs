@@ -166,18 +166,28 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
     check
 }
 
-/// Looks the certificates up in the cluster's CRLs, and returns the faults.
+/// Looks the certificates of each key's path up in the cluster's CRLs, and returns the faults.
 pub(super) async fn check_revocation(
     desk: &Desk,
-    lookups: &[(&KeyToImport, PathCertificate, RevocationQuery)],
+    paths: &[(&KeyToImport, Vec<(PathCertificate, RevocationQuery)>)],
     now: UnixMillis,
 ) -> Result<Vec<KeyFault>, FactsError> {
-    let queries = Vec::from_iter(lookups.iter().map(|(.., query)| query.clone()));
+    let queries = Vec::from_iter(paths.iter().flat_map(|(_, path)| path).map(|(_, query)| query.clone()));
+    let mut views = desk.sites()?.revocations(&queries).await?.into_iter();
     let mut faults = Vec::new();
-    for ((key, what, _), view) in lookups.iter().zip(desk.sites()?.revocations(&queries).await?) {
-        faults.extend(revocation_fault(*what, view, now).map(|reason| KeyFault::file(&key.source, reason)));
+    for (key, path) in paths {
+        let statuses = path.iter().map(|(what, _)| *what).zip(views.by_ref());
+        faults.extend(path_faults(statuses, now).into_iter().map(|reason| KeyFault::file(&key.source, reason)));
     }
     Ok(faults)
+}
+
+fn path_faults(statuses: impl Iterator<Item = (PathCertificate, RevocationView)>, now: UnixMillis) -> Vec<KeyReason> {
+    // No upload helps a revoked path, and the cluster refuses the CRLs of a revoked CA.
+    let (revoked, others): (Vec<_>, Vec<_>) = statuses
+        .filter_map(|(what, view)| revocation_fault(what, view, now))
+        .partition(|reason| matches!(reason, KeyReason::Revoked(_)));
+    if revoked.is_empty() { others } else { revoked }
 }
 
 fn revocation_fault(what: PathCertificate, view: RevocationView, now: UnixMillis) -> Option<KeyReason> {
@@ -207,5 +217,14 @@ mod tests {
         for (listed, until, says) in [(true, Some(4), "revoked"), (false, Some(4), "stale"), (false, None, "no CRL")] {
             assert!(fault(listed, until).is_some_and(|fault| fault.contains(says)), "{says}");
         }
+    }
+
+    #[test]
+    fn nobody_is_told_to_upload_the_crl_of_a_revoked_ca() {
+        let without_crl = RevocationView { listed: false, fresh_until: None };
+        let revoked = RevocationView { listed: true, fresh_until: Some(UnixMillis(5)) };
+        let path = [(PathCertificate::Holder, without_crl), (PathCertificate::Intermediate, revoked)];
+        let faults = path_faults(path.into_iter(), UnixMillis(5));
+        assert!(matches!(faults[..], [KeyReason::Revoked(PathCertificate::Intermediate)]), "{faults:?}");
     }
 }

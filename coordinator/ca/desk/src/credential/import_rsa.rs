@@ -48,6 +48,8 @@ pub struct Examination {
     pub store: KeyStore,
     /// True if the files were checked against the cluster.
     pub is_online: bool,
+    /// True if the certificates were checked against its CRLs too.
+    pub has_checked_crls: bool,
 }
 
 /// Checks key files as the nodes would. `holder` and `subject` describe a single key that has no holder list.
@@ -104,7 +106,10 @@ pub async fn examine(
     let to_certify: Vec<&KeyToImport> = keys.iter().filter(|key| !known.has_certified(key)).collect();
     let knows_anchors = client.is_some() || check != ClusterCheck::Optional { roster_is_current: false };
     let current = current.as_ref().unwrap_or(desk);
-    faults.extend(certificate_faults(&to_certify, client.is_some(), current, knows_anchors, progress).await);
+    let is_online = client.is_some();
+    let (of_certificates, has_checked_crls) =
+        certificate_faults(&to_certify, is_online, current, knows_anchors, progress).await;
+    faults.extend(of_certificates);
 
     let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(KeyFault::faulty_file).collect();
     keys.retain(|key| !faulty_files.contains(&key.source));
@@ -120,7 +125,7 @@ pub async fn examine(
             if standing == Standing::NotHeld { &mut new } else { &mut imported }.push(key);
         }
     }
-    Ok(Examination { new, imported, imported_are_in_use, faults, faulty_files, store, is_online: client.is_some() })
+    Ok(Examination { new, imported, imported_are_in_use, faults, faulty_files, store, is_online, has_checked_crls })
 }
 
 impl KeyToImport {
@@ -179,18 +184,19 @@ async fn await_earlier_run(
     Ok(())
 }
 
-/// Checks certificates against the currently pinned CAs and, if it is online, the cluster's CRLs.
+/// Checks certificates against the currently pinned CAs and, if it is online, the cluster's CRLs. The flag is true if
+/// the CRLs were checked.
 async fn certificate_faults(
     keys: &[&KeyToImport],
     is_online: bool,
     desk: &Desk,
     knows_anchors: bool,
     progress: &dyn Progress,
-) -> Vec<KeyFault> {
+) -> (Vec<KeyFault>, bool) {
     let pinned = desk.cluster.anchors.iter();
     let signing = pinned.filter(|entry| entry.kind == AnchorKind::HpkiSigning);
     let anchors = warifu_pki::TrustAnchor::usable(signing);
-    let (mut faults, mut lookups) = (Vec::new(), Vec::new());
+    let (mut faults, mut paths) = (Vec::new(), Vec::new());
     for &key in keys {
         let check = check_certificate(key, &anchors, now());
         faults.extend(check.faults.into_iter().map(|reason| KeyFault::file(&key.source, reason)));
@@ -200,19 +206,25 @@ async fn certificate_faults(
             Some(reason) => faults.push(KeyFault::file(&key.source, reason).with(Some(Remedy::UseCurrentRoster))),
             None => {}
         }
-        lookups.extend(check.to_look_up.into_iter().map(|(what, query)| (key, what, query)));
+        paths.push((key, check.to_look_up));
     }
-    if is_online {
-        match check_revocation(desk, &lookups, now()).await {
-            Ok(found) => faults.extend(found),
-            // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
-            Err(error) => progress.warn(&Text::new(
+    if !is_online {
+        return (faults, false);
+    }
+    match check_revocation(desk, &paths, now()).await {
+        Ok(found) => {
+            faults.extend(found);
+            (faults, true)
+        }
+        // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
+        Err(error) => {
+            progress.warn(&Text::new(
                 "CRL には照合していません。",
                 format!("NOT CHECKED against the cluster's CRLs: {}", chain(&error)),
-            )),
+            ));
+            (faults, false)
         }
     }
-    faults
 }
 
 /// Longer than the cluster waits for a dealing, with an election.

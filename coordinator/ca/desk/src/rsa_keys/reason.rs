@@ -91,7 +91,7 @@ pub enum KeyReason {
     Path(PathError),
     #[error("{}", chain(.0))]
     NotForSigning(SigningCertificateError),
-    #[error("{0} is revoked: the holder needs a new key and certificate")]
+    #[error("{0} is revoked or on hold: unless the CA lifts a hold, the holder needs a new key and certificate")]
     Revoked(PathCertificate),
     #[error("the cluster has no CRL that covers {0}: {UPDATE_CRL}")]
     NoCrl(PathCertificate),

@@ -123,5 +123,10 @@ async fn an_import_refuses_only_a_certificate_that_the_sites_call_revoked() {
         let found = examine(&desk, &files, (None, None), ClusterCheck::Required, &Silent).await.expect("read");
         let faults = Vec::from_iter(found.faults.iter().map(ToString::to_string));
         assert!(faults.len() == expected && faults.iter().all(|fault| fault.contains("revoked")), "{faults:?}");
+        assert!(found.has_checked_crls);
     }
+
+    one.script.lock().facts = Facts::OfAnotherNonce;
+    let found = examine(&desk, &files, (None, None), ClusterCheck::DryRun, &Silent).await.expect("read");
+    assert!(found.is_online && found.faults.is_empty() && !found.has_checked_crls);
 }

@@ -30,6 +30,8 @@ struct Preview<'a> {
     to_import: Vec<PreviewLine<'a>>,
     imported_before: Vec<PreviewLine<'a>>,
     faults: &'a [KeyFault],
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    crls_not_checked: bool,
 }
 
 #[derive(Serialize)]
@@ -57,11 +59,19 @@ pub(super) async fn import_rsa(
         (false, true) => ClusterCheck::DryRun,
         (false, false) => optional,
     };
-    let Examination { new, imported: before, imported_are_in_use, faults, faulty_files, store, is_online } =
-        examine(&desk, &files.files(), owner, check, &console).await?;
+    let Examination {
+        new,
+        imported: before,
+        imported_are_in_use,
+        faults,
+        faulty_files,
+        store,
+        is_online,
+        has_checked_crls,
+    } = examine(&desk, &files.files(), owner, check, &console).await?;
     let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();
     if mode.dry_run {
-        preview(&new, &before, &faults, console);
+        preview(&new, &before, &faults, has_checked_crls, console);
     }
     if !faults.is_empty() && (!mode.skip_bad || keys.is_empty()) {
         if !new.is_empty() {
@@ -107,7 +117,7 @@ pub(super) async fn import_rsa(
     report_import(dealing, &desk, &imported, &faulty_files, console).await
 }
 
-fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], console: Console) {
+fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], has_checked_crls: bool, console: Console) {
     fn lines<'a>(keys: &'a [KeyToImport]) -> Vec<PreviewLine<'a>> {
         let line = |key: &'a KeyToImport| PreviewLine {
             file: key.source.display().to_string(),
@@ -117,15 +127,17 @@ fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], con
         };
         keys.iter().map(line).collect()
     }
-    let preview = Preview { to_import: lines(new), imported_before: lines(before), faults };
+    let preview =
+        Preview { to_import: lines(new), imported_before: lines(before), faults, crls_not_checked: !has_checked_crls };
     for PreviewLine { file, holder, subject, has_certificate } in &preview.to_import {
         let without = if *has_certificate { "" } else { ", WITHOUT A CERTIFICATE" };
         console.print(format!("would import `{file}`: holder {holder}, {subject}{without}"));
     }
     console.data(&preview, || {
         let (new, before, faults) = (new.len(), before.len(), faults.len());
+        let unchecked = if has_checked_crls { "" } else { "; revocation is NOT CHECKED" };
         format!(
-            "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s); nothing was written"
+            "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s){unchecked}; nothing was written"
         )
     });
 }
