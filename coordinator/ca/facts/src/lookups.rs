@@ -180,7 +180,11 @@ impl Sites {
         }
         let mut views = Vec::with_capacity(queries.len());
         for part in queries.chunks(REVOCATION_QUERIES_MAX) {
-            views.extend(self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results);
+            let results = self.client().revocations(&RevocationsBody { certificates: part.to_vec() }).await?.results;
+            if results.len() != part.len() {
+                return Err(DirectoryError::Unexpected.into());
+            }
+            views.extend(results);
         }
         Ok(views)
     }
