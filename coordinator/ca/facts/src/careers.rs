@@ -19,14 +19,8 @@ type Facts<T> = Result<Option<Vec<Fact<T>>>, FactsError>;
 impl Sites {
     /// Returns one page for each query. That takes one request if their limits add up to at most `CAREERS_MAX`.
     pub async fn due(&self, queries: &[DueQuery]) -> Facts<DuePage> {
-        let questions = Vec::from_iter(queries.iter().copied().map(Question::Due));
-        let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
-        let mut pages = Vec::new();
-        for answer in answers {
-            let Answer::Due(page) = answer else { return Err(DirectoryError::Unexpected.into()) };
-            pages.push(Fact(page));
-        }
-        Ok(Some(pages))
+        let page = |answer| if let Answer::Due(page) = answer { Some(Fact(page)) } else { None };
+        self.typed_since_5(queries, Question::Due, page).await
     }
 
     /// Returns the whole list of a duty.
@@ -45,14 +39,9 @@ impl Sites {
 
     /// Returns the careers of those credentials that exist.
     pub async fn careers(&self, credentials: &[CredentialId]) -> Facts<Career> {
-        let questions = Vec::from_iter(credentials.iter().copied().map(Question::Career));
-        let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
-        let mut careers = Vec::new();
-        for answer in answers {
-            let Answer::Career(career) = answer else { return Err(DirectoryError::Unexpected.into()) };
-            careers.extend(career.map(|career| Fact(*career)));
-        }
-        Ok(Some(careers))
+        let career = |answer| if let Answer::Career(career) = answer { Some(career) } else { None };
+        let found = self.typed_since_5(credentials, Question::Career, career).await?;
+        Ok(found.map(|careers| careers.into_iter().flatten().map(|career| Fact(*career)).collect()))
     }
 
     /// Returns all credentials that a holder has had, the oldest first.

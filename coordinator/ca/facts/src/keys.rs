@@ -28,14 +28,9 @@ impl Sites {
         &self,
         credentials: &[CredentialId],
     ) -> Result<Option<BTreeMap<CredentialId, Fact<KeysRow>>>, FactsError> {
-        let questions = Vec::from_iter(credentials.iter().copied().map(Question::Keys));
-        let Some(answers) = self.ask_since_5(&questions).await? else { return Ok(None) };
-        let mut rows = BTreeMap::new();
-        for answer in answers {
-            let Answer::Keys(row) = answer else { return Err(DirectoryError::Unexpected.into()) };
-            rows.extend(row.map(|row| (row.holder.credential, Fact(*row))));
-        }
-        Ok(Some(rows))
+        let row = |answer| if let Answer::Keys(row) = answer { Some(row) } else { None };
+        let found = self.typed_since_5(credentials, Question::Keys, row).await?;
+        Ok(found.map(|rows| rows.into_iter().flatten().map(|row| (row.holder.credential, Fact(*row))).collect()))
     }
 
     /// As [`Self::keys`], for one credential, which must exist.

@@ -160,15 +160,11 @@ impl Sites {
         // The keys of an import share an intermediate CA, so each certificate is asked about once.
         let by_key = BTreeMap::from_iter(queries.iter().map(|query| ((query.issuer, &query.certificate), query)));
         let distinct = Vec::from_iter(by_key.values().copied().cloned());
-        let questions = Vec::from_iter(distinct.iter().cloned().map(Question::Revocation));
         let view = |answer| if let Answer::Revocation(view) = answer { view } else { None };
-        let views = match self.ask_since_5(&questions).await? {
-            Some(answers) => answers.into_iter().filter_map(view).collect(),
+        let views = match self.typed_since_5(&distinct, Question::Revocation, view).await? {
+            Some(views) => views,
             None => self.unsigned_revocations(&distinct).await?,
         };
-        if views.len() != distinct.len() {
-            return Err(DirectoryError::Unexpected.into());
-        }
         let views = BTreeMap::from_iter(by_key.into_keys().zip(views));
         Ok(queries.iter().map(|query| views[&(query.issuer, &query.certificate)]).collect())
     }
@@ -230,10 +226,24 @@ impl Sites {
         question: fn(K) -> Question,
         value: fn(Answer) -> Option<T>,
     ) -> Result<Option<Vec<T>>, FactsError> {
-        let questions: Vec<Question> = keys.iter().cloned().map(question).collect();
-        let Some(answers) = self.ask(&questions).await? else { return Ok(None) };
-        Ok(Some(answers.into_iter().map(value).collect::<Option<_>>().ok_or(DirectoryError::Unexpected)?))
+        values(self.ask(&Vec::from_iter(keys.iter().cloned().map(question))).await?, value)
     }
+
+    /// As [`Self::typed`], for questions of version 5.
+    pub(crate) async fn typed_since_5<K: Clone + Sync, T>(
+        &self,
+        keys: &[K],
+        question: fn(K) -> Question,
+        value: fn(Answer) -> Option<T>,
+    ) -> Result<Option<Vec<T>>, FactsError> {
+        values(self.ask_since_5(&Vec::from_iter(keys.iter().cloned().map(question))).await?, value)
+    }
+}
+
+/// Returns the value of each answer, and fails if one has none.
+fn values<T>(answers: Option<Vec<Answer>>, value: fn(Answer) -> Option<T>) -> Result<Option<Vec<T>>, FactsError> {
+    let Some(answers) = answers else { return Ok(None) };
+    Ok(Some(answers.into_iter().map(value).collect::<Option<_>>().ok_or(DirectoryError::Unexpected)?))
 }
 
 fn facts<T>(values: impl IntoIterator<Item = T>) -> Vec<Fact<T>> {

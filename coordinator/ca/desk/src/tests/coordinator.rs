@@ -51,6 +51,8 @@ pub(super) struct Script {
     pub(super) pretended: Option<MemoryStore>,
     /// The next search finds the index incomplete.
     pub(super) is_indexing: bool,
+    /// The number of results in each unsigned answer on revocation, if it is not that of the certificates.
+    pub(super) revocation_results: Option<usize>,
     pub(super) csr: Option<CsrAnswer>,
     pub(super) key_receipts: KeyReceiptsAnswer,
     pub(super) proofs: Vec<OriginProof>,
@@ -117,6 +119,7 @@ impl Coordinator {
             takes_posts: false,
             pretended: None,
             is_indexing: false,
+            revocation_results: None,
             csr: None,
             key_receipts: KeyReceiptsAnswer { receipts: Vec::new() },
             proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
@@ -226,9 +229,10 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
 }
 
-async fn call_all_revoked(Json(body): Json<RevocationsBody>) -> Json<RevocationsAnswer> {
+async fn call_all_revoked(State(script): Shared, Json(body): Json<RevocationsBody>) -> Json<RevocationsAnswer> {
     let revoked = RevocationView { listed: true, fresh_until: None };
-    Json(RevocationsAnswer { results: vec![revoked; body.certificates.len()] })
+    let count = script.lock().revocation_results.unwrap_or(body.certificates.len());
+    Json(RevocationsAnswer { results: vec![revoked; count] })
 }
 
 async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Json<InboxPage> {

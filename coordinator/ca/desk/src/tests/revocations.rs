@@ -16,7 +16,8 @@ use super::coordinator::{Coordinator, Facts, connection, desk};
 use super::origins::holder;
 use crate::Silent;
 use crate::credential::{ClusterCheck, examine};
-use crate::facts::{Fallback, Sites};
+use crate::directory::DirectoryError;
+use crate::facts::{FactsError, Fallback, Sites};
 use crate::rsa_keys::{KeyFiles, KeyPassphrase};
 
 fn query(world: &World, serial: u64) -> RevocationQuery {
@@ -98,6 +99,18 @@ async fn outdated_sites_are_asked_once_for_any_number_of_certificates() {
     desk(&world, &tls, &[&one]).sites().expect("a client").revocations(&queries).await.expect("views");
     // The second call for facts asks whether there are next keys.
     assert_eq!((one.calls(paths::FACTS), one.calls(paths::REVOCATIONS)), (2, 3));
+}
+
+#[tokio::test]
+async fn an_unsigned_answer_of_another_length_is_refused_even_if_the_total_is_right() {
+    let (tls, world) = (MockTls::default(), World::founded());
+    let one = Coordinator::of(&world, &tls).with(|script| {
+        script.facts = Facts::TooOldForQuestions;
+        script.revocation_results = Some(REVOCATION_QUERIES_MAX - 1);
+    });
+    let queries = &full_queries(&world, 2)[2..];
+    let views = desk(&world, &tls, &[&one]).sites().expect("a client").revocations(queries).await;
+    assert!(matches!(views, Err(FactsError::Directory(DirectoryError::Unexpected))), "{views:?}");
 }
 
 #[tokio::test]
