@@ -166,10 +166,13 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
     check
 }
 
+/// A key, with the certificates of its path.
+pub(super) type KeyPath<'a> = (&'a KeyToImport, Vec<(PathCertificate, RevocationQuery)>);
+
 /// Looks the certificates of each key's path up in the cluster's CRLs, and returns the faults.
 pub(super) async fn check_revocation(
     desk: &Desk,
-    paths: &[(&KeyToImport, Vec<(PathCertificate, RevocationQuery)>)],
+    paths: &[KeyPath<'_>],
     now: UnixMillis,
 ) -> Result<Vec<KeyFault>, FactsError> {
     let queries = Vec::from_iter(paths.iter().flat_map(|(_, path)| path).map(|(_, query)| query.clone()));

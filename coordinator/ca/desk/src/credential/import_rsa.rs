@@ -13,7 +13,7 @@ use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, Sha256, SubjectFields};
 
 use super::error::CredentialError;
-use super::import_checks::{Known, check_certificate, check_revocation};
+use super::import_checks::{KeyPath, Known, check_certificate, check_revocation};
 use super::import_report::{ImportedFile, Standing, standings};
 use super::known_keys::KnownKeys;
 use crate::Remedy;
@@ -107,9 +107,10 @@ pub async fn examine(
     let knows_anchors = client.is_some() || check != ClusterCheck::Optional { roster_is_current: false };
     let current = current.as_ref().unwrap_or(desk);
     let is_online = client.is_some();
-    let (of_certificates, has_checked_crls) =
-        certificate_faults(&to_certify, is_online, current, knows_anchors, progress).await;
-    faults.extend(of_certificates);
+    let (of_certificates, paths) = certificate_faults(&to_certify, current, knows_anchors, progress);
+    let of_crls = if is_online { revocation_faults(current, &paths, progress).await } else { None };
+    let has_checked_crls = of_crls.is_some();
+    faults.extend(of_certificates.into_iter().chain(of_crls.into_iter().flatten()));
 
     let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(KeyFault::faulty_file).collect();
     keys.retain(|key| !faulty_files.contains(&key.source));
@@ -184,15 +185,13 @@ async fn await_earlier_run(
     Ok(())
 }
 
-/// Checks certificates against the currently pinned CAs and, if it is online, the cluster's CRLs. The flag is true if
-/// the CRLs were checked.
-async fn certificate_faults(
-    keys: &[&KeyToImport],
-    is_online: bool,
+/// Checks certificates against the currently pinned CAs. Returns the faults, and the paths to look up in the CRLs.
+fn certificate_faults<'a>(
+    keys: &[&'a KeyToImport],
     desk: &Desk,
     knows_anchors: bool,
     progress: &dyn Progress,
-) -> (Vec<KeyFault>, bool) {
+) -> (Vec<KeyFault>, Vec<KeyPath<'a>>) {
     let pinned = desk.cluster.anchors.iter();
     let signing = pinned.filter(|entry| entry.kind == AnchorKind::HpkiSigning);
     let anchors = warifu_pki::TrustAnchor::usable(signing);
@@ -208,21 +207,20 @@ async fn certificate_faults(
         }
         paths.push((key, check.to_look_up));
     }
-    if !is_online {
-        return (faults, false);
-    }
-    match check_revocation(desk, &paths, now()).await {
-        Ok(found) => {
-            faults.extend(found);
-            (faults, true)
-        }
+    (faults, paths)
+}
+
+/// Checks the paths against the cluster's CRLs. If that fails, it warns and returns `None`.
+async fn revocation_faults(desk: &Desk, paths: &[KeyPath<'_>], progress: &dyn Progress) -> Option<Vec<KeyFault>> {
+    match check_revocation(desk, paths, now()).await {
+        Ok(faults) => Some(faults),
         // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
         Err(error) => {
             progress.warn(&Text::new(
                 "CRL には照合していません。",
                 format!("NOT CHECKED against the cluster's CRLs: {}", chain(&error)),
             ));
-            (faults, false)
+            None
         }
     }
 }
