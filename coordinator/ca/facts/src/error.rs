@@ -282,10 +282,29 @@ fn stopped_nodes(nodes: &[NodeId]) -> String {
 }
 
 fn listed(nodes: &[FactsFailure]) -> String {
-    let lines: Vec<String> = nodes.iter().map(|one| format!("; node {}: {}", one.node, one.reason)).collect();
-    lines.concat()
+    let line = |FactsFailure { node, reason }: &FactsFailure| {
+        if reason.starts_with(&format!("node {node} ")) {
+            format!("; {reason}")
+        } else {
+            format!("; node {node}: {reason}")
+        }
+    };
+    nodes.iter().map(line).collect()
 }
 
 fn remembered(memory: Option<&PathBuf>) -> String {
     memory.map(|path| format!("; this machine remembers the cluster in `{}`", path.display())).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_failed_node_is_named_once() {
+        let failures = [(1, "node 1 cannot be reached"), (2, "node 21 is its leader")].map(|(node, reason)| {
+            FactsFailure { node: NodeId::new(node).expect("in range"), reason: reason.to_owned() }
+        });
+        assert_eq!(listed(&failures), "; node 1 cannot be reached; node 2: node 21 is its leader");
+    }
 }
