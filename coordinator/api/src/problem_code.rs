@@ -92,6 +92,7 @@ codes! {
         CrlChunkUnexpected = "crl-chunk-unexpected",
         CrlMissing = "crl-missing",
         CrlOlder = "crl-older",
+        CrlRefused = "crl-refused",
         CrlStale = "crl-stale",
         FacilityExists = "facility-exists",
         FacilityUnknown = "facility-unknown",

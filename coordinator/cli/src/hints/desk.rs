@@ -17,6 +17,8 @@ use super::Hint;
 const NO_COORDINATOR: &str = "if every coordinator is lost, follow runbooks/new-coordinator.md";
 const CRL_OLDER: &str = "compare the numbers with `warifu crl list`; if this is the CA's newest CRL, the CA must issue one \
     with a higher number: see runbooks/crl-stale.md";
+const CRL_REFUSED: &str =
+    "if the CRL's CA is not pinned itself, pass its certificate with `--issuer`: see runbooks/crl-stale.md";
 
 impl Hint for CredentialError {
     fn hint(&self) -> Option<&'static str> {
@@ -112,6 +114,10 @@ impl Hint for OrderError {
             Self::Api(error) if error.is(ProblemCode::CrlOlder) => CRL_OLDER,
             Self::CrlsRefused { refused, .. } if refused.iter().any(|one| one.problem.is(ProblemCode::CrlOlder)) => {
                 CRL_OLDER
+            }
+            Self::Api(error) if error.is(ProblemCode::CrlRefused) => CRL_REFUSED,
+            Self::CrlsRefused { refused, .. } if refused.iter().any(|one| one.problem.is(ProblemCode::CrlRefused)) => {
+                CRL_REFUSED
             }
             Self::StopUncounted { source } => return source.hint(),
             Self::KeyRuleForbids { .. } => {

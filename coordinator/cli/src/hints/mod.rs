@@ -92,6 +92,13 @@ mod tests {
     }
 
     #[test]
+    fn a_refused_crl_may_lack_its_issuer() {
+        let problem = warifu_api::Problem::from(&warifu_protocol::Refusal::CrlRefused { reason: String::new() });
+        let hint = warifu_desk::orders::OrderError::Api(ApiError::Problem(problem.into())).hint();
+        assert!(hint.is_some_and(|hint| hint.contains("--issuer")), "{hint:?}");
+    }
+
+    #[test]
     fn an_applicant_is_told_to_repeat_only_after_an_outage() {
         let has_hint = |code| {
             let problem = warifu_api::Problem::of(503, code, warifu_protocol::Fault::Cluster, "a cause");
