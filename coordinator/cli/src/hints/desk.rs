@@ -111,14 +111,8 @@ impl Hint for OrderError {
                 "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
             }
             Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => NO_COORDINATOR,
-            Self::Api(error) if error.is(ProblemCode::CrlOlder) => CRL_OLDER,
-            Self::CrlsRefused { refused, .. } if refused.iter().any(|one| one.problem.is(ProblemCode::CrlOlder)) => {
-                CRL_OLDER
-            }
-            Self::Api(error) if error.is(ProblemCode::CrlRefused) => CRL_REFUSED,
-            Self::CrlsRefused { refused, .. } if refused.iter().any(|one| one.problem.is(ProblemCode::CrlRefused)) => {
-                CRL_REFUSED
-            }
+            _ if refuses_crl(self, ProblemCode::CrlOlder) => CRL_OLDER,
+            _ if refuses_crl(self, ProblemCode::CrlRefused) => CRL_REFUSED,
             Self::StopUncounted { source } => return source.hint(),
             Self::KeyRuleForbids { .. } => {
                 "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"
@@ -181,5 +175,14 @@ impl Hint for Remedy {
                 "if the CA was pinned after the genesis, run `warifu roster export` and pass that file with `--roster`"
             }
         })
+    }
+}
+
+/// Returns true if a single CRL, or any CRL of a set, was refused with this code.
+fn refuses_crl(error: &OrderError, code: ProblemCode) -> bool {
+    match error {
+        OrderError::Api(error) => error.is(code),
+        OrderError::CrlsRefused { refused, .. } => refused.iter().any(|one| one.problem.is(code)),
+        _ => false,
     }
 }

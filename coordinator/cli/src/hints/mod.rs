@@ -81,21 +81,26 @@ impl Hint for CommandError {
 mod tests {
     use rustls::{AlertDescription, CertificateError};
     use warifu_api::ApiError;
+    use warifu_desk::orders::{CrlFault, OrderError};
 
     use super::*;
 
     #[test]
     fn a_crl_with_a_lower_number_is_the_cas_to_mend() {
         let problem = warifu_api::Problem::from(&warifu_protocol::Refusal::CrlOlder);
-        let hint = warifu_desk::orders::OrderError::Api(ApiError::Problem(problem.into())).hint();
+        let hint = OrderError::Api(ApiError::Problem(problem.into())).hint();
         assert!(hint.is_some_and(|hint| hint.contains("higher number")), "{hint:?}");
     }
 
     #[test]
     fn a_refused_crl_may_lack_its_issuer() {
         let problem = warifu_api::Problem::from(&warifu_protocol::Refusal::CrlRefused { reason: String::new() });
-        let hint = warifu_desk::orders::OrderError::Api(ApiError::Problem(problem.into())).hint();
-        assert!(hint.is_some_and(|hint| hint.contains("--issuer")), "{hint:?}");
+        let fault = CrlFault { hash: warifu_protocol::Sha256::new([0; 32]), crl: None, problem: problem.clone() };
+        let of_set = OrderError::CrlsRefused { taken: 1, refused: vec![fault] };
+        for error in [OrderError::Api(ApiError::Problem(problem.into())), of_set] {
+            let hint = error.hint();
+            assert!(hint.is_some_and(|hint| hint.contains("--issuer")), "{error}: {hint:?}");
+        }
     }
 
     #[test]
