@@ -49,9 +49,12 @@ pub enum StartError {
 pub(crate) enum Failure {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The store, the cluster or a CRL is missing for the moment. The text has no personal data.
+    /// The store, a setting or a CRL is missing for the moment. The text has no personal data.
     #[error("{0}")]
     Unavailable(String),
+    /// The cluster gives no usable answer. The text may have the addresses of coordinators and nodes.
+    #[error("{0}")]
+    Cluster(String),
     /// The client must correct its request.
     #[error("{detail}")]
     Request { status: u16, code: ProblemCode, detail: String },
@@ -60,6 +63,10 @@ pub(crate) enum Failure {
 impl Failure {
     pub(crate) fn unavailable(error: impl std::error::Error) -> Self {
         Self::Unavailable(chain(&error))
+    }
+
+    pub(crate) fn cluster(error: impl std::error::Error) -> Self {
+        Self::Cluster(chain(&error))
     }
 
     pub(crate) fn request(status: u16, code: ProblemCode, detail: impl Into<String>) -> Self {

@@ -100,8 +100,8 @@ impl Registrar {
                 queries.push(RevocationQuery { certificate: application.card_certificate.clone(), issuer });
             }));
         }
-        let views = self.sites.revocations(&queries).await.map_err(Failure::unavailable)?;
-        let owners = self.sites.card_owners(&digests).await.map_err(Failure::unavailable)?;
+        let views = self.sites.revocations(&queries).await.map_err(Failure::cluster)?;
+        let owners = self.sites.card_owners(&digests).await.map_err(Failure::cluster)?;
         for ((place, view), owner) in places.into_iter().zip(views).zip(owners) {
             results[place] = if view.listed {
                 Err(Reason::CardRefused.because("its certificate is revoked").into())
@@ -138,17 +138,17 @@ impl Registrar {
                 .sites
                 .handovers(&[existing.row.credential])
                 .await
-                .map_err(Failure::unavailable)?
+                .map_err(Failure::cluster)?
                 .pop()
                 .unwrap_or_default();
         }
         if let Some(existing) = existing.as_mut().filter(|one| !has_card(&one.row, application.binding.card)) {
-            let careers = self.sites.careers(&[existing.row.credential]).await.map_err(Failure::unavailable)?;
+            let careers = self.sites.careers(&[existing.row.credential]).await.map_err(Failure::cluster)?;
             existing.former_cards =
                 careers.iter().flatten().flat_map(|career| &career.ended_cards).map(|one| one.card).collect();
         }
         let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
-        Ok((existing, named.map_err(Failure::unavailable)?.iter().any(|rows| !rows.is_empty())))
+        Ok((existing, named.map_err(Failure::cluster)?.iter().any(|rows| !rows.is_empty())))
     }
 
     /// Brings the stages of applications up to date with the cluster, and returns their next steps.
@@ -159,7 +159,7 @@ impl Registrar {
     ) -> Result<Vec<(Dossier, Need)>, Failure> {
         let (rules, mut followed) =
             (Rules::new(cluster, self.config.suite()).with_next_keys(self.config.keys.next_keys), Vec::new());
-        let observations = observe(&self.sites, cluster, dossiers).await.map_err(Failure::unavailable)?;
+        let observations = observe(&self.sites, cluster, dossiers).await.map_err(Failure::cluster)?;
         for (seen, observed) in dossiers.iter().zip(observations) {
             let (id, stage) = (seen.id(), seen.standing.stage);
             // A crash or a refusal may have come between the CA and the store.

@@ -44,6 +44,8 @@ const BODY_BYTES_MAX: usize = 128 * 1024;
 /// Time for a request's body. A body that is too large is still read and discarded, so that its sender gets the response.
 const BODY_DEADLINE: Duration = Duration::from_secs(30);
 const RETRY_SECONDS: u32 = 30;
+const CLUSTER_UNAVAILABLE: &str =
+    "the signing cluster is unavailable; if this persists, the CA must look for the cause in the registrar's log";
 /// The time for which one request searches. The client continues from `next`.
 const SEARCH_TIME: Duration = Duration::from_secs(3);
 /// A search also ends with this many applications.
@@ -97,7 +99,7 @@ pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
 async fn submit(
     State(registrar): App,
-    Caller(portal, _): Caller,
+    Caller(portal, role): Caller,
     version: Version,
     body: Body,
 ) -> Result<Json<Standing>, Response> {
@@ -108,7 +110,7 @@ async fn submit(
         // The particulars may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
     }
-    outcome.map(|standing| version.standing(standing)).map_err(|failure| failure.response(version.0))
+    outcome.map(|standing| version.standing(standing)).map_err(|failure| failure.shown_to(role).response(version.0))
 }
 
 async fn present(registrar: &Registrar, id: Sha256) -> Result<Standing, Failure> {
@@ -132,11 +134,11 @@ async fn standing(State(registrar): App, _: Caller, version: Version, Path(id): 
     responses((status = 200, description = "The request succeeded.", body = HolderAnswer), Failure))]
 async fn credential_of(
     State(registrar): App,
-    _: Caller,
+    Caller(_name, role): Caller,
     Path((licence, number)): Path<(String, String)>,
 ) -> Reply<HolderAnswer> {
     let (licence, number) = (licence.parse::<Licence>().map_err(malformed)?, number.parse().map_err(malformed)?);
-    let existing = registrar.existing(licence, &number, None).await?;
+    let existing = registrar.existing(licence, &number, None).await.map_err(|failure| failure.shown_to(role))?;
     Ok(Json(HolderAnswer {
         credential: existing.filter(|one| one.how == Match::Licence).map(|one| one.row.credential),
     }))
@@ -433,6 +435,17 @@ impl IntoResponse for Failure {
 }
 
 impl Failure {
+    /// Keeps the cluster's addresses from a portal, which may show the text to applicants.
+    fn shown_to(self, role: Role) -> Self {
+        match (self, role) {
+            (Self::Cluster(cause), Role::Portal) => {
+                tracing::warn!(cause, "the cluster gives no usable answer");
+                Self::Unavailable(CLUSTER_UNAVAILABLE.to_owned())
+            }
+            (failure, _) => failure,
+        }
+    }
+
     fn response(self, version: InterfaceVersion) -> Response {
         let (problem, refusal) = match self {
             Self::Refused(refusal) => {
@@ -441,7 +454,7 @@ impl Failure {
                 let detail = format!("{} {}", reason.texts().1, particulars.as_deref().unwrap_or_default());
                 (Problem::new(status, reason.code(), Fault::Request, detail.trim_end()), Some(refusal))
             }
-            Self::Unavailable(detail) => {
+            Self::Unavailable(detail) | Self::Cluster(detail) => {
                 tracing::warn!(detail, "cannot serve a request");
                 (Problem::of(503, ProblemCode::Unavailable, Fault::Cluster, detail).retry_after(RETRY_SECONDS), None)
             }

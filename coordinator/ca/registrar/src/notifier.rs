@@ -47,7 +47,7 @@ pub(crate) async fn deliver(registrar: &Registrar, words: &[String]) {
 
 async fn watch(registrar: &Registrar) -> Result<(), Failure> {
     let client = registrar.sites.client();
-    for row in pending_bindings(client).await.map_err(Failure::unavailable)? {
+    for row in pending_bindings(client).await.map_err(Failure::cluster)? {
         registrar.store(|store| {
             store.queue(
                 &Notice { contact: store.known_contact(row.person.credential)?, ..Notice::of_pending(&row) },
@@ -55,7 +55,7 @@ async fn watch(registrar: &Registrar) -> Result<(), Failure> {
             )
         })?;
     }
-    let entries = open_entries(client).await.map_err(Failure::unavailable)?;
+    let entries = open_entries(client).await.map_err(Failure::cluster)?;
     let mut waiting = entries.iter().filter(|entry| entry.state != InboxState::Submitting);
     waiting.try_for_each(|entry| registrar.store(|store| store.queue(&Notice::of_order(entry), now())))
 }
@@ -64,11 +64,11 @@ async fn watch(registrar: &Registrar) -> Result<(), Failure> {
 async fn watch_handovers(registrar: &Registrar) -> Result<(), Failure> {
     let sites = &registrar.sites;
     let mark = registrar.store(|store| store.mark(Mark::Handovers))?;
-    let news = sites.handover_news(mark).await.map_err(Failure::unavailable)?;
+    let news = sites.handover_news(mark).await.map_err(Failure::cluster)?;
     let Some(latest) = news.iter().map(|one| one.at).max() else { return Ok(()) };
     let credentials = Vec::from_iter(news.iter().map(|one| one.credential));
-    let rows = sites.by_id(&credentials).await.map_err(Failure::unavailable)?;
-    let all = sites.handovers(&credentials).await.map_err(Failure::unavailable)?;
+    let rows = sites.by_id(&credentials).await.map_err(Failure::cluster)?;
+    let all = sites.handovers(&credentials).await.map_err(Failure::cluster)?;
     for (entry, found) in news.iter().zip(all) {
         if found.handovers.iter().all(|one| Notice::of_handover(one, entry.at).is_empty())
             && now() < entry.at.plus(SETTLED_MILLIS)

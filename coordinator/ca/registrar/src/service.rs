@@ -88,7 +88,7 @@ impl Registrar {
 
     /// Returns the officers and anchors of the roster that t nodes have applied.
     pub(crate) async fn cluster(&self) -> Result<ClusterRecord, Failure> {
-        Ok(self.sites.applied_roster().await.map_err(Failure::unavailable)?.cluster().clone())
+        Ok(self.sites.applied_roster().await.map_err(Failure::cluster)?.cluster().clone())
     }
 
     pub(crate) fn misfits(&self, cluster: &ClusterRecord) -> Misfits {

@@ -36,10 +36,10 @@ pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>) -> Result<L
     };
     let search = Search { states: vec![Certified, Active, Suspended], ..Search::default() };
     let limit = if register.is_some() { PAGE_HOLDERS } else { CHECKS_MAX as u16 };
-    let mut found = find(registrar.sites.client(), &search, after, limit).await.map_err(Failure::unavailable)?;
+    let mut found = find(registrar.sites.client(), &search, after, limit).await.map_err(Failure::cluster)?;
     // The coordinator could give a withdrawn doctor's credential another holder's name.
     let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await;
-    found.holders = signed.map_err(Failure::unavailable)?.into_values().map(Fact::into_inner).collect();
+    found.holders = signed.map_err(Failure::cluster)?.into_values().map(Fact::into_inner).collect();
     found.holders.retain(|row| !row.suspended_by_order);
     let mut rows = Vec::new();
     for part in found.holders.chunks(CHECKS_MAX) {
@@ -75,8 +75,8 @@ async fn compare(registrar: &Registrar, register: Option<&Register>, row: &Holde
                 .sites
                 .credential(&CredentialRef::Credential(row.credential))
                 .await
-                .map_err(Failure::unavailable)?;
-            if has_licence(&registrar.sites, &row, entry.licence).await.map_err(Failure::unavailable)? == Some(false) {
+                .map_err(Failure::cluster)?;
+            if has_licence(&registrar.sites, &row, entry.licence).await.map_err(Failure::cluster)? == Some(false) {
                 continue;
             }
         }

@@ -16,6 +16,7 @@ use base64::Engine as _;
 use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_agent::{AgentConfig, HolderConfig, RegistrarConfig};
+use warifu_api::ProblemCode;
 use warifu_application::{Applicant, Licence, RegistrarClient, Stage, Submission, cms};
 use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin};
 use warifu_client::clock::now;
@@ -273,6 +274,28 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
     fs::read_to_string(&log)?
         .lines()
         .try_for_each(|line| serde_json::from_str::<Value>(line).map(drop).context(line.to_owned()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_desk_and_the_log_get_the_addresses_of_an_outage() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    office.card("a", NAME, 1)?;
+    office.json(&apply("a", 1, "--out a.p7s"))?;
+    let submission = Submission { cms: Blob(fs::read(office.path("a.p7s"))?), application: None, contact: None };
+    office.run.cluster.kill_coordinator(0);
+
+    for (name, gets_addresses) in [(LocalCluster::CLIENT_CLINIC, false), (LocalCluster::CLIENT_CA, true)] {
+        let client = office.files.connection(&office.run.cluster, name).client()?;
+        let submitted: Result<Value, _> = client.post("/v1/applications", &submission).await;
+        for outcome in [submitted, client.get("/v1/holders/dentist/1").await] {
+            let error = outcome.err().context("the cluster is down")?;
+            ensure!(error.is(ProblemCode::Unavailable), "{name}: {error}");
+            ensure!(error.to_string().contains("https://") == gets_addresses, "{name}: {error}");
+        }
+    }
+    let log = fs::read_to_string(office.files.directory.join("registrar.log"))?;
+    ensure!(log.lines().any(|line| line.contains("no usable answer") && line.contains("https://")), "{log}");
+    Ok(())
 }
 
 fn text(value: &Value, field: &str) -> anyhow::Result<String> {

@@ -411,7 +411,7 @@ async fn first_answer(office: &Office, signed: &Signed, name: &str, setting: &st
     let config = config.replace("sealing.key", &format!("{name}.key"));
     fs::write(&path, config.replace(files.url.trim_start_matches("https://"), "127.0.0.1:0"))?;
     let serving = warifu_registrar::start(Config::load(&path)?)?;
-    let mut connection = files.connection(&office.run.cluster, LocalCluster::CLIENT_CLINIC);
+    let mut connection = files.connection(&office.run.cluster, LocalCluster::CLIENT_CA);
     connection.url = Some(format!("https://{}", serving.address));
     Ok(format!("{:?}", RegistrarClient::new(&connection)?.submit(&signed.submission).await))
 }
