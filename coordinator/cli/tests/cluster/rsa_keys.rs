@@ -196,6 +196,12 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     let ended = Ended::of(submit.args(["officer", "submit", "--order"]).arg(&order).arg("--rsa-key").arg(&late))?;
     let is_kept = ended.out.contains("certificate is not installed") && !ended.out.contains("destroy");
     anyhow::ensure!(ended.code == Some(1) && is_kept, "{}{}", ended.out, ended.err);
+
+    // A dry run names a key whose certificate was revoked after its import, and no key that is in use.
+    revoke("dr-7", keys, 4).await?;
+    let dry = Ended::of(import(keys).arg("--dry-run"))?;
+    dry.out_has("KEEP `./dr-7.pem`: the credential of holder dr-7 is suspended")?;
+    anyhow::ensure!(!dry.out.contains("dr-1.pem"), "{}", dry.out);
     Ok(())
 }
 

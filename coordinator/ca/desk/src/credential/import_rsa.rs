@@ -39,8 +39,8 @@ pub struct Examination {
     pub new: Vec<KeyToImport>,
     /// Keys without a fault that the cluster has already.
     pub imported: Vec<KeyToImport>,
-    /// True if all of `imported` are in use.
-    pub imported_are_in_use: bool,
+    /// Those of `imported` that are not in use.
+    pub unused: Vec<(ImportedFile, Standing)>,
     pub faults: Vec<KeyFault>,
     /// The files that have a fault.
     pub faulty_files: BTreeSet<PathBuf>,
@@ -117,16 +117,23 @@ pub async fn examine(
     known_keys.keep_hashes(&keys, check != ClusterCheck::DryRun);
     known_keys.save(progress);
     let (listed, mut new): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| known.has(key));
-    let (mut imported, mut imported_are_in_use) = (Vec::new(), true);
+    let mut imported = Vec::new();
+    let mut unused = Vec::new();
     if !listed.is_empty() {
         // The coordinator's listing alone is no reason to skip a key.
         let files: Vec<ImportedFile> = listed.iter().map(ImportedFile::from).collect();
         for (key, standing) in listed.into_iter().zip(standings(desk, &files, false).await?) {
-            imported_are_in_use &= matches!(standing, Standing::InUse { .. } | Standing::NotBackedUp);
-            if standing == Standing::NotHeld { &mut new } else { &mut imported }.push(key);
+            match standing {
+                Standing::NotHeld => new.push(key),
+                Standing::InUse { .. } | Standing::NotBackedUp => imported.push(key),
+                _ => {
+                    unused.push((ImportedFile::from(&key), standing));
+                    imported.push(key);
+                }
+            }
         }
     }
-    Ok(Examination { new, imported, imported_are_in_use, faults, faulty_files, store, is_online, has_checked_crls })
+    Ok(Examination { new, imported, unused, faults, faulty_files, store, is_online, has_checked_crls })
 }
 
 impl KeyToImport {

@@ -56,36 +56,12 @@ pub(crate) async fn report_import(
     let has_former = standings.contains(&Standing::Former { is_destroyed: true });
     let (mut safe, mut failed) = (0, 0);
     for (file, standing) in files.iter().zip(standings) {
-        let (place, holder) = (format!("`{}`", file.path.display()), &file.holder);
         safe += usize::from(matches!(standing, Standing::InUse { .. }));
         failed += usize::from(
             matches!(standing, Standing::NotHeld | Standing::TooFewShares)
                 || (standing == Standing::Uncertified && file.has_certificate),
         );
-        console.print(match standing {
-            Standing::InUse { .. } if desk.is_unverified() => {
-                format!("safe to destroy: {place} (holder {holder}), UNVERIFIED: only the coordinator says so")
-            }
-            Standing::TooFewShares => {
-                format!("KEEP {place}: too few nodes have a share of this key; see `warifu status`")
-            }
-            Standing::NotBackedUp => format!(
-                "KEEP {place}: the key is in use, but not backed up yet; import it again after the sites' next backup"
-            ),
-            Standing::InUse { .. } => format!("safe to destroy: {place} (holder {holder})"),
-            Standing::Former { is_destroyed: true } => {
-                format!("safe to destroy: {place} (holder {holder} has switched to another key)")
-            }
-            Standing::Former { is_destroyed: false } => {
-                format!("KEEP {place}: holder {holder} has switched to another key, but that is not backed up yet")
-            }
-            Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
-            Standing::Uncertified => format!(
-                "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential \
-                 install`"
-            ),
-            Standing::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
-        });
+        console.print(report_line(desk, file, &standing));
     }
     skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
     let advice = if safe > 0 || has_former {
@@ -99,6 +75,36 @@ pub(crate) async fn report_import(
         files.len() + skipped.len()
     ));
     dealing.and_then(|()| if failed == 0 { Ok(()) } else { Err(CommandError::NotInUse { count: failed }) })
+}
+
+/// Says whether a file must be kept, and why.
+pub(super) fn report_line(desk: &Desk, file: &ImportedFile, standing: &Standing) -> String {
+    let place = format!("`{}`", file.path.display());
+    let holder = &file.holder;
+    match standing {
+        Standing::InUse { .. } if desk.is_unverified() => {
+            format!("safe to destroy: {place} (holder {holder}), UNVERIFIED: only the coordinator says so")
+        }
+        Standing::TooFewShares => {
+            format!("KEEP {place}: too few nodes have a share of this key; see `warifu status`")
+        }
+        Standing::NotBackedUp => format!(
+            "KEEP {place}: the key is in use, but not backed up yet; import it again after the sites' next backup"
+        ),
+        Standing::InUse { .. } => format!("safe to destroy: {place} (holder {holder})"),
+        Standing::Former { is_destroyed: true } => {
+            format!("safe to destroy: {place} (holder {holder} has switched to another key)")
+        }
+        Standing::Former { is_destroyed: false } => {
+            format!("KEEP {place}: holder {holder} has switched to another key, but that is not backed up yet")
+        }
+        Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
+        Standing::Uncertified => format!(
+            "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential \
+             install`"
+        ),
+        Standing::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
+    }
 }
 
 /// Says on which backups the report rests.

@@ -7,7 +7,7 @@ use warifu_desk::orders::RsaKeys;
 use warifu_desk::rsa_keys::{KeyFault, KeyToImport, RsaKeyError};
 use warifu_protocol::{Enrolment, KeyRule, KeyToDeal, Name, SubjectFields};
 
-use super::import_report::report_import;
+use super::import_report::{report_import, report_line};
 use crate::args::{OrderArgs, RsaKeyArgs};
 use crate::console::Console;
 use crate::error::CommandError;
@@ -59,18 +59,11 @@ pub(super) async fn import_rsa(
         (false, true) => ClusterCheck::DryRun,
         (false, false) => optional,
     };
-    let Examination {
-        new,
-        imported: before,
-        imported_are_in_use,
-        faults,
-        faulty_files,
-        store,
-        is_online,
-        has_checked_crls,
-    } = examine(&desk, &files.files(), owner, check, &console).await?;
+    let Examination { new, imported: before, unused, faults, faulty_files, store, is_online, has_checked_crls } =
+        examine(&desk, &files.files(), owner, check, &console).await?;
     let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();
     if mode.dry_run {
+        unused.iter().for_each(|(file, standing)| console.print(report_line(&desk, file, standing)));
         preview(&new, &before, &faults, has_checked_crls, console);
     }
     if !faults.is_empty() && (!mode.skip_bad || keys.is_empty()) {
@@ -97,7 +90,7 @@ pub(super) async fn import_rsa(
         console.print(format!("skipped {} of {} keys that are already in the cluster", before.len(), keys.len()));
     }
     let dealing = if new.is_empty() {
-        let is_in_use = faults.is_empty() && imported_are_in_use;
+        let is_in_use = faults.is_empty() && unused.is_empty();
         let text = if is_in_use { "all of these keys are in use already" } else { "no key is left to import" };
         console.data(&[(); 0], || text.to_owned());
         Ok(())
