@@ -1,6 +1,7 @@
 //! Remedies for the errors of `warifu-desk`.
 
-use warifu_api::{ApiError, ProblemCode};
+use warifu_api::{ApiError, Problem, ProblemCode};
+use warifu_core::registry::CRL_ISSUER_UNKNOWN;
 use warifu_desk::Remedy;
 use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
@@ -17,7 +18,7 @@ use super::Hint;
 const NO_COORDINATOR: &str = "if every coordinator is lost, follow runbooks/new-coordinator.md";
 const CRL_OLDER: &str = "compare the numbers with `warifu crl list`; if this is the CA's newest CRL, the CA must issue one \
     with a higher number: see runbooks/crl-stale.md";
-const CRL_REFUSED: &str =
+const PASS_ISSUER: &str =
     "if the CRL's CA is not pinned itself, pass its certificate with `--issuer`: see runbooks/crl-stale.md";
 
 impl Hint for CredentialError {
@@ -111,8 +112,8 @@ impl Hint for OrderError {
                 "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
             }
             Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => NO_COORDINATOR,
-            _ if refuses_crl(self, ProblemCode::CrlOlder) => CRL_OLDER,
-            _ if refuses_crl(self, ProblemCode::CrlRefused) => CRL_REFUSED,
+            _ if refuses_crl(self, |problem| problem.is(ProblemCode::CrlOlder)) => CRL_OLDER,
+            _ if refuses_crl(self, lacks_issuer) => PASS_ISSUER,
             Self::StopUncounted { source } => return source.hint(),
             Self::KeyRuleForbids { .. } => {
                 "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"
@@ -178,11 +179,15 @@ impl Hint for Remedy {
     }
 }
 
-/// Returns true if a single CRL, or any CRL of a set, was refused with this code.
-fn refuses_crl(error: &OrderError, code: ProblemCode) -> bool {
+/// Returns true if a single CRL, or any CRL of a set, was refused with such a problem.
+fn refuses_crl(error: &OrderError, is_meant: fn(&Problem) -> bool) -> bool {
     match error {
-        OrderError::Api(error) => error.is(code),
-        OrderError::CrlsRefused { refused, .. } => refused.iter().any(|one| one.problem.is(code)),
+        OrderError::Api(error) => error.problem().is_some_and(is_meant),
+        OrderError::CrlsRefused { refused, .. } => refused.iter().any(|one| is_meant(&one.problem)),
         _ => false,
     }
+}
+
+fn lacks_issuer(problem: &Problem) -> bool {
+    problem.is(ProblemCode::CrlRefused) && problem.detail.contains(CRL_ISSUER_UNKNOWN)
 }

@@ -93,13 +93,17 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_crl_may_lack_its_issuer() {
-        let problem = warifu_api::Problem::from(&warifu_protocol::Refusal::CrlRefused { reason: String::new() });
-        let fault = CrlFault { hash: warifu_protocol::Sha256::new([0; 32]), crl: None, problem: problem.clone() };
-        let of_set = OrderError::CrlsRefused { taken: 1, refused: vec![fault] };
-        for error in [OrderError::Api(ApiError::Problem(problem.into())), of_set] {
-            let hint = error.hint();
-            assert!(hint.is_some_and(|hint| hint.contains("--issuer")), "{error}: {hint:?}");
+    fn only_the_crl_of_an_unknown_ca_may_lack_its_issuer() {
+        for (reason, has_hint) in [("no pinned CA has the name of its issuer, CN=A", true), ("the CRL expired", false)]
+        {
+            let problem =
+                warifu_api::Problem::from(&warifu_protocol::Refusal::CrlRefused { reason: reason.to_owned() });
+            let fault = CrlFault { hash: warifu_protocol::Sha256::new([0; 32]), crl: None, problem: problem.clone() };
+            let of_set = OrderError::CrlsRefused { taken: 1, refused: vec![fault] };
+            for error in [OrderError::Api(ApiError::Problem(problem.into())), of_set] {
+                let hint = error.hint();
+                assert_eq!(hint.is_some_and(|hint| hint.contains("--issuer")), has_hint, "{error}: {hint:?}");
+            }
         }
     }
 

@@ -52,7 +52,7 @@ pub(crate) use ceremony::orders::is_ordered;
 pub use ceremony::refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};
 pub use ceremony::rsa::generation::GenerationReads;
 pub use ceremony::rsa::refresh::{RsaRefreshBatch, RsaRefreshReads, site_set};
-pub use crl::issuers::crls_missing;
+pub use crl::issuers::{CRL_ISSUER_UNKNOWN, crls_missing};
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, crls_in_use, session_card_listed};
 pub use crl::revocations::revocation_views;
 pub(crate) use crl::revocations::{crl_listing, revocation_view};

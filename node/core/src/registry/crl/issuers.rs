@@ -13,6 +13,9 @@ use crate::registry::reader::Registry;
 use crate::registry::store::{StateStore, StateStoreError};
 use warifu_protocol::printable::error_chain;
 
+/// The reason for refusing the CRL of an unknown CA. Clients look for this text, because it has no code of its own.
+pub const CRL_ISSUER_UNKNOWN: &str = "no pinned CA has the name of its issuer";
+
 const ANCHOR_KINDS: [AnchorKind; 3] =
     [AnchorKind::HpkiSigning, AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];
 
@@ -76,7 +79,7 @@ impl Issuers {
 
     /// Returns the issuer that signed this CRL.
     pub(in crate::registry) fn of(&self, crl: &Crl) -> Result<&Issuer, Refusal> {
-        let mut reason = format!("no pinned CA has the name of its issuer, {}", crl.issuer());
+        let mut reason = format!("{CRL_ISSUER_UNKNOWN}, {}", crl.issuer());
         for issuer in &self.0 {
             match crl.verify(&issuer.certificate) {
                 Ok(()) => return Ok(issuer),
