@@ -83,6 +83,10 @@ pub const OPEN_ORDERS_COUNTED_SINCE: u16 = 4;
 /// Version of log entries from whose use on a CRL suspends a credential only if its CA issued the installed certificate.
 pub const LISTED_ISSUER_SINCE: u16 = 5;
 
+/// Version of log entries from whose use on the state keeps the CRL numbers of a revoked intermediate CA. It goes by the
+/// version in use.
+pub const LAST_CRL_NUMBERS_SINCE: u16 = 5;
+
 /// Version of log entries that a [strict cluster](crate::strict) uses at least.
 pub const STRICT_SINCE: u16 = 5;
 

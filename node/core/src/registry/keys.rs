@@ -110,6 +110,8 @@ pub mod table {
     pub const AUTHORITY_REVOKED: u8 = 0x31;
     /// Certificates of intermediate CAs, by the hashes of their name, their key and their anchor's key.
     pub const INTERMEDIATE: u8 = 0x90;
+    /// The number and hash of each CRL that was dropped when its intermediate CA was revoked.
+    pub const CRL_LAST_NUMBER: u8 = 0x91;
     /// Scheduled events, by time.
     pub const DUE: u8 = 0x30;
     /// Repairs under way.

@@ -2,7 +2,7 @@
 
 use warifu_core::registry::{Registry, encode, intermediates_of, table};
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening};
+use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening, Sha256};
 use warifu_testkit::{Ca, Card, DAY, Holder, NOW, World, set_validity};
 
 use crate::support::Steps as _;
@@ -111,6 +111,62 @@ fn what_a_revoked_intermediate_ca_issued_ends_at_once() {
     assert!(world.store.authority_revoked(ca.spki()).unwrap());
     assert_eq!(load(&mut world, &list, 2, &ca.der), Ok(Applied::CrlActive));
     assert!(!world.store.authority_revoked(ca.spki()).unwrap());
+}
+
+#[test]
+fn an_older_crl_undoes_no_revocation_when_an_intermediate_ca_returns() {
+    let (mut world, [holder, _]) = World::ready();
+    world.upgrade();
+    let ca = world.card_ca.under(551, "Trial JPKI Sub CA", |_| {});
+    let card = Card::rsa(&ca, 552, |_| {});
+    let [older, same_number] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
+    let [last, next] = [6, 7].map(|number| ca.crl(number, world.now, &[552]));
+    load(&mut world, &older, 5, &ca.der).unwrap();
+    let order = binding(&mut world, &holder, &card, Some(&holder.card), &ca);
+    world.must_order(order);
+    load(&mut world, &last, 6, &ca.der).unwrap();
+
+    // The second revocation finds no active CRL, and must keep the number from the first.
+    for root_number in [2, 4] {
+        world.must_load_card_list(root_number, &[551]);
+        world.must_load_card_list(root_number + 1, &[]);
+        assert_eq!(load(&mut world, &older, 5, &ca.der), Err(Refusal::CrlOlder));
+        assert_eq!(load(&mut world, &same_number, 6, &ca.der), Err(Refusal::CrlOlder));
+    }
+    assert_eq!(load(&mut world, &last, 6, &ca.der), Ok(Applied::CrlActive));
+    let login = opening(&mut world, &holder, &card, &ca);
+    world.refuses("a login with the revoked card", "card-revoked", login);
+    assert_eq!(load(&mut world, &next, 7, &ca.der), Ok(Applied::CrlActive));
+}
+
+#[test]
+fn a_ca_that_is_put_on_hold_after_a_recovery_returns_with_its_last_crl() {
+    let (mut world, _) = World::ready();
+    world.upgrade();
+    let ca = world.card_ca.under(571, "Trial JPKI Sub CA", |_| {});
+    let [older, last] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
+    load(&mut world, &last, 6, &ca.der).unwrap();
+    // A recovery clears the hash of each CRL.
+    let (series, mut record) = world.store.crls_of(ca.spki()).unwrap().remove(0);
+    record.hash = Sha256::new([0; 32]);
+    world.put(table::CRL, &[ca.spki().as_ref(), series.as_ref()].concat(), encode(&record));
+
+    world.must_load_card_list(2, &[571]);
+    world.must_load_card_list(3, &[]);
+    assert_eq!(load(&mut world, &older, 5, &ca.der), Err(Refusal::CrlOlder));
+    assert_eq!(load(&mut world, &last, 6, &ca.der), Ok(Applied::CrlActive));
+}
+
+#[test]
+fn a_log_of_version_4_forgets_the_crl_numbers_of_a_revoked_ca_as_released_nodes_do() {
+    let (mut world, _) = World::ready();
+    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    let ca = world.card_ca.under(561, "Trial JPKI Sub CA", |_| {});
+    let [older, last] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
+    load(&mut world, &last, 6, &ca.der).unwrap();
+    world.must_load_card_list(2, &[561]);
+    world.must_load_card_list(3, &[]);
+    assert_eq!(load(&mut world, &older, 5, &ca.der), Ok(Applied::CrlActive));
 }
 
 #[test]

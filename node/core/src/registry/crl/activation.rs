@@ -8,7 +8,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
 use super::issuers::{Issuer, Voucher, refused};
-use super::{holds, lookup, serials};
+use super::{holds, last_numbers, lookup, serials};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::handover::voiding;
 use crate::registry::reader::{Registry, encode, key, read, table};
@@ -43,6 +43,7 @@ pub(in crate::registry) fn take<S: StateStore>(
     if had_newer_crl(state, place, crl)? {
         return Err(Refusal::CrlOlder.into());
     }
+    last_numbers::check(state, place, crl)?;
     if let Some(Voucher { serial_digest, anchor, .. }) = voucher {
         crate::registry::intermediates::remember(state, issuer, *anchor)?;
         // From now on a list of the anchor that names it is noticed. One that was taken before ends with this: it is
@@ -144,6 +145,7 @@ fn end_card<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, digest:
 /// its lists no session is opened.
 fn end_authority<S: StateStore>(state: &mut Overlay<'_, S>, authority: SpkiHash) -> Result<(), ApplyAbort> {
     state.put(key(table::AUTHORITY_REVOKED, &[authority.as_ref()]), Vec::new());
+    last_numbers::record(state, authority)?;
     for series in lookup::forget_all(state, authority)? {
         serials::forget(state, series)?;
     }

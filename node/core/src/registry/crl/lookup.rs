@@ -234,6 +234,13 @@ pub(in crate::registry) fn keep<S: StateStore>(
     Ok(())
 }
 
+/// Returns every active CRL of a CA with its series, without the bound of [`Registry::crls_of`].
+pub(super) fn all_of<S: StateStore>(state: &S, issuer: SpkiHash) -> Result<Vec<(Sha256, CrlRecord)>, StateStoreError> {
+    let prefix = key(table::CRL, &[issuer.as_ref()]);
+    let found = state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?;
+    found.iter().map(|(key, value)| Ok((last_hash(key)?, decode(value)?))).collect()
+}
+
 /// Forgets a CA's lists, and returns their series.
 pub(in crate::registry) fn forget_all<S: StateStore>(
     state: &mut Overlay<'_, S>,
@@ -244,14 +251,12 @@ pub(in crate::registry) fn forget_all<S: StateStore>(
         series.iter().for_each(|series| state.delete(list_key(issuer, *series)));
         return Ok(series);
     };
-    let prefix = key(table::CRL, &[issuer.as_ref()]);
     let mut all = Vec::new();
-    for (list_key, value) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
-        let (series, list): (Sha256, CrlRecord) = (last_hash(&list_key)?, decode(&value)?);
+    for (series, list) in all_of(state, issuer)? {
         for point in list.scope.places() {
             state.delete(point_key(issuer, point, series));
         }
-        state.delete(list_key);
+        state.delete(list_key(issuer, series));
         state.delete(key(table::CRL_NUMBER, &[series.as_ref()]));
         all.push(series);
     }

@@ -3,6 +3,7 @@
 pub(super) mod activation;
 pub(super) mod holds;
 pub(super) mod issuers;
+mod last_numbers;
 pub(super) mod lookup;
 pub(super) mod revocations;
 pub(super) mod serials;
