@@ -389,7 +389,7 @@ fn the_dry_run_of_an_import_says_if_no_crl_was_checked() {
     fs::set_permissions(key, fs::Permissions::from_mode(0o600)).unwrap();
     let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
         --genesis genesis.toml --dry-run";
-    assert_says(&desk.must(import), &["0 problem(s); revocation is NOT CHECKED"]);
+    assert_says(&desk.must(import), &["an unknown number already", "0 problem(s); revocation is NOT CHECKED"]);
     let preview: serde_json::Value = serde_json::from_str(&desk.must(&format!("{import} --json"))).unwrap();
     assert_eq!(preview["crls_not_checked"], true);
 }

@@ -78,7 +78,10 @@ impl From<ApiError> for RegistrarError {
             ApiError::Problem(problem) => Self::Problem(problem),
             ApiError::Unreachable { url, reason } => Self::Unreachable { url, reason },
             ApiError::Deadline { url, deadline } => {
-                Self::Unreachable { url, reason: format!("it did not respond within {deadline:?}") }
+                let reason = format!(
+                    "it did not respond within {deadline:?}, and may be waiting for the cluster; try again later"
+                );
+                Self::Unreachable { url, reason }
             }
             other => Self::Connection(other.into()),
         }

@@ -85,8 +85,8 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career) -> (Step, Text) {
 fn remark(duty: Duty, at: Option<UnixMillis>, now: UnixMillis) -> Option<Text> {
     Some(match (duty, at) {
         (Duty::CertificateEnd, None) => text!(
-            "証明書が CRL に載ったため、署名できません。更新しない場合は、利用を終了してください。",
-            "a CRL lists her certificate, so she cannot sign; retire her if it is not to be renewed"
+            "証明書かその認証局が CRL に載ったため、署名できません。更新しない場合は、利用を終了してください。",
+            "a CRL has listed her certificate or its CA, so she cannot sign; retire her if it is not to be renewed"
         ),
         (Duty::NoCard, _) => {
             text!("使えるカードがないため、署名できません。", "she has no usable card, so she cannot sign")

@@ -64,7 +64,7 @@ pub(super) async fn import_rsa(
     let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();
     if mode.dry_run {
         unused.iter().for_each(|(file, standing)| console.print(report_line(&desk, file, standing)));
-        preview(&new, &before, &faults, has_checked_crls, console);
+        preview(&new, is_online.then_some(&before), &faults, has_checked_crls, console);
     }
     if !faults.is_empty() && (!mode.skip_bad || keys.is_empty()) {
         if !new.is_empty() {
@@ -110,7 +110,14 @@ pub(super) async fn import_rsa(
     report_import(dealing, &desk, &imported, &faulty_files, console).await
 }
 
-fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], has_checked_crls: bool, console: Console) {
+/// Prints the result of a dry run. `before` is `None` if the cluster was not asked.
+fn preview(
+    new: &[KeyToImport],
+    before: Option<&[KeyToImport]>,
+    faults: &[KeyFault],
+    has_checked_crls: bool,
+    console: Console,
+) {
     fn lines<'a>(keys: &'a [KeyToImport]) -> Vec<PreviewLine<'a>> {
         let line = |key: &'a KeyToImport| PreviewLine {
             file: key.source.display().to_string(),
@@ -120,14 +127,19 @@ fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], has
         };
         keys.iter().map(line).collect()
     }
-    let preview =
-        Preview { to_import: lines(new), imported_before: lines(before), faults, crls_not_checked: !has_checked_crls };
+    let preview = Preview {
+        to_import: lines(new),
+        imported_before: lines(before.unwrap_or_default()),
+        faults,
+        crls_not_checked: !has_checked_crls,
+    };
     for PreviewLine { file, holder, subject, has_certificate } in &preview.to_import {
         let without = if *has_certificate { "" } else { ", WITHOUT A CERTIFICATE" };
         console.print(format!("would import `{file}`: holder {holder}, {subject}{without}"));
     }
     console.data(&preview, || {
-        let (new, before, faults) = (new.len(), before.len(), faults.len());
+        let (new, faults) = (new.len(), faults.len());
+let before = before.map_or_else(|| "an unknown number".to_owned(), |keys| keys.len().to_string());
         let unchecked = if has_checked_crls { "" } else { "; revocation is NOT CHECKED" };
         format!(
             "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s){unchecked}; nothing was written"
