@@ -1,12 +1,13 @@
 //! Upload of CRLs into the log, and their effects.
 
 use der::asn1::ObjectIdentifier;
-use warifu_core::registry::{Registry, crls_missing, table};
+use warifu_core::registry::{Registry, crls_missing, revocation_views, signer_revocations, table};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_CHUNK_BYTES, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRL_UPLOADS_MAX,
+    REVOCATION_QUERIES_MAX,
 };
-use warifu_protocol::wire::{Applied, CredentialState};
+use warifu_protocol::wire::{Applied, CredentialState, RevocationQuery, SignerRevocation};
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, OrderId, Refusal, Sha256};
 use warifu_testkit::{Ca, Card, DAY, World};
 
@@ -323,15 +324,12 @@ fn a_list_of_which_nothing_comes_makes_room_for_another_and_one_that_is_on_its_w
 #[test]
 fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
     use rcgen::RevocationReason::{KeyCompromise, Superseded};
-    use warifu_protocol::wire::{RevocationQuery, SignerRevocation};
 
     let (mut world, [physician, _]) = World::ready();
     world.upgrade();
     let ask = |world: &World, ca: &Ca, certificate| {
         let issuer = warifu_pki::Certificate::parse(ca.der.as_slice()).unwrap().spki_hash();
-        warifu_core::registry::signer_revocations(&world.store, &[RevocationQuery { certificate, issuer }])
-            .unwrap()
-            .unwrap()[0]
+        signer_revocations(&world.store, &[RevocationQuery { certificate, issuer }]).unwrap().unwrap()[0]
     };
     assert_eq!(ask(&world, &world.card_ca, physician.card.der), SignerRevocation::default());
     let certificate = Card::rsa(&world.signing_ca, 77, |_| {}).der;
@@ -349,5 +347,17 @@ fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
         world.must_load_list(&crl, number);
         let found = ask(&world, &world.signing_ca, certificate.clone());
         assert_eq!((found.listed, found.routine_since), (true, since));
+    }
+}
+
+#[test]
+fn a_node_looks_up_a_bounded_number_of_certificates() {
+    let (world, [physician, _]) = World::ready();
+    let query = RevocationQuery { certificate: physician.card.der, issuer: world.card_ca.spki() };
+    for (count, answers) in [(REVOCATION_QUERIES_MAX, Some(REVOCATION_QUERIES_MAX)), (REVOCATION_QUERIES_MAX + 1, None)]
+    {
+        let queries = vec![query.clone(); count];
+        assert_eq!(revocation_views(&world.store, &queries).unwrap().map(|views| views.len()), answers);
+        assert_eq!(signer_revocations(&world.store, &queries).unwrap().map(|views| views.len()), answers);
     }
 }

@@ -139,10 +139,11 @@ fn preview(
     }
     console.data(&preview, || {
         let (new, faults) = (new.len(), faults.len());
-let before = before.map_or_else(|| "an unknown number".to_owned(), |keys| keys.len().to_string());
+        let before = before.map_or_else(|| "an unknown number".to_owned(), |keys| keys.len().to_string());
         let unchecked = if has_checked_crls { "" } else { "; revocation is NOT CHECKED" };
         format!(
-            "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s){unchecked}; nothing was written"
+            "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s){unchecked}; nothing \
+             was written"
         )
     });
 }
