@@ -203,7 +203,9 @@ pub enum CrlError {
         now: UnixMillis,
     },
     /// Its successor is due, or it is older than the policy allows. Fetch a new one.
-    #[error("the CRL expired at {until}, and the time is {now}; fetch a new one")]
+    #[error(
+        "the CRL expired at {until}, by its nextUpdate or the policy's age limit, and the time is {now}; fetch a new one"
+    )]
     Stale {
         /// The end of its use: nextUpdate or the policy's age, whichever is sooner.
         until: UnixMillis,
@@ -345,6 +347,12 @@ impl Crl {
         key_id.zip(self.authority_key_id.as_deref()).is_none_or(|(other, own)| other == own)
     }
 
+    /// Returns true if the CRL has this certificate's name and key identifier as its issuer's. It verifies nothing.
+    #[must_use]
+    pub fn names_issuer(&self, issuer: &Certificate) -> bool {
+        self.may_have_key(issuer.subject_key_id()) && self.issuer == *issuer.subject()
+    }
+
     /// Verifies that this issuer's key signed the list and that its certificate allows that. Whether the issuer is
     /// trusted and valid is the path's matter.
     ///
@@ -352,8 +360,7 @@ impl Crl {
     ///
     /// [`CrlError::WrongIssuer`], [`CrlError::IssuerMayNotSign`] or [`CrlError::Signature`].
     pub fn verify(&self, issuer: &Certificate) -> Result<(), CrlError> {
-        let same_key = self.may_have_key(issuer.subject_key_id());
-        if !same_key || self.issuer != *issuer.subject() {
+        if !self.names_issuer(issuer) {
             return Err(CrlError::WrongIssuer { list: self.issuer.to_string(), issuer: issuer.subject().to_string() });
         }
         if !issuer.key_usage().is_some_and(|usage| usage.contains(KeyUsage::CRL_SIGN)) {

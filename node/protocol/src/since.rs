@@ -87,6 +87,10 @@ pub const LISTED_ISSUER_SINCE: u16 = 5;
 /// version in use.
 pub const LAST_CRL_NUMBERS_SINCE: u16 = 5;
 
+/// Version of log entries from whose use on a set's intermediate CAs are checked after the pinned CAs' CRLs of each piece,
+/// and not with its order. It goes by the version in use.
+pub const PINNED_CRLS_FIRST_SINCE: u16 = 5;
+
 /// Version of log entries that a [strict cluster](crate::strict) uses at least.
 pub const STRICT_SINCE: u16 = 5;
 

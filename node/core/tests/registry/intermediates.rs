@@ -1,6 +1,7 @@
 //! CRLs, cards and certificates of CAs that are not pinned themselves.
 
 use warifu_core::registry::{Registry, encode, intermediates_of, table};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening, Sha256};
 use warifu_testkit::{Ca, Card, DAY, Holder, NOW, World, set_validity};
@@ -12,6 +13,28 @@ use crate::support::Steps as _;
 fn load(world: &mut World, der: &[u8], number: u64, issuer: &Blob) -> Result<Applied, Refusal> {
     let commands = world.list_commands_of(der, number, Some(issuer.clone()));
     commands.into_iter().try_fold(Applied::Done, |_, command| world.apply(command).outcome)
+}
+
+/// Loads CRLs as one piece of a set, in this order. Returns the refusals of single CRLs, or that of the order.
+fn load_set(world: &mut World, crls: &[&[u8]], issuers: &[&Ca]) -> Result<Vec<Refusal>, Refusal> {
+    let bytes = crls.concat();
+    let announcement = world.order(OrderCommand::UpdateCrls {
+        lists: u32::try_from(crls.len()).unwrap(),
+        size: bytes.len() as u64,
+        pieces: vec![Sha256::new(sha256(&bytes))],
+        issuers: issuers.iter().map(|ca| ca.der.clone()).collect(),
+    });
+    let order = announcement.body.id;
+    world.apply(Command::Order(announcement)).outcome?;
+    let Applied::CrlsTaken(taken) = world.must(Command::CrlChunk { order, index: 0, bytes: Blob(bytes) }) else {
+        panic!("the result of a piece")
+    };
+    assert_eq!(taken.active as usize + taken.refused.len(), crls.len());
+    Ok(taken.refused.into_iter().map(|(_, refusal)| refusal).collect())
+}
+
+fn revoked_ca() -> Refusal {
+    Refusal::CrlRefused { reason: "its CA's certificate is revoked".to_owned() }
 }
 
 fn binding(world: &mut World, holder: &Holder, card: &Card, bound: Option<&Card>, ca: &Ca) -> OrderCommand {
@@ -167,6 +190,58 @@ fn a_log_of_version_4_forgets_the_crl_numbers_of_a_revoked_ca_as_released_nodes_
     world.must_load_card_list(2, &[561]);
     world.must_load_card_list(3, &[]);
     assert_eq!(load(&mut world, &older, 5, &ca.der), Ok(Applied::CrlActive));
+}
+
+#[test]
+fn an_intermediate_ca_stays_revoked_if_its_own_crl_comes_in_the_same_set() {
+    for is_root_first in [true, false] {
+        let (mut world, _) = World::ready();
+        world.upgrade();
+        let ca = world.signing_ca.under(581, "Trial HPKI Sub CA", |_| {});
+        let (first, second) = (ca.crl(1, world.now, &[]), ca.crl(2, world.now, &[]));
+        load(&mut world, &first, 1, &ca.der).unwrap();
+        let of_root = world.signing_ca.crl(2, world.now, &[581]);
+        let crls: [&[u8]; 2] = if is_root_first { [&of_root, &second] } else { [&second, &of_root] };
+        let refusals = load_set(&mut world, &crls, &[&ca]);
+        assert!(world.store.authority_revoked(ca.spki()).unwrap());
+        assert_eq!(refusals, Ok(vec![revoked_ca()]));
+    }
+}
+
+#[test]
+fn a_revoked_intermediate_ca_keeps_no_other_crl_of_a_set_out() {
+    let (mut world, _) = World::ready();
+    world.upgrade();
+    let cas = [591, 592].map(|serial| world.signing_ca.under(serial, &format!("CA {serial}"), |_| {}));
+    let [of_held, of_good] = cas.each_ref().map(|ca| ca.crl(1, world.now, &[]));
+    world.must_load_signing_list(2, &[591]);
+    assert_eq!(load_set(&mut world, &[&of_held, &of_good], &cas.each_ref()), Ok(vec![revoked_ca()]));
+
+    let release = world.signing_ca.crl(3, world.now, &[]);
+    assert_eq!(load_set(&mut world, &[&of_held, &release], &cas.each_ref()), Ok(vec![]));
+}
+
+#[test]
+fn one_set_renews_the_stale_crls_of_a_root_and_its_intermediate_ca() {
+    let (mut world, _) = World::ready();
+    world.upgrade();
+    let ca = world.signing_ca.under(601, "Trial HPKI Sub CA", |_| {});
+    world.now = world.now.plus(4 * DAY);
+    let (of_root, of_ca) = (world.signing_ca.crl(2, world.now, &[]), ca.crl(1, world.now, &[]));
+    assert_eq!(load_set(&mut world, &[&of_ca], &[&ca]).unwrap()[0].code(), "crl-stale");
+    assert_eq!(load_set(&mut world, &[&of_ca, &of_root], &[&ca]), Ok(vec![]));
+}
+
+#[test]
+fn a_log_of_version_4_checks_the_intermediate_cas_of_a_set_as_released_nodes_do() {
+    let (mut world, _) = World::ready();
+    world.upgrade();
+    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    let ca = world.signing_ca.under(611, "Trial HPKI Sub CA", |_| {});
+    let (of_root, of_ca) = (world.signing_ca.crl(2, world.now, &[611]), ca.crl(1, world.now, &[]));
+    assert_eq!(load_set(&mut world, &[&of_root, &of_ca], &[&ca]), Ok(vec![]));
+    assert!(!world.store.authority_revoked(ca.spki()).unwrap());
+    assert_eq!(load_set(&mut world, &[&of_ca], &[&ca]), Err(revoked_ca()));
 }
 
 #[test]

@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 
 use warifu_pki::{Certificate, Crl, ListedAt, TrustAnchor, verify_authority};
+use warifu_protocol::since::PINNED_CRLS_FIRST_SINCE;
 use warifu_protocol::{AnchorKind, Blob, Refusal, Sha256, SpkiHash};
 
 use super::lookup::has_crl;
-use crate::registry::cards;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::Registry;
 use crate::registry::store::{StateStore, StateStoreError};
+use crate::registry::{cards, log_version};
 use warifu_protocol::printable::error_chain;
 
 /// The reason for refusing the CRL of an unknown CA. Clients look for this text, because it has no code of its own.
@@ -20,7 +21,11 @@ const ANCHOR_KINDS: [AnchorKind; 3] =
     [AnchorKind::HpkiSigning, AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];
 
 /// CAs that may have signed a list.
-pub(in crate::registry) struct Issuers(Vec<Issuer>);
+pub(in crate::registry) struct Issuers {
+    accepted: Vec<Issuer>,
+    /// Intermediate CAs of a set whose CRLs are refused, each with the reason.
+    rejected: Vec<(Certificate, Refusal)>,
+}
 
 /// A CA of which a list is taken.
 pub(in crate::registry) struct Issuer {
@@ -43,7 +48,7 @@ impl Issuers {
     /// The pinned CAs.
     pub(in crate::registry) fn pinned(context: &Context<'_>) -> Result<Self, Refusal> {
         let pinned = |anchor: TrustAnchor| Issuer { certificate: anchor.certificate, voucher: None };
-        Ok(Self(all_anchors(context)?.into_iter().map(pinned).collect()))
+        Ok(Self { accepted: all_anchors(context)?.into_iter().map(pinned).collect(), rejected: Vec::new() })
     }
 
     /// CAs by certificates that a pinned CA issued: valid, allowed to sign, and on no list of the pinned CA, of which
@@ -68,26 +73,42 @@ impl Issuers {
             let voucher = Voucher { anchor, serial_digest, listed: ListedAt::of(&certificate) };
             brought.push(Issuer { certificate, voucher: Some(voucher) });
         }
-        Ok(Self(brought))
+        Ok(Self { accepted: brought, rejected: Vec::new() })
     }
 
-    /// These and others.
-    pub(in crate::registry) fn and(mut self, others: Self) -> Self {
-        self.0.extend(others.0);
-        self
+    /// Adds the intermediate CAs of a set. One that is refused keeps no other out.
+    pub(in crate::registry) fn with_each<S: StateStore>(
+        mut self,
+        state: &S,
+        context: &Context<'_>,
+        certificates: &[Blob],
+    ) -> Result<Self, ApplyAbort> {
+        let keeps_reasons = log_version(state)? >= PINNED_CRLS_FIRST_SINCE;
+        for der in certificates {
+            match Self::brought(state, context, std::slice::from_ref(der)) {
+                Ok(brought) => self.accepted.extend(brought.accepted),
+                Err(ApplyAbort::Refused(refusal)) => {
+                    let certificate = Certificate::parse(der.as_slice()).ok().filter(|_| keeps_reasons);
+                    self.rejected.extend(certificate.map(|certificate| (certificate, refusal)));
+                }
+                Err(other) => return Err(other),
+            }
+        }
+        Ok(self)
     }
 
     /// Returns the issuer that signed this CRL.
     pub(in crate::registry) fn of(&self, crl: &Crl) -> Result<&Issuer, Refusal> {
         let mut reason = format!("{CRL_ISSUER_UNKNOWN}, {}", crl.issuer());
-        for issuer in &self.0 {
+        for issuer in &self.accepted {
             match crl.verify(&issuer.certificate) {
                 Ok(()) => return Ok(issuer),
                 Err(error) if crl.issuer() == issuer.certificate.subject() => reason = error_chain(&error),
                 Err(_) => {}
             }
         }
-        Err(refused(&reason))
+        let rejected = self.rejected.iter().find(|(certificate, _)| crl.names_issuer(certificate));
+        Err(rejected.map_or_else(|| refused(&reason), |(_, refusal)| refusal.clone()))
     }
 }
 

@@ -12,6 +12,7 @@ use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_SET_BYTES_MAX, CRL_SET_ISSUERS_MAX, CRL_SET_PIECE_BYTES, CRL_SET_PIECES_MAX, CRL_SETS_MAX,
     CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX,
 };
+use warifu_protocol::since::PINNED_CRLS_FIRST_SINCE;
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, CrlSet, OrderId, Refusal, Sha256};
 
@@ -20,6 +21,7 @@ use super::issuers::{Issuers, refused};
 use super::lookup;
 use super::uploads::{drop_chunks, gather, leave};
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::log_version;
 use crate::registry::reader::{decode, encode, key, read, table};
 use crate::registry::records::{CrlRecord, CrlSetNamed, CrlSetUpload};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -55,8 +57,10 @@ pub(in crate::registry) fn announce<S: StateStore>(
     if on_its_way(state, order)?.is_some() {
         return Err(Refusal::OrderReplayed.into());
     }
-    // Looked at before anything is taken in, and again with each piece: a CA may be revoked in between.
-    Issuers::brought(state, context, issuers)?;
+    // Released nodes refuse the whole set for one intermediate CA.
+    if log_version(state)? < PINNED_CRLS_FIRST_SINCE {
+        Issuers::brought(state, context, issuers)?;
+    }
     make_room(state, context)?;
     state.put(set_key(order), encode(&CrlSetUpload { lists, next: 0, missing: 0, heard: context.now }));
     state.put(named_key(order), encode(&CrlSetNamed { pieces: pieces.to_vec(), issuers: issuers.to_vec() }));
@@ -172,18 +176,28 @@ fn judge_all<S: StateStore>(
     lists: &[&[u8]],
     taken: &mut CrlsTaken,
 ) -> Result<(), ApplyAbort> {
-    let mut known = Issuers::pinned(context)?;
-    for issuer in issuers {
-        // One that was revoked meanwhile signs no more lists; those of others go on.
-        match Issuers::brought(&*state, context, std::slice::from_ref(issuer)) {
-            Ok(brought) => known = known.and(brought),
-            Err(ApplyAbort::Refused(_)) => {}
-            Err(other) => return Err(other),
-        }
+    let pinned = Issuers::pinned(context)?;
+    let mut waiting = lists.to_vec();
+    // A pinned CA's CRL may revoke an intermediate CA, release it, or replace the stale CRL that it depends on.
+    if !issuers.is_empty() && lists.len() > 1 && log_version(state)? >= PINNED_CRLS_FIRST_SINCE {
+        let is_of_pinned = |der: &mut &[u8]| read_list(context, der).is_ok_and(|crl| pinned.of(&crl).is_ok());
+        let first = Vec::from_iter(waiting.extract_if(.., is_of_pinned));
+        judge_each(state, context, &pinned, &first, taken)?;
     }
+    let known = pinned.with_each(state, context, issuers)?;
+    judge_each(state, context, &known, &waiting, taken)
+}
+
+fn judge_each<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    known: &Issuers,
+    lists: &[&[u8]],
+    taken: &mut CrlsTaken,
+) -> Result<(), ApplyAbort> {
     for der in lists {
         let mut trial = Overlay::new(&*state);
-        let outcome = judge(&mut trial, context, &known, der);
+        let outcome = judge(&mut trial, context, known, der);
         let changes = trial.into_changes();
         match outcome {
             Ok(true) => {
