@@ -18,8 +18,8 @@ use super::Hint;
 const NO_COORDINATOR: &str = "if every coordinator is lost, follow runbooks/new-coordinator.md";
 const CRL_OLDER: &str = "compare the numbers with `warifu crl list`; if this is the CA's newest CRL, the CA must issue one \
     with a higher number: see runbooks/crl-stale.md";
-const PASS_ISSUER: &str =
-    "if the CRL's CA is not pinned itself, pass its certificate with `--issuer`: see runbooks/crl-stale.md";
+const PASS_ISSUER: &str = "if the CRL's CA is not pinned itself, pass its certificate to `crl update` or `crl fetch` with `--issuer`: see \
+    runbooks/crl-stale.md";
 
 impl Hint for CredentialError {
     fn hint(&self) -> Option<&'static str> {
@@ -112,8 +112,8 @@ impl Hint for OrderError {
                 "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
             }
             Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => NO_COORDINATOR,
-            _ if refuses_crl(self, |problem| problem.is(ProblemCode::CrlOlder)) => CRL_OLDER,
             _ if refuses_crl(self, lacks_issuer) => PASS_ISSUER,
+            _ if refuses_crl(self, |problem| problem.is(ProblemCode::CrlOlder)) => CRL_OLDER,
             Self::StopUncounted { source } => return source.hint(),
             Self::KeyRuleForbids { .. } => {
                 "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"

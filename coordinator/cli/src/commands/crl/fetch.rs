@@ -9,7 +9,7 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
-use warifu_desk::crl::{FetchedCrl, Round, Web, crl_set, fetch_round, one_crl, read_sources, stale_crls};
+use warifu_desk::crl::{FetchedCrl, Round, Web, crl_set, fetch_round, issuer_of, one_crl, read_sources, stale_crls};
 use warifu_desk::orders::crl_name;
 use warifu_pki::Certificate;
 use warifu_protocol::Sha256;
@@ -141,8 +141,7 @@ impl Upload<'_> {
     async fn one(&self, source: &str, FetchedCrl { der, crl }: &FetchedCrl) -> Result<(), CommandError> {
         let path = self.save(&format!("crl-{}.crl", crl.hash()), der)?;
         self.console.print(format!("{source}: {}, saved as {}", crl_name(crl), path.display()));
-        let issuer = self.issuers.iter().find(|issuer| crl.verify(issuer).is_ok());
-        self.order.run(&self.desk, one_crl(der, issuer)?, self.console).await
+        self.order.run(&self.desk, one_crl(der, issuer_of(crl, &self.issuers))?, self.console).await
     }
 
     /// The file is needed only until the CRLs are in the cluster.
