@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::KeyToImport;
 use super::assign::{Holders, assign};
 use super::error::{KeyFault, RsaKeyError};
-use super::files::{KeyFile, find, read};
+use super::files::{KeyFile, find, read, read_beside};
 use super::passphrase::{KeyPassphrase, Passphrases};
 use super::reason::KeyReason;
 use super::store::KeyStore;
@@ -63,7 +63,9 @@ impl KeyFiles {
             Passphrases::new(own, self.passphrase.clone()),
             Activity::start(progress, &Text::new("鍵を読み込んでいます", READING)),
         );
-        let (files, certificates) = (read(&sources, &passphrases, moduli), read(&named, &passphrases, &[]));
+        let mut files = read(&sources, &passphrases, moduli);
+        files.extend(read_beside(&self.keys, &sources, &passphrases));
+        let certificates = read(&named, &passphrases, &[]);
         drop(activity);
 
         let is_other = |file: &&KeyFile| file.is_other && Some(&file.path) != self.list.as_ref();

@@ -1,5 +1,6 @@
 //! The files that keys and their certificates are in.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::thread;
 
@@ -19,6 +20,7 @@ const FILE_BYTES_MAX: usize = 128 * 1024;
 /// The usual extensions of key and certificate files. Other files in a directory may contain anything.
 const EXTENSIONS: [&str; 13] =
     ["pem", "key", "der", "p8", "pk8", "pkcs8", "p12", "pfx", "crt", "cer", "p7b", "p7c", "jks"];
+const CERTIFICATE_EXTENSIONS: [&str; 8] = ["crt", "cer", "pem", "p7b", "CRT", "CER", "PEM", "P7B"];
 
 /// A file to read.
 pub(super) struct Source {
@@ -72,6 +74,18 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
     found.sort_by(|one, other| one.path.cmp(&other.path));
     found.dedup_by(|one, other| one.path == other.path);
     Ok(found)
+}
+
+/// Reads the certificate files beside key files that were named one by one. It leaves out a file with a key, because
+/// nobody asked to import that.
+pub(super) fn read_beside(paths: &[PathBuf], sources: &[Source], passphrases: &Passphrases) -> Vec<KeyFile> {
+    let known = BTreeSet::from_iter(sources.iter().map(|source| &source.path));
+    let named = paths.iter().filter(|path| known.contains(path));
+    let beside = named.flat_map(|path| CERTIFICATE_EXTENSIONS.map(|extension| path.with_extension(extension)));
+    let others = beside.filter(|path| !known.contains(path) && path.is_file());
+    let mut files = read(&Vec::from_iter(others.map(|path| Source { path, may_be_other: true })), passphrases, &[]);
+    files.retain(|file| file.key.is_none());
+    files
 }
 
 /// Reads and checks all files, and compares their keys with these moduli. Each key is zeroized once it is checked.
