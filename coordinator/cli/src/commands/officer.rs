@@ -7,7 +7,7 @@ use serde::Serialize;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Plan;
-use warifu_desk::credential::ImportedFile;
+use warifu_desk::credential::{ImportedFile, check_crls_again};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, OrderError, OrderFile, RsaKeys, approvals_text, read_packets};
 use warifu_desk::rsa_keys::KeyStore;
@@ -262,6 +262,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
                     .map_err(OrderError::from)?;
+                check_crls_again(desk, &wanted, &store, &console).await?;
                 imported = Some(wanted.iter().filter_map(|key| ImportedFile::of(key, &store)).collect::<Vec<_>>());
                 Attachment::RsaKeys { source: RsaKeys::Files(store), cluster: desk.cluster.clone() }
             } else {

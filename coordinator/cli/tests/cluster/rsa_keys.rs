@@ -185,23 +185,49 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
         String::from_utf8(must_run(warifu(&run.cluster, LocalCluster::CLIENT_CA).args(["credential", "list"]))?)?;
     anyhow::ensure!(list.contains("rsa-2048"), "{list}");
 
-    // A certificate that is revoked after the order was written is not installed, so its file is not safe to destroy.
+    // A key whose certificate is revoked while its order waits is not dealt.
     let late = run.directory.path().join("late");
     deposit(run, &late, "dr-9")?;
     must_run(import(&late).args(["--order-out", ".order.json"]))?;
     revoke("dr-9", &late, 3).await?;
     let order = late.join(".order.json");
     approve(run, &order)?;
-    let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    let ended = Ended::of(submit.args(["officer", "submit", "--order"]).arg(&order).arg("--rsa-key").arg(&late))?;
-    let is_kept = ended.out.contains("certificate is not installed") && !ended.out.contains("destroy");
-    anyhow::ensure!(ended.code == Some(1) && is_kept, "{}{}", ended.out, ended.err);
+    let submit = || {
+        let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
+        Ended::of(submit.args(["officer", "submit", "--order"]).arg(&order).arg("--rsa-key").arg(&late))
+    };
+    let ended = submit()?;
+    let is_refused = ended.err.contains("dr-9.pem`: its certificate is revoked") && listed(run, "dr-9").is_err();
+    anyhow::ensure!(ended.code == Some(1) && is_refused, "{}{}", ended.out, ended.err);
 
     // A dry run names a key whose certificate was revoked after its import, and no key that is in use.
     revoke("dr-7", keys, 4).await?;
     let dry = Ended::of(import(keys).arg("--dry-run"))?;
     dry.out_has("KEEP `./dr-7.pem`: the credential of holder dr-7 is suspended")?;
     anyhow::ensure!(!dry.out.contains("dr-1.pem"), "{}", dry.out);
+
+    // That CRL no longer lists dr-9. Once the key is in the cluster, a repeated command always gives its report.
+    submit()?.out_has("safe to destroy: ")?;
+    revoke("dr-9", &late, 5).await?;
+    submit()?.out_has("the credential of holder dr-9 is suspended")?;
+    a_file_is_kept_until_its_certificate_is_installed(run)
+}
+
+fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::Result<()> {
+    let keys = run.directory.path().join("uncertified");
+    deposit(run, &keys, "dr-10")?;
+    let import = || {
+        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
+        command.current_dir(&keys).args(words("credential import --rsa-key dr-10.pem --holder dr-10"));
+        Ended::of(approved(run, command.args(["--common-name", "TRIAL dr-10", "--serial-number", "dr-10"])))
+    };
+    let (beside, away) = (keys.join("dr-10.crt"), run.directory.path().join("dr-10.crt"));
+    std::fs::rename(&beside, &away)?;
+    import()?.out_has("certificate is not installed")?;
+    std::fs::rename(&away, &beside)?;
+    let ended = import()?;
+    let is_kept = ended.out.contains("certificate is not installed") && !ended.out.contains("destroy");
+    anyhow::ensure!(ended.code == Some(1) && is_kept, "{}{}", ended.out, ended.err);
     Ok(())
 }
 

@@ -1,11 +1,12 @@
 //! The nodes' checks of imported keys and their certificates, run locally before any officer approves.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use warifu_api::{ApiClient, Open};
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
-use warifu_protocol::{Blob, Name, Sha256, UnixMillis};
+use warifu_protocol::{Blob, KeyToDeal, Name, Sha256, UnixMillis};
 
 use super::enrol::{each_credential, rsa_key_of, unsigned_rows};
 use crate::directory::{DirectoryError, Lookup};
@@ -126,7 +127,7 @@ pub(crate) struct CertificateCheck {
 }
 
 /// Checks dates, path and role, each even if another fails.
-pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now: UnixMillis) -> CertificateCheck {
+pub(crate) fn check_certificate(key: &KeyToDeal, anchors: &[TrustAnchor], now: UnixMillis) -> CertificateCheck {
     let parse = |der: &Blob| Certificate::parse(der.as_slice()).ok();
     let mut check = CertificateCheck::default();
     let Some(certificate) = key.certificate.as_ref().and_then(parse) else { return check };
@@ -138,7 +139,8 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
         check.faults.push(KeyReason::NotYetValid { from });
     }
     let in_force = now.max(from).min(until);
-    match check_signing_certificate(&certificate, certificate.key(), &key.subject, &intermediates, anchors, in_force) {
+    let subject = &key.enrolment.subject;
+    match check_signing_certificate(&certificate, certificate.key(), subject, &intermediates, anchors, in_force) {
         Ok(checked) => {
             let query = |of: &Certificate, by: &Certificate| RevocationQuery {
                 certificate: Blob::from(of.der()),
@@ -166,8 +168,8 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
     check
 }
 
-/// A key, with the certificates of its path.
-pub(super) type KeyPath<'a> = (&'a KeyToImport, Vec<(PathCertificate, RevocationQuery)>);
+/// A key's file, with the certificates of its path.
+pub(super) type KeyPath<'a> = (&'a Path, Vec<(PathCertificate, RevocationQuery)>);
 
 /// Looks the certificates of each key's path up in the cluster's CRLs, and returns the faults.
 pub(super) async fn check_revocation(
@@ -178,9 +180,9 @@ pub(super) async fn check_revocation(
     let queries = Vec::from_iter(paths.iter().flat_map(|(_, path)| path).map(|(_, query)| query.clone()));
     let mut views = desk.sites()?.revocations(&queries).await?.into_iter();
     let mut faults = Vec::new();
-    for (key, path) in paths {
+    for (file, path) in paths {
         let statuses = path.iter().map(|(what, _)| *what).zip(views.by_ref());
-        faults.extend(path_faults(statuses, now).into_iter().map(|reason| KeyFault::file(&key.source, reason)));
+        faults.extend(path_faults(statuses, now).into_iter().map(|reason| KeyFault::file(file, reason)));
     }
     Ok(faults)
 }

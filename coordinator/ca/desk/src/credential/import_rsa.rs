@@ -9,6 +9,7 @@ use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
+use warifu_pki::TrustAnchor;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, Sha256, SubjectFields};
 
@@ -19,7 +20,7 @@ use super::known_keys::KnownKeys;
 use crate::Remedy;
 use crate::orders::Desk;
 use crate::progress::{Activity, Progress};
-use crate::rsa_keys::{KeyBatch, KeyFault, KeyFiles, KeyStore, KeyToImport, key_to_deal};
+use crate::rsa_keys::{KeyBatch, KeyFault, KeyFiles, KeyStore, KeyToImport, RsaKeyError, key_to_deal};
 
 /// The role of the cluster in an examination.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -136,6 +137,32 @@ pub async fn examine(
     Ok(Examination { new, imported, unused, faults, faulty_files, store, is_online, has_checked_crls })
 }
 
+/// Checks approved keys against the CRLs again, because a certificate may be revoked while its order waits. The nodes
+/// would take the key and refuse only the certificate.
+///
+/// # Errors
+/// [`RsaKeyError::Refused`] names each such key that the cluster does not have yet.
+pub async fn check_crls_again(
+    desk: &Desk,
+    keys: &[&KeyToDeal],
+    store: &KeyStore,
+    progress: &dyn Progress,
+) -> Result<(), CredentialError> {
+    let (keys, files): (Vec<&KeyToDeal>, Vec<ImportedFile>) =
+        keys.iter().filter_map(|&key| Some((key, ImportedFile::of(key, store)?))).unzip();
+    let anchors = signing_anchors(desk);
+    let to_look_up = keys.iter().map(|key| check_certificate(key, &anchors, now()).to_look_up);
+    let paths = Vec::from_iter(files.iter().map(|file| file.path.as_path()).zip(to_look_up));
+    let mut faults = revocation_faults(desk, &paths, progress).await.unwrap_or_default();
+    if !faults.is_empty() {
+        // A command that is repeated for its report must still get it.
+        let all = files.iter().zip(standings(desk, &files, false).await?);
+        let new = BTreeSet::from_iter(all.filter(|(_, one)| *one == Standing::NotHeld).map(|(file, _)| &file.path));
+        faults.retain(|fault| fault.faulty_file().is_some_and(|path| new.contains(&path)));
+    }
+    if faults.is_empty() { Ok(()) } else { Err(RsaKeyError::Refused { faults }.into()) }
+}
+
 impl KeyToImport {
     pub(super) fn id(&self) -> Sha256 {
         Sha256::new(self.key.id().0)
@@ -199,12 +226,10 @@ fn certificate_faults<'a>(
     knows_anchors: bool,
     progress: &dyn Progress,
 ) -> (Vec<KeyFault>, Vec<KeyPath<'a>>) {
-    let pinned = desk.cluster.anchors.iter();
-    let signing = pinned.filter(|entry| entry.kind == AnchorKind::HpkiSigning);
-    let anchors = warifu_pki::TrustAnchor::usable(signing);
+    let anchors = signing_anchors(desk);
     let (mut faults, mut paths) = (Vec::new(), Vec::new());
     for &key in keys {
-        let check = check_certificate(key, &anchors, now());
+        let check = check_certificate(&key.enrol(), &anchors, now());
         faults.extend(check.faults.into_iter().map(|reason| KeyFault::file(&key.source, reason)));
         match check.foreign {
             Some(reason) if !knows_anchors => progress
@@ -212,9 +237,13 @@ fn certificate_faults<'a>(
             Some(reason) => faults.push(KeyFault::file(&key.source, reason).with(Some(Remedy::UseCurrentRoster))),
             None => {}
         }
-        paths.push((key, check.to_look_up));
+        paths.push((key.source.as_path(), check.to_look_up));
     }
     (faults, paths)
+}
+
+fn signing_anchors(desk: &Desk) -> Vec<TrustAnchor> {
+    TrustAnchor::usable(desk.cluster.anchors.iter().filter(|entry| entry.kind == AnchorKind::HpkiSigning))
 }
 
 /// Checks the paths against the cluster's CRLs. If that fails, it warns and returns `None`.

@@ -15,7 +15,7 @@ pub use error::CredentialError;
 #[cfg(all(test, unix))]
 pub(crate) use import_checks::check_certificate;
 pub use import_report::{ImportedFile, Standing, standings};
-pub use import_rsa::{ClusterCheck, Examination, examine};
+pub use import_rsa::{ClusterCheck, Examination, check_crls_again, examine};
 #[cfg(test)]
 pub(crate) use known_keys::KnownKeys;
 pub use seed::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};

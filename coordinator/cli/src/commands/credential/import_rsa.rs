@@ -16,7 +16,7 @@ use crate::error::CommandError;
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct BatchArgs {
     /// With --rsa-key: check every file and report all problems, without creating an order; exit with code 1 if there
-    /// are any
+    /// are any that --skip-bad does not skip. If no CRL was checked, the JSON has `crls_not_checked`
     #[arg(long, requires = "rsa_key", conflicts_with_all = ["seed", "packets_out"])]
     dry_run: bool,
     /// With --rsa-key: import the valid files, and report and skip the others

@@ -20,7 +20,7 @@ fn the_certificate_in_force_is_taken_and_every_fault_of_another_is_named() {
     };
     let judge = |certificates: String| {
         let read = desk.one(&desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &certificates));
-        let check = check_certificate(&read, &anchors, now());
+        let check = check_certificate(&read.enrol(), &anchors, now());
         (
             read.renewal.is_some(),
             check
