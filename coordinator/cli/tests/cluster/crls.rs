@@ -8,8 +8,10 @@ use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
+use warifu_pki::Certificate;
 use warifu_testkit::Wait;
 use warifu_testkit::http::{self, Message};
+use warifu_trial::pki::{Revoked, list_times};
 
 use crate::cluster::commands::{Desk, Ended};
 
@@ -126,6 +128,26 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     *published.lock() = Some(run.cluster.jpki.crl(10, &[], now.minus(60_000), now.plus(10_000))?);
     Ended::of(&mut desk.command(&fetch))?;
     warifu_testkit::eventually(async || desk.ends(1, &fetch).map(drop)).await?;
+    run.cluster.stop();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_roots_crl_goes_first_whether_it_lists_an_intermediate_ca_or_releases_it() -> anyhow::Result<()> {
+    let run = crate::cluster::running_under_the_root().await?;
+    let desk = Desk { run: &run };
+    let ca = Certificate::parse(run.cluster.hpki.certificate_der())?;
+    std::fs::write(desk.path("ca.crt"), ca.der())?;
+    let (from, until) = list_times(warifu_client::clock::now());
+    let root = run.cluster.hpki.authority().root()?;
+    let held = [Revoked::ceased(*ca.serial(), from)];
+    for (verb, number, listed, code) in [("update", 2, held.as_slice(), 1), ("fetch", 3, &[], 0)] {
+        std::fs::write(desk.path("root.crl"), root.dated_crl(None, number, listed, from, until)?)?;
+        std::fs::write(desk.path("ca.crl"), run.cluster.hpki.crl(number + 10, &[], from, until)?)?;
+        let command = format!("crl {verb} ca.crl root.crl --issuer ca.crt --yes --approve-with");
+        let ended = desk.by("operator-1", code, &command)?;
+        ensure!(ended.err.contains("its CA's certificate is revoked") == (code == 1), "{}", ended.err);
+    }
     run.cluster.stop();
     Ok(())
 }

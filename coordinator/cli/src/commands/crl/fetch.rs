@@ -12,8 +12,8 @@ use warifu_desk::Desk;
 use warifu_desk::crl::{FetchedCrl, Round, Web, crl_set, fetch_round, issuer_of, one_crl, read_sources, stale_crls};
 use warifu_desk::orders::crl_name;
 use warifu_pki::Certificate;
-use warifu_protocol::Sha256;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::{Sha256, printable};
 
 use crate::args::OrderArgs;
 use crate::console::Console;
@@ -62,7 +62,7 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
 
     let (mut first_error, sources_failed) = (None, BTreeSet::from_iter(failed.iter().map(|(source, _)| *source)).len());
     let mut report = |what: &str, error: CommandError| {
-        console.print(format!("{what}: FAILED: {}", chain(&error)));
+        console.print_lines(format!("{}: FAILED: {}", printable::line(what), printable::message(&chain(&error))));
         first_error.get_or_insert(error);
     };
     failed.into_iter().for_each(|(source, error)| report(source, error.into()));
@@ -72,8 +72,11 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
     // An order file holds a single order.
     let has_one_file = order.order_out.is_some() && new.len() > 1;
     if new.len() <= SEPARATE_ORDERS_MAX && !has_one_file {
-        // The newest of a series goes first, so that an older one is recognized.
-        new.sort_by_key(|(_, fetched)| Reverse(fetched.crl.number()));
+        // Pinned CAs go first, because intermediate CAs depend on their CRLs. Then the newest of a series goes first, so
+        // that an older one is recognized.
+        new.sort_by_key(|(_, FetchedCrl { crl, .. })| {
+            (issuer_of(crl, &upload.issuers).is_some(), Reverse(crl.number()))
+        });
         let mut uploaded = BTreeSet::new();
         for (source, fetched) in &new {
             if order.submits() && uploaded.contains(&fetched.crl.series()) {
