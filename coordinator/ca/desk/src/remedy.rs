@@ -16,6 +16,8 @@ pub enum Remedy {
     ImportAsSeed,
     /// Use the current roster, which may pin more CAs.
     UseCurrentRoster,
+    /// Write a new order without this key.
+    OrderAgain,
 }
 
 impl Remedy {

@@ -13,7 +13,7 @@ use crate::console;
 pub(crate) struct RsaKeyArgs {
     /// RSA key file (PKCS#1, PKCS#8 or PKCS#12), or a directory of them; only the owner may have access. Each file must
     /// be named after its holder ID, unless you pass --holder
-    #[arg(long, value_name = "FILE|DIR")]
+    #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
     rsa_key: Vec<PathBuf>,
     /// Holder list for the key files, in the format of `credential enrol --csv`. An optional `passphrase` column gives
     /// each file its own passphrase. For keys with certificates, the columns `holder` and `passphrase` are enough

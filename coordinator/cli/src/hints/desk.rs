@@ -173,7 +173,11 @@ impl Hint for Remedy {
             }
             Self::ImportAsSeed => "pass an Ed25519 key with `--seed`, not `--rsa-key`",
             Self::UseCurrentRoster => {
-                "if the CA was pinned after the genesis, run `warifu roster export` and pass that file with `--roster`"
+                "pass an intermediate CA with `--certificate`; if the CA was pinned after the genesis, run `warifu roster \
+                 export` and pass that file with `--roster`"
+            }
+            Self::OrderAgain => {
+                "to import the other keys without it, write a new order with `warifu credential import --skip-bad`"
             }
         })
     }

@@ -199,6 +199,7 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     let ended = submit()?;
     let is_refused = ended.err.contains("dr-9.pem`: its certificate is revoked") && listed(run, "dr-9").is_err();
     anyhow::ensure!(ended.code == Some(1) && is_refused, "{}{}", ended.out, ended.err);
+    ended.err_has("--skip-bad")?;
 
     // A dry run names a key whose certificate was revoked after its import, and no key that is in use.
     revoke("dr-7", keys, 4).await?;

@@ -160,6 +160,7 @@ pub async fn check_crls_again(
         let new = BTreeSet::from_iter(all.filter(|(_, one)| *one == Standing::NotHeld).map(|(file, _)| &file.path));
         faults.retain(|fault| fault.faulty_file().is_some_and(|path| new.contains(&path)));
     }
+    let faults = Vec::from_iter(faults.into_iter().map(|fault| fault.with(Some(Remedy::OrderAgain))));
     if faults.is_empty() { Ok(()) } else { Err(RsaKeyError::Refused { faults }.into()) }
 }
 

@@ -76,15 +76,19 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
     Ok(found)
 }
 
-/// Reads the certificate files beside key files that were named one by one. It leaves out a file with a key, because
-/// nobody asked to import that.
+/// Reads the certificate files beside key files that were named one by one. It leaves out their keys, because
+/// nobody asked to import those.
 pub(super) fn read_beside(paths: &[PathBuf], sources: &[Source], passphrases: &Passphrases) -> Vec<KeyFile> {
     let known = BTreeSet::from_iter(sources.iter().map(|source| &source.path));
     let named = paths.iter().filter(|path| known.contains(path));
     let beside = named.flat_map(|path| CERTIFICATE_EXTENSIONS.map(|extension| path.with_extension(extension)));
     let others = beside.filter(|path| !known.contains(path) && path.is_file());
     let mut files = read(&Vec::from_iter(others.map(|path| Source { path, may_be_other: true })), passphrases, &[]);
-    files.retain(|file| file.key.is_none());
+    for file in &mut files {
+        if file.key.take().is_some() {
+            file.faults.clear();
+        }
+    }
     files
 }
 

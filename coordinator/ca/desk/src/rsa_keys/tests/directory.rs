@@ -39,8 +39,8 @@ fn a_directory_gives_each_holder_the_key_that_is_called_so() {
 fn a_named_key_file_gets_the_certificate_beside_it_and_no_other_key() {
     let desk = Desk::new();
     desk.put("dr-0.key", &KEYS[0].pkcs8);
-    desk.put("dr-0.crt", pem("CERTIFICATE", &KEYS[0].certificate) + &pem("CERTIFICATE", CA.der.as_slice()));
-    desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[1].pkcs8));
+    desk.put("dr-0.crt", CA.der.as_slice());
+    desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[1].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
     for names in ["dr-0.key", "dr-0.key dr-0.crt"] {
         assert_eq!(holders(&desk.read(names).unwrap_or_else(|error| panic!("{error}"))), [("dr-0", true)]);
     }
