@@ -395,6 +395,20 @@ fn the_dry_run_of_an_import_says_if_no_crl_was_checked() {
 }
 
 #[test]
+fn an_import_names_a_copy_of_the_key_beside_its_file() {
+    let desk = Desk::founded();
+    for name in ["dr-1.key", "dr-1.pem"] {
+        let key = desk.write(name, warifu_testkit::trial_key_der(2));
+        fs::set_permissions(key, fs::Permissions::from_mode(0o600)).unwrap();
+    }
+    let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
+        --genesis genesis.toml --dry-run";
+    let output = desk.run(import);
+    assert_says(&String::from_utf8_lossy(&output.stderr), &["`dr-1.pem` has a private key too"]);
+    assert!(output.status.success());
+}
+
+#[test]
 fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long() {
     let desk = Desk::founded();
     let lines =

@@ -64,7 +64,7 @@ impl KeyFiles {
             Activity::start(progress, &Text::new("鍵を読み込んでいます", READING)),
         );
         let mut files = read(&sources, &passphrases, moduli);
-        files.extend(read_beside(&self.keys, &sources, &passphrases));
+        files.extend(read_beside(&self.keys, &sources, &passphrases, progress));
         let certificates = read(&named, &passphrases, &[]);
         drop(activity);
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use warifu_client::files::{self, FileError};
+use warifu_pages::text;
 use warifu_pki::{Certificate, CertificateError};
 use warifu_threshold::rsa::{PublicKey, SecretKey};
 use zeroize::Zeroizing;
@@ -12,6 +13,7 @@ use zeroize::Zeroizing;
 use super::content::{Content, RsaKey};
 use super::error::{KeyFault, KeyFileError, RsaKeyError};
 use super::passphrase::Passphrases;
+use crate::progress::Progress;
 
 /// The maximum number of files in one import: a key and a certificate each for tens of thousands of holders.
 pub(super) const FILES_MAX: usize = 50_000;
@@ -78,7 +80,12 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
 
 /// Reads the certificate files beside key files that were named one by one. It leaves out their keys, because
 /// nobody asked to import those.
-pub(super) fn read_beside(paths: &[PathBuf], sources: &[Source], passphrases: &Passphrases) -> Vec<KeyFile> {
+pub(super) fn read_beside(
+    paths: &[PathBuf],
+    sources: &[Source],
+    passphrases: &Passphrases,
+    progress: &dyn Progress,
+) -> Vec<KeyFile> {
     let known = BTreeSet::from_iter(sources.iter().map(|source| &source.path));
     let named = paths.iter().filter(|path| known.contains(path));
     let beside = named.flat_map(|path| CERTIFICATE_EXTENSIONS.map(|extension| path.with_extension(extension)));
@@ -87,6 +94,11 @@ pub(super) fn read_beside(paths: &[PathBuf], sources: &[Source], passphrases: &P
     for file in &mut files {
         if file.key.take().is_some() {
             file.faults.clear();
+            let path = file.path.display();
+            progress.warn(&text!(
+                "`{path}` にも秘密鍵があります。同じ鍵なら、鍵ファイルと一緒に破棄してください。",
+                "`{path}` has a private key too, which is not imported: if it is a copy, destroy it with the key file"
+            ));
         }
     }
     files

@@ -83,8 +83,8 @@ pub enum KeyReason {
     )]
     NotYetValid { from: UnixMillis },
     #[error(
-        "its certificate was issued by `{issuer}`, a CA that is not pinned for HPKI signing: put the intermediate CA \
-         certificate beside the keys, or use the current roster"
+        "its certificate was issued by `{issuer}`, a CA that is not pinned for HPKI signing: provide the intermediate CA \
+         certificate, or use the current roster"
     )]
     IssuerNotPinned { issuer: String },
     #[error("its certificate is refused for HPKI signing: {}", chain(.0))]
