@@ -12,8 +12,9 @@ use zeroize::Zeroizing;
 
 use super::KeyToImport;
 use super::assign::{Holders, assign};
+use super::beside::read_beside;
 use super::error::{KeyFault, RsaKeyError};
-use super::files::{KeyFile, find, read, read_beside};
+use super::files::{KeyFile, find, read};
 use super::passphrase::{KeyPassphrase, Passphrases};
 use super::reason::KeyReason;
 use super::store::KeyStore;
@@ -64,8 +65,8 @@ impl KeyFiles {
             Activity::start(progress, &Text::new("鍵を読み込んでいます", READING)),
         );
         let mut files = read(&sources, &passphrases, moduli);
-        files.extend(read_beside(&self.keys, &sources, &passphrases, progress));
         let certificates = read(&named, &passphrases, &[]);
+        files.extend(read_beside(&self.keys, &files, &certificates, &passphrases, progress));
         drop(activity);
 
         let is_other = |file: &&KeyFile| file.is_other && Some(&file.path) != self.list.as_ref();

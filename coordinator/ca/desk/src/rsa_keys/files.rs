@@ -1,11 +1,9 @@
 //! The files that keys and their certificates are in.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::thread;
 
 use warifu_client::files::{self, FileError};
-use warifu_pages::text;
 use warifu_pki::{Certificate, CertificateError};
 use warifu_threshold::rsa::{PublicKey, SecretKey};
 use zeroize::Zeroizing;
@@ -13,7 +11,6 @@ use zeroize::Zeroizing;
 use super::content::{Content, RsaKey};
 use super::error::{KeyFault, KeyFileError, RsaKeyError};
 use super::passphrase::Passphrases;
-use crate::progress::Progress;
 
 /// The maximum number of files in one import: a key and a certificate each for tens of thousands of holders.
 pub(super) const FILES_MAX: usize = 50_000;
@@ -22,13 +19,12 @@ const FILE_BYTES_MAX: usize = 128 * 1024;
 /// The usual extensions of key and certificate files. Other files in a directory may contain anything.
 const EXTENSIONS: [&str; 13] =
     ["pem", "key", "der", "p8", "pk8", "pkcs8", "p12", "pfx", "crt", "cer", "p7b", "p7c", "jks"];
-const CERTIFICATE_EXTENSIONS: [&str; 8] = ["crt", "cer", "pem", "p7b", "CRT", "CER", "PEM", "P7B"];
 
 /// A file to read.
 pub(super) struct Source {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// True if the file may contain something else, because it was only found in a directory.
-    may_be_other: bool,
+    pub(super) may_be_other: bool,
 }
 
 /// The contents and faults of one file.
@@ -76,32 +72,6 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
     found.sort_by(|one, other| one.path.cmp(&other.path));
     found.dedup_by(|one, other| one.path == other.path);
     Ok(found)
-}
-
-/// Reads the certificate files beside key files that were named one by one. It leaves out their keys, because
-/// nobody asked to import those.
-pub(super) fn read_beside(
-    paths: &[PathBuf],
-    sources: &[Source],
-    passphrases: &Passphrases,
-    progress: &dyn Progress,
-) -> Vec<KeyFile> {
-    let known = BTreeSet::from_iter(sources.iter().map(|source| &source.path));
-    let named = paths.iter().filter(|path| known.contains(path));
-    let beside = named.flat_map(|path| CERTIFICATE_EXTENSIONS.map(|extension| path.with_extension(extension)));
-    let others = beside.filter(|path| !known.contains(path) && path.is_file());
-    let mut files = read(&Vec::from_iter(others.map(|path| Source { path, may_be_other: true })), passphrases, &[]);
-    for file in &mut files {
-        if file.key.take().is_some() {
-            file.faults.clear();
-            let path = file.path.display();
-            progress.warn(&text!(
-                "`{path}` にも秘密鍵があります。同じ鍵なら、鍵ファイルと一緒に破棄してください。",
-                "`{path}` has a private key too, which is not imported: if it is a copy, destroy it with the key file"
-            ));
-        }
-    }
-    files
 }
 
 /// Reads and checks all files, and compares their keys with these moduli. Each key is zeroized once it is checked.

@@ -11,6 +11,7 @@
 
 mod assign;
 mod batch;
+mod beside;
 mod certificates;
 mod content;
 mod error;

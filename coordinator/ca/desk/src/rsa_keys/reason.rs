@@ -40,7 +40,10 @@ pub enum KeyReason {
     #[error("the file name is not a holder identifier: {0}. Rename the file, specify the holder, or use a holder list")]
     FileName(ParseNameError),
 
-    #[error("it has the same key as `{}`: if both belong to the same holder, remove one file", other.display())]
+    #[error(
+        "it has the same key as `{}`: if both belong to the same holder, remove one file, but keep the certificate",
+        other.display()
+    )]
     SameKey { other: PathBuf },
     #[error("its key shares a prime factor with the key in `{}`, {REPLACE_BOTH}", other.display())]
     SamePrime { other: PathBuf },
