@@ -49,7 +49,10 @@ const fn advice(refusal: &Refusal) -> Option<&'static str> {
         Refusal::RoleMissing { .. } => "somebody with that role must sign it",
         Refusal::CredentialUnknown { .. } => "check the identifier with the CA's desk",
         Refusal::CredentialState { .. } | Refusal::Stopped { .. } => "contact the CA's desk",
-        Refusal::CertificateRevoked | Refusal::CertificateNotValid => "the CA's desk must install a new certificate",
+        Refusal::CertificateRevoked => {
+            "the CA's desk must install a new certificate, unless this one or its CA is only on hold"
+        }
+        Refusal::CertificateNotValid => "the CA's desk must install a new certificate",
         Refusal::CardRefused { .. } => "use another card of the holder, or ask the CA's desk which cards it accepts",
         Refusal::CardRevoked | Refusal::CardUnbound => {
             "use another card of the holder, or ask the CA's desk to bind a new one"

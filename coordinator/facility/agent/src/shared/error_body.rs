@@ -307,7 +307,8 @@ mod tests {
                 failure.en
             )
         });
-        let table = format!("| code | status | `retry` | sentence |\n|---|---|---|---|\n{}", rows.collect::<String>());
+        let table =
+            format!("| code | status | `retry` | default message |\n|---|---|---|---|\n{}", rows.collect::<String>());
         let guide = std::fs::read_to_string(FILE).expect("the guide");
         let (before, rest) = guide.split_once("<!-- codes of the agent -->\n").expect("its table");
         let (found, after) = rest.split_once("<!-- end -->").expect("its end");
