@@ -395,31 +395,19 @@ fn the_dry_run_of_an_import_says_if_no_crl_was_checked() {
 }
 
 #[test]
-fn an_import_warns_of_a_private_key_beside_its_file() {
+fn an_import_warns_of_a_copy_of_the_key_that_others_can_read() {
     let desk = Desk::founded();
-    let write_key = |name: &str, number, mode| {
-        let key = desk.write(name, warifu_testkit::trial_key_der(number));
+    for (name, mode) in [("dr-1.key", 0o600), ("dr-1.pem", 0o644)] {
+        let key = desk.write(name, warifu_testkit::trial_key_der(2));
         fs::set_permissions(key, fs::Permissions::from_mode(mode)).unwrap();
-    };
-    let warnings = |name: &str| {
-        let output = desk.run(&format!(
-            "credential import --rsa-key {name} --holder dr-1 --common-name A --serial-number 1 \
-             --genesis genesis.toml --dry-run"
-        ));
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stderr).unwrap()
-    };
-    write_key("dr-1.key", 2, 0o600);
-    write_key("dr-1.pem", 2, 0o644);
-    let of_copy = ["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"];
-    assert_says(&warnings("dr-1.key"), &of_copy);
-    write_key("dr-1.pem", 1, 0o600);
-    assert_says(&warnings("dr-1.key"), &["`dr-1.pem` has another private key"]);
-
-    // As on FAT, where both names open the same file.
-    fs::hard_link(desk.path("dr-1.pem"), desk.path("dr-1.PEM")).unwrap();
-    assert_eq!(warnings("dr-1.key").matches("has another private key").count(), 1);
-    assert!(!warnings("dr-1.pem").contains("dr-1.PEM"));
+    }
+    let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
+        --genesis genesis.toml --dry-run";
+    let output = desk.run(import);
+    let warnings =
+        ["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"];
+    assert_says(&String::from_utf8_lossy(&output.stderr), &warnings);
+    assert!(output.status.success());
 }
 
 #[test]

@@ -22,8 +22,8 @@ pub(crate) struct RsaKeyArgs {
     /// With --key-list: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "key_list")]
     as_written: bool,
-    /// Certificate of the key or of its CAs (repeatable). Not needed if they are in the key file, or in a .crt, .cer,
-    /// .pem or .p7b file of the same name
+    /// Certificate of the key or of its CAs (repeatable). Not needed if they are in the key file, or in a file beside
+    /// it that differs only in its extension
     #[arg(long, value_name = "FILE", requires = "rsa_key")]
     certificate: Vec<PathBuf>,
     /// Read the passphrase of the RSA keys from this file instead of prompting once for all keys; only its owner may

@@ -224,7 +224,9 @@ fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::R
     };
     let (beside, away) = (keys.join("dr-10.crt"), run.directory.path().join("dr-10.crt"));
     std::fs::rename(&beside, &away)?;
-    import()?.out_has("certificate is not installed")?;
+    let ended = import()?;
+    ended.err_has("1 key(s) come WITHOUT A CERTIFICATE")?;
+    ended.out_has("certificate is not installed")?;
     std::fs::rename(&away, &beside)?;
     let ended = import()?;
     let is_kept = ended.out.contains("certificate is not installed") && !ended.out.contains("destroy");

@@ -12,7 +12,7 @@ use warifu_sheet::ListedHolder;
 use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
-use super::files::{CheckedKey, KeyFile, stem};
+use super::files::{CheckedKey, KeyFile, place};
 use super::reason::KeyReason;
 use crate::Remedy;
 
@@ -58,11 +58,10 @@ pub(super) fn assign(
     // A file that cannot be read may have the certificate of the key beside it.
     let mut unread = HashMap::new();
     for mut file in files {
-        let stem = stem(&file.path);
+        let (directory, stem) = place(&file.path);
         if file.key.is_some() || !file.faults.is_empty() {
             stems.insert(stem.clone());
         }
-        let directory = file.path.parent().map(Path::to_owned).unwrap_or_default();
         if file.key.is_none() && !file.faults.is_empty() {
             unread.insert((directory.clone(), stem.clone()), file.path.clone());
         }

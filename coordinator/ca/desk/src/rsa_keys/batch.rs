@@ -118,6 +118,8 @@ impl KeyStore {
         let (sources, passphrases) = (find(paths)?, Passphrases::new(own, passphrase));
         let activity = Activity::start(progress, &Text::new("鍵を読み込んでいます", READING));
         let files = read(&sources, &passphrases, &[]);
+        // The order has the certificates already, but whoever submits it must know of copies.
+        read_beside(paths, &files, &[], &passphrases, progress);
         drop(activity);
         let store = Self::new(&files, passphrases);
         let faults: Vec<KeyFault> = files.into_iter().flat_map(|file| file.faults).collect();

@@ -1,21 +1,24 @@
-//! The certificate files beside key files that were named one by one.
+//! The files beside key files that were named one by one. They may have a key's certificate, or a copy of the key.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use warifu_pages::{Text, text};
 
-use super::files::{KeyFile, Source, read};
+use super::error::{KeyFault, KeyFileError};
+use super::files::{KeyFile, Source, has_extension, place, read, stem};
 use super::passphrase::Passphrases;
+use super::reason::KeyReason;
 use crate::progress::Progress;
 
-const EXTENSIONS: [&str; 4] = ["crt", "cer", "pem", "p7b"];
+/// A file with another extension may also have a CSR or a public key.
+const CERTIFICATE_EXTENSIONS: [&str; 4] = ["crt", "cer", "p7b", "p7c"];
 
-/// Reads the certificate files beside those of `files` that are named in `paths`. `given` are the certificates that
-/// were named for all keys.
+/// Reads the files that differ only in their extension from those key files of `files` that are named in `paths`.
+/// `given` are the certificates that were named for all keys.
 ///
-/// Nobody asked to import these files, so their keys are left out. Their faults are only warnings, unless the file may
-/// hide a key's only certificate: without that, the key would not be checked against the CRLs.
+/// Nobody asked to import these files, so their keys are left out and their faults are warnings. Only damage that may
+/// hide a key's only certificate stays a fault, because that key would not be checked against the CRLs.
 pub(super) fn read_beside(
     paths: &[PathBuf],
     files: &[KeyFile],
@@ -23,23 +26,25 @@ pub(super) fn read_beside(
     passphrases: &Passphrases,
     progress: &dyn Progress,
 ) -> Vec<KeyFile> {
-    let known = BTreeSet::from_iter(files.iter().map(|file| &file.path));
-    let beside = paths.iter().filter(|path| known.contains(path)).flat_map(|path| candidates(path));
-    let beside = BTreeSet::from_iter(beside.filter(|path| !known.contains(path)));
-    let sources = Vec::from_iter(beside.into_iter().map(|path| Source { path, may_be_other: true }));
-    let mut beside = read(&sources, passphrases, &[]);
+    passphrases.stop_prompting();
+    let mut beside = read(&find_beside(paths, files, progress), passphrases, &[]);
 
     let originals = files.iter().filter_map(|file| Some((file.key.as_ref()?.public.id().0, file.path.as_path())));
     let originals: HashMap<_, _> = originals.collect();
     let certified = files.iter().chain(&beside).filter(|file| has_holders_certificate(file));
-    let certified = BTreeSet::from_iter(certified.map(|file| file.path.with_extension("")));
+    let certified = BTreeSet::from_iter(certified.map(|file| place(&file.path)));
     let is_given = given.iter().any(has_holders_certificate);
     for file in &mut beside {
-        let key = file.key.take();
-        if let Some(key) = &key {
+        let path = file.path.display();
+        if let Some(key) = file.key.take() {
             progress.warn(&key_warning(&file.path, originals.get(&key.public.id().0).copied()));
+        } else if !file.faults.is_empty() {
+            progress.warn(&text!(
+                "`{path}` は使えません。隣の鍵の証明書や複製が入っていないか、確認してください。",
+                "`{path}` is not used: check whether it has the certificate or a copy of the key beside it"
+            ));
         }
-        if key.is_some() || is_given || certified.contains(&file.path.with_extension("")) {
+        if is_given || certified.contains(&place(&file.path)) || !file.faults.iter().any(is_damage) {
             for fault in file.faults.drain(..) {
                 progress.warn(&Text::new("鍵ファイルと同じ名前のファイルに問題があります", fault.to_string()));
             }
@@ -48,13 +53,40 @@ pub(super) fn read_beside(
     beside
 }
 
-/// Returns at most one file for each other extension, because FAT and Windows have the same file under both cases.
-fn candidates(path: &Path) -> impl Iterator<Item = PathBuf> {
-    let is_own = |extension: &str| path.extension().is_some_and(|own| own.eq_ignore_ascii_case(extension));
-    EXTENSIONS.into_iter().filter(move |extension| !is_own(extension)).filter_map(|extension| {
-        let both = [path.with_extension(extension), path.with_extension(extension.to_ascii_uppercase())];
-        both.into_iter().find(|one| one.is_file())
-    })
+/// Lists each directory once, however many of its files are named.
+fn find_beside(paths: &[PathBuf], files: &[KeyFile], progress: &dyn Progress) -> Vec<Source> {
+    let named = BTreeSet::from_iter(paths);
+    let mut stems = BTreeMap::<PathBuf, BTreeSet<String>>::new();
+    for file in files.iter().filter(|file| file.key.is_some() && named.contains(&file.path)) {
+        let (directory, stem) = place(&file.path);
+        stems.entry(directory).or_default().insert(stem);
+    }
+    // FAT and Windows open a file under a name in any case.
+    let known = BTreeSet::from_iter(files.iter().map(|file| file.path.as_os_str().to_ascii_lowercase()));
+    let mut found = BTreeSet::new();
+    for (directory, stems) in stems {
+        let listed = Path::new(".").join(&directory);
+        match listed.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+            Ok(entries) => found.extend(
+                entries
+                    .iter()
+                    .map(|entry| directory.join(entry.file_name()))
+                    .filter(|path| stems.contains(&stem(path))),
+            ),
+            Err(error) => progress.warn(&Text::new(
+                "鍵ファイルのフォルダーで証明書を探せません",
+                format!("`{}` cannot be searched for certificates and copies of keys: {error}", listed.display()),
+            )),
+        }
+    }
+    let others =
+        found.into_iter().filter(|path| path.is_file() && !known.contains(&path.as_os_str().to_ascii_lowercase()));
+    others.map(|path| Source { may_be_other: !has_extension(&path, &CERTIFICATE_EXTENSIONS), path }).collect()
+}
+
+fn is_damage(fault: &KeyFault) -> bool {
+    use KeyFileError::{CutOff, Damaged, File, Nothing};
+    matches!(&fault.reason, KeyReason::Unreadable(error) if matches!(**error, File(_) | Nothing | CutOff { .. } | Damaged { .. }))
 }
 
 fn has_holders_certificate(file: &KeyFile) -> bool {

@@ -60,9 +60,7 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
             let entry = entry.map_err(list)?;
             let path = entry.path();
             if !entry.file_name().as_encoded_bytes().starts_with(b".") && path.is_file() {
-                let has_ending = |ending: &str| EXTENSIONS.iter().any(|known| known.eq_ignore_ascii_case(ending));
-                let may_be_other = !path.extension().and_then(|ending| ending.to_str()).is_some_and(has_ending);
-                found.push(Source { path, may_be_other });
+                found.push(Source { may_be_other: !has_extension(&path, &EXTENSIONS), path });
             }
             if found.len() > FILES_MAX {
                 return Err(RsaKeyError::TooManyFiles);
@@ -101,6 +99,15 @@ pub(crate) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R 
 /// the case of a name.
 pub(super) fn stem(path: &Path) -> String {
     path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
+}
+
+/// Returns the directory and the [`stem`], which a key has in common with its certificate.
+pub(super) fn place(path: &Path) -> (PathBuf, String) {
+    (path.parent().map(Path::to_owned).unwrap_or_default(), stem(path))
+}
+
+pub(super) fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    path.extension().is_some_and(|own| extensions.iter().any(|known| own.eq_ignore_ascii_case(known)))
 }
 
 impl Source {

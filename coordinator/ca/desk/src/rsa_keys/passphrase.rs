@@ -40,6 +40,8 @@ pub enum KeyPassphraseError {
     /// The terminal failed, or the user cancelled.
     #[error(transparent)]
     Prompt(io::Error),
+    #[error("no key to import needs one, so it was not asked for; provide a passphrase file to have this file read")]
+    NotAsked,
 }
 
 impl Passphrase {
@@ -125,6 +127,13 @@ impl Passphrases {
                 Err(KeyFileError::NoPassphrase { reason: Arc::clone(error) })
             }
             (outcome, _) => outcome,
+        }
+    }
+
+    /// Makes files that are read from now on do without the common passphrase, if the user would have to be asked for it.
+    pub(super) fn stop_prompting(&self) {
+        if matches!(self.source, KeyPassphrase::Prompt(_)) {
+            self.common.get_or_init(|| Err(Arc::new(KeyPassphraseError::NotAsked)));
         }
     }
 

@@ -86,6 +86,12 @@ pub(super) async fn import_rsa(
         return Ok(());
     }
 
+    let uncertified = new.iter().filter(|key| key.certificate.is_none()).count();
+    if uncertified > 0 {
+        console.warn(format!(
+            "{uncertified} key(s) come WITHOUT A CERTIFICATE, so no CRL is checked for them: --dry-run names them"
+        ));
+    }
     if !before.is_empty() {
         console.print(format!("skipped {} of {} keys that are already in the cluster", before.len(), keys.len()));
     }

@@ -36,34 +36,6 @@ fn a_directory_gives_each_holder_the_key_that_is_called_so() {
 }
 
 #[test]
-fn a_named_key_file_gets_the_certificate_beside_it_and_no_other_key() {
-    let desk = Desk::new();
-    desk.put("dr-0.key", &KEYS[0].pkcs8);
-    desk.put("dr-0.crt", CA.der.as_slice());
-    desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[1].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
-    for names in ["dr-0.key", "dr-0.key dr-0.crt"] {
-        assert_eq!(holders(&desk.read(names).unwrap_or_else(|error| panic!("{error}"))), [("dr-0", true)]);
-    }
-}
-
-#[test]
-fn an_unreadable_file_beside_a_named_key_is_a_fault_only_if_it_may_hide_the_certificate() {
-    let desk = Desk::new();
-    desk.put("holders.csv", "dr-0,Hanako Iryo 0,123450\n");
-    desk.put("dr-0.key", &KEYS[0].pkcs8);
-    desk.put("dr-0.pem", &pem("CERTIFICATE", &KEYS[0].certificate)[..200]);
-    desk.put("dr-0.cer", CA.der.as_slice());
-    assert!(desk.refusal("dr-0.key holders.csv").contains("`dr-0.key`: `dr-0.pem` may belong to it"));
-
-    let certificates = vec![desk.put("renewed.crt", &KEYS[0].certificate)];
-    let given = KeyFiles { certificates, ..desk.files(vec![desk.path("dr-0.key")]) }.read(None, None, &[], &Silent);
-    assert_eq!(holders(&given.and_then(faultless).unwrap_or_else(|error| panic!("{error}"))), [("dr-0", true)]);
-
-    desk.put("dr-0.CRT", &KEYS[0].certificate);
-    assert_eq!(holders(&desk.read("dr-0.key").unwrap_or_else(|error| panic!("{error}"))), [("dr-0", true)]);
-}
-
-#[test]
 fn a_list_names_holders_whose_keys_have_no_certificate() {
     let desk = Desk::new();
     desk.put("dr-0.key", &KEYS[0].pkcs8);

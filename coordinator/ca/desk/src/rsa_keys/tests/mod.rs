@@ -1,5 +1,6 @@
 //! Fixtures: keys, a CA, and files as a CA delivers them.
 
+mod beside;
 mod directory;
 mod forms;
 mod fuzz;
