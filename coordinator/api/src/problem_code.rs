@@ -120,5 +120,7 @@ codes! {
         KeyRuleForbids = "key-rule-forbids",
         RevocationIncomplete = "revocation-incomplete",
         OrderLost = "order-lost",
+        CertificateRevoked = "certificate-revoked",
+        CertificateNotValid = "certificate-not-valid",
     }
 }

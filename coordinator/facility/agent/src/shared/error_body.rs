@@ -209,6 +209,11 @@ impl From<&Problem> for ErrorBody {
             Some(ProblemCode::CrlStale | ProblemCode::CrlMissing) => {
                 return Self::with_detail(Code::Refused, problem.detail.clone()).with_message(error_texts::OUTAGE);
             }
+            // This is the certificate of the escrowed key, so neither another card nor a new login helps.
+            Some(ProblemCode::CertificateRevoked | ProblemCode::CertificateNotValid) => {
+                return Self::with_detail(Code::Refused, problem.detail.clone())
+                    .with_message(error_texts::HOLDER_STOPPED);
+            }
             Some(ProblemCode::CardUnknown) => {
                 return Self::with_detail(Code::CardRefused, problem.detail.clone())
                     .with_message(error_texts::CARD_UNKNOWN);
@@ -348,6 +353,8 @@ mod tests {
             (problem(409, "session-closed", Fault::Request), "login-needed", Retry::Login),
             (problem(409, "stopped", Fault::Request), "refused", Retry::Paper),
             (problem(403, "card-unbound", Fault::Card), "card-refused", Retry::Login),
+            (problem(403, "certificate-revoked", Fault::Card), "refused", Retry::Paper),
+            (problem(403, "certificate-not-valid", Fault::Card), "refused", Retry::Paper),
             (problem(503, "signers-unavailable", Fault::Cluster), "outcome-unknown", Retry::Same),
             (problem(503, "crl-stale", Fault::Cluster), "refused", Retry::Paper),
             (problem(400, "already-signed", Fault::Request), "document-refused", Retry::No),
