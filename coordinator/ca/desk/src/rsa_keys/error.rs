@@ -85,6 +85,8 @@ pub enum KeyFileError {
          or DER"
     )]
     Nothing,
+    #[error("it is a pipe or a device, but an import reads each key twice: provide a regular file")]
+    Pipe,
     #[error("its PEM block `{label}` is truncated: copy the file again")]
     CutOff { label: String },
     #[error("its {what} is damaged: copy the file again, or use a backup")]

@@ -79,6 +79,10 @@ pub(super) fn read(sources: &[Source], passphrases: &Passphrases, moduli: &[Vec<
 
 /// Reads the private key of a file that has passed [`read`].
 pub(super) fn read_key(path: &Path, passphrases: &Passphrases) -> Result<SecretKey, KeyFileError> {
+    // Opening a named pipe again would wait for ever.
+    if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+        return Err(KeyFileError::Pipe);
+    }
     let (bytes, _) = bytes(path)?;
     let mut content = passphrases.open(&stem(path), |passphrase| Content::read(&bytes, passphrase))?;
     Ok(content.keys.pop().ok_or(KeyFileError::Nothing)?.secret)

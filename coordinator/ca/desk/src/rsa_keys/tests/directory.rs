@@ -157,6 +157,17 @@ fn a_key_whose_certificate_or_line_is_in_doubt_has_a_fault_of_its_own() {
 }
 
 #[test]
+fn only_a_regular_file_is_read_a_second_time() {
+    let desk = Desk::new();
+    let path = desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
+    let KeyBatch { keys, store, .. } = desk.batch("dr-0.pem", &[]).expect("read");
+    std::fs::remove_file(&path).expect("removes");
+    std::os::unix::fs::symlink("/dev/null", &path).expect("links");
+    let error = store.load(&[keys[0].enrol()]).expect_err("a device").to_string();
+    assert!(error.contains("it is a pipe or a device"), "{error}");
+}
+
+#[test]
 fn a_list_gives_each_file_its_own_passphrase_for_both_readings() {
     let desk = Desk::new();
     for (number, (file, _)) in KEPT.iter().enumerate() {
