@@ -92,7 +92,6 @@ codes! {
         CrlChunkUnexpected = "crl-chunk-unexpected",
         CrlMissing = "crl-missing",
         CrlOlder = "crl-older",
-        CrlRefused = "crl-refused",
         CrlStale = "crl-stale",
         FacilityExists = "facility-exists",
         FacilityUnknown = "facility-unknown",
@@ -122,5 +121,17 @@ codes! {
         OrderLost = "order-lost",
         CertificateRevoked = "certificate-revoked",
         CertificateNotValid = "certificate-not-valid",
+        CrlRefused = "crl-refused",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ProblemCode;
+
+    /// A caller may cast a code to a number, and an inserted code would shift the last one of release 0.4.0.
+    #[test]
+    fn released_codes_keep_their_numbers() {
+        assert_eq!(ProblemCode::TerminalUnknown as u8, 72, "add a new code at the end of the last group");
     }
 }
