@@ -12,7 +12,7 @@ use crate::console;
 #[derive(clap::Args, Debug, Default)]
 pub(crate) struct RsaKeyArgs {
     /// RSA key file (PKCS#1, PKCS#8 or PKCS#12), or a directory of them; only the owner may have access. Each file must
-    /// be named after its holder ID, unless you pass --holder
+    /// be named after its holder ID, unless you pass --holder. With --holder, it may be `<(gpg -d dr-1.pem.gpg)`
     #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
     rsa_key: Vec<PathBuf>,
     /// Holder list for the key files, in the format of `credential enrol --csv`. An optional `passphrase` column gives

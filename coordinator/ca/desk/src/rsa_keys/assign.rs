@@ -12,7 +12,7 @@ use warifu_sheet::ListedHolder;
 use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
-use super::files::{CheckedKey, KeyFile, place};
+use super::files::{CheckedKey, KeyFile, is_descriptor, place};
 use super::reason::KeyReason;
 use crate::Remedy;
 
@@ -72,7 +72,7 @@ pub(super) fn assign(
     let (mut earlier, mut assigned) = (Earlier::default(), Vec::new());
     let sources: Vec<PathBuf> = keys.iter().map(|(path, ..)| path.clone()).collect();
     for ((path, place, key), source) in keys.into_iter().zip(&sources) {
-        let claim = holders.of(&place.1);
+        let claim = holders.of(&path, &place.1);
         faults.extend(earlier.check(source, &key, claim.as_ref().ok().map(|claim| &claim.holder)));
         let mut refuse =
             |reason: KeyReason, remedy: Option<Remedy>| faults.push(KeyFault::file(source, reason).with(remedy));
@@ -115,7 +115,7 @@ pub(super) fn assign(
 }
 
 impl Holders<'_> {
-    fn of(&self, stem: &str) -> Result<Claim, KeyReason> {
+    fn of(&self, path: &Path, stem: &str) -> Result<Claim, KeyReason> {
         match self {
             Self::Listed(list, listed) => {
                 let Some([found, others @ ..]) = listed.get(stem).map(Vec::as_slice) else {
@@ -129,6 +129,7 @@ impl Holders<'_> {
             Self::Specified(holder, subject) => {
                 let holder = match holder {
                     Some(holder) => (*holder).clone(),
+                    None if is_descriptor(path) => return Err(KeyReason::NoFileName),
                     None => stem.parse().map_err(KeyReason::FileName)?,
                 };
                 Ok(Claim { holder, subject: subject.cloned(), line: None })

@@ -35,8 +35,8 @@ pub enum RsaKeyError {
         source: ListError,
     },
     #[error(
-        "no RSA key was found: provide key files, or a directory that contains them directly (subdirectories are \
-         not searched)"
+        "no RSA key was found: provide key files, or a directory that contains them directly (its subdirectories \
+         and pipes are not read)"
     )]
     NoKeys,
     /// A holder or subject was specified for several keys, or together with a holder list.
@@ -85,8 +85,6 @@ pub enum KeyFileError {
          or DER"
     )]
     Nothing,
-    #[error("it is a pipe or a device, but an import reads each key twice: provide a regular file")]
-    Pipe,
     #[error("its PEM block `{label}` is truncated: copy the file again")]
     CutOff { label: String },
     #[error("its {what} is damaged: copy the file again, or use a backup")]

@@ -27,6 +27,9 @@ pub(super) struct Source {
     pub(super) may_be_other: bool,
 }
 
+/// The bytes that a pipe has delivered.
+pub(super) type Piped = Zeroizing<Vec<u8>>;
+
 /// The contents and faults of one file.
 pub(super) struct KeyFile {
     pub(super) path: PathBuf,
@@ -36,6 +39,8 @@ pub(super) struct KeyFile {
     pub(super) faults: Vec<KeyFault>,
     /// True if the file was skipped because it contains something else.
     pub(super) is_other: bool,
+    /// The bytes of a pipe, which cannot be read a second time.
+    pub(super) piped: Option<Piped>,
 }
 
 /// The public data of a key that has passed its checks.
@@ -78,12 +83,15 @@ pub(super) fn read(sources: &[Source], passphrases: &Passphrases, moduli: &[Vec<
 }
 
 /// Reads the private key of a file that has passed [`read`].
-pub(super) fn read_key(path: &Path, passphrases: &Passphrases) -> Result<SecretKey, KeyFileError> {
-    // Opening a named pipe again would wait for ever.
-    if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-        return Err(KeyFileError::Pipe);
-    }
-    let (bytes, _) = bytes(path)?;
+pub(super) fn read_key(
+    path: &Path,
+    piped: Option<&Piped>,
+    passphrases: &Passphrases,
+) -> Result<SecretKey, KeyFileError> {
+    let bytes = match piped {
+        Some(bytes) => bytes.clone(),
+        None => bytes(path)?.0,
+    };
     let mut content = passphrases.open(&stem(path), |passphrase| Content::read(&bytes, passphrase))?;
     Ok(content.keys.pop().ok_or(KeyFileError::Nothing)?.secret)
 }
@@ -110,6 +118,12 @@ pub(super) fn place(path: &Path) -> (PathBuf, String) {
     (path.parent().map(Path::to_owned).unwrap_or_default(), stem(path))
 }
 
+/// Returns true for standard input, and for the paths that shells give to `<(command)`. They are named after no holder.
+pub(super) fn is_descriptor(path: &Path) -> bool {
+    path == Path::new("/dev/stdin")
+        || ["/dev/fd", "/proc/self/fd"].iter().any(|directory| path.parent() == Some(Path::new(directory)))
+}
+
 pub(super) fn has_extension(path: &Path, extensions: &[&str]) -> bool {
     path.extension().is_some_and(|own| extensions.iter().any(|known| own.eq_ignore_ascii_case(known)))
 }
@@ -117,10 +131,17 @@ pub(super) fn has_extension(path: &Path, extensions: &[&str]) -> bool {
 impl Source {
     fn read(&self, passphrases: &Passphrases, moduli: &[Vec<u8>]) -> KeyFile {
         let path = &self.path;
-        let mut file =
-            KeyFile { path: path.clone(), key: None, certificates: Vec::new(), faults: Vec::new(), is_other: false };
+        let mut file = KeyFile {
+            path: path.clone(),
+            key: None,
+            certificates: Vec::new(),
+            faults: Vec::new(),
+            is_other: false,
+            piped: None,
+        };
         let (content, exposed) = match bytes(path) {
             Ok((bytes, exposed)) => {
+                file.piped = (!path.is_file()).then(|| bytes.clone());
                 (passphrases.open(&stem(path), |passphrase| Content::read(&bytes, passphrase)), exposed)
             }
             Err(error) => (Err(error.into()), None),
@@ -151,12 +172,5 @@ impl Source {
 
 /// A file's bytes, and its mode if others can read them, which does not matter if there is no key in it.
 fn bytes(path: &Path) -> Result<(Zeroizing<Vec<u8>>, Option<u32>), FileError> {
-    const WHAT: &str = "key";
-    match files::read_secret(path, WHAT, FILE_BYTES_MAX) {
-        Ok(bytes) => Ok((bytes, None)),
-        Err(FileError::Exposed { mode, .. }) => {
-            Ok((Zeroizing::new(files::read(path, WHAT, FILE_BYTES_MAX)?), Some(mode)))
-        }
-        Err(error) => Err(error),
-    }
+    files::read_with_mode(path, "key", FILE_BYTES_MAX)
 }

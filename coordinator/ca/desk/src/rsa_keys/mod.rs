@@ -2,7 +2,7 @@
 //! its certificate.
 //!
 //! Files are read twice. The first pass checks every key and keeps only what is public, so that every fault is named
-//! at once; the [`KeyStore`] reads the keys of one order again when it is dealt.
+//! at once; the [`KeyStore`] reads the keys of one order again when it is dealt. It keeps the bytes of a pipe.
 //!
 //! # Security
 //! Every buffer that held a key is zeroized: the file's bytes, its text and its decrypted form. The ciphers and key

@@ -39,6 +39,8 @@ pub enum KeyReason {
     LinesDiffer,
     #[error("the file name is not a holder identifier: {0}. Rename the file, specify the holder, or use a holder list")]
     FileName(ParseNameError),
+    #[error("it has no file name that could identify its holder: specify the holder")]
+    NoFileName,
 
     #[error(
         "it has the same key as `{}`: if both belong to the same holder, remove one file, but keep the certificate",

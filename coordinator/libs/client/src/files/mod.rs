@@ -128,6 +128,24 @@ pub fn read_secret(path: &Path, what: &'static str, limit: usize) -> Result<Zero
     if let Some(mode) = owner_only::exposed(&file).map_err(|source| system("read", path, source))? {
         return Err(FileError::Exposed { path: path.to_owned(), what, mode });
     }
+    read_zeroized(file, path, what, limit)
+}
+
+/// Reads a file that may hold a secret. Also returns its mode if other users can access it.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_with_mode(
+    path: &Path,
+    what: &'static str,
+    limit: usize,
+) -> Result<(Zeroizing<Vec<u8>>, Option<u32>), FileError> {
+    let file = File::open(path).map_err(|source| system("read", path, source))?;
+    let mode = owner_only::exposed(&file).map_err(|source| system("read", path, source))?;
+    Ok((read_zeroized(file, path, what, limit)?, mode))
+}
+
+fn read_zeroized(file: File, path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
     // Full capacity from the start: growing would leave copies of the secret behind.
     let mut bytes = Zeroizing::new(Vec::with_capacity(limit + 1));
     file.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|source| system("read", path, source))?;

@@ -1,5 +1,8 @@
 //! Batches of keys: their holders and their faults.
 
+use std::os::fd::AsRawFd as _;
+use std::process::Command;
+
 use der::Encode as _;
 use der::asn1::UintRef;
 use pkcs1::RsaPrivateKey;
@@ -157,14 +160,43 @@ fn a_key_whose_certificate_or_line_is_in_doubt_has_a_fault_of_its_own() {
 }
 
 #[test]
-fn only_a_regular_file_is_read_a_second_time() {
+fn a_named_pipe_is_opened_once_whatever_its_mode() {
+    let desk = Desk::new();
+    let content = pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate);
+    let through_pipe = |name: &str, mode: &str| {
+        let (path, content) = (desk.path(name), content.clone());
+        assert!(Command::new("mkfifo").args(["-m", mode]).arg(&path).status().expect("runs").success());
+        let writer = std::thread::spawn(move || std::fs::write(&path, content));
+        let batch = desk.batch(name, &[]).expect("read");
+        writer.join().expect("ends").expect("writes");
+        // A second reading now fails, where it would wait for ever.
+        std::fs::remove_file(desk.path(name)).expect("removes");
+        batch
+    };
+    let KeyBatch { keys, store, .. } = through_pipe("dr-0.pem", "600");
+    assert!(KEYS[0].is(&keys[0]) && keys[0].holder.as_str() == "dr-0");
+    assert_eq!(format!("{:?}", store.load(&[keys[0].enrol()])), "Ok(KeysInMemory(1 keys))");
+    let faults = through_pipe("dr-1.pem", "644").faults;
+    assert!(faults[0].to_string().contains("chmod"), "{faults:?}");
+}
+
+#[test]
+fn a_file_descriptor_is_no_holders_name() {
+    let desk = Desk::new();
+    let path = desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
+    let file = std::fs::File::open(&path).expect("opens");
+    let files = desk.files(vec![format!("/dev/fd/{}", file.as_raw_fd()).into()]);
+    let KeyBatch { keys, faults, .. } = files.read(None, None, &[], &Silent).expect("read");
+    assert!(keys.is_empty() && faults[0].to_string().contains("specify the holder"), "{faults:?}");
+}
+
+#[test]
+fn the_key_of_a_regular_file_is_not_kept_in_memory() {
     let desk = Desk::new();
     let path = desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
     let KeyBatch { keys, store, .. } = desk.batch("dr-0.pem", &[]).expect("read");
-    std::fs::remove_file(&path).expect("removes");
-    std::os::unix::fs::symlink("/dev/null", &path).expect("links");
-    let error = store.load(&[keys[0].enrol()]).expect_err("a device").to_string();
-    assert!(error.contains("it is a pipe or a device"), "{error}");
+    std::fs::remove_file(path).expect("removes");
+    assert!(store.load(&[keys[0].enrol()]).is_err());
 }
 
 #[test]
