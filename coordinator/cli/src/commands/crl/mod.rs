@@ -8,8 +8,8 @@ use std::path::PathBuf;
 
 use warifu_client::files;
 use warifu_client::trust::load_crls;
-use warifu_desk::crl::{FetchError, crl_set, one_crl};
-use warifu_pki::Profile;
+use warifu_desk::crl::{FetchError, UnreadableCrl, crl_set, issuer_of, one_crl};
+use warifu_pki::{Crl, Profile};
 
 use self::fetch::{SourceArgs, fetch};
 use self::list::{ListArgs, list};
@@ -72,7 +72,9 @@ pub(crate) async fn run(command: CrlCommand, console: Console) -> Result<(), Com
             let issuers = issuer.iter().map(|path| files::read_authority(path)).collect::<Result<Vec<_>, _>>()?;
             let desk = order.current_desk().await?;
             let request = match (&lists[..], &issuers[..]) {
-                ([one], [] | [_]) => one_crl(one, issuers.first())?,
+                ([one], []) => one_crl(one, None)?,
+                // The nodes would try no pinned CA for an order that names an issuer.
+                ([one], [_]) => one_crl(one, issuer_of(&Crl::parse(one).map_err(UnreadableCrl::from)?, &issuers))?,
                 _ => crl_set(&desk.cluster, &lists, &issuers)?,
             };
             order.run(&desk, request, console).await?;
