@@ -50,7 +50,7 @@ const fn advice(refusal: &Refusal) -> Option<&'static str> {
         Refusal::CredentialUnknown { .. } => "check the identifier with the CA's desk",
         Refusal::CredentialState { .. } | Refusal::Stopped { .. } => "contact the CA's desk",
         Refusal::CertificateRevoked => {
-            "the CA's desk must install a new certificate or, once a hold is lifted, load the CRLs of all its CAs"
+            "the CA's desk must install a new certificate or, once a hold is lifted, load all CRLs and resume a suspended credential"
         }
         Refusal::CertificateNotValid => "the CA's desk must install a new certificate",
         Refusal::CardRefused { .. } => "use another card of the holder, or ask the CA's desk which cards it accepts",

@@ -16,8 +16,8 @@ use warifu_desk::rsa_keys::RsaKeyError;
 use super::Hint;
 
 const NO_COORDINATOR: &str = "if every coordinator is lost, follow runbooks/new-coordinator.md";
-const CRL_OLDER: &str = "compare the numbers with `warifu crl list`; if this is the CA's newest CRL, the CA must issue one \
-    with a higher number: see runbooks/crl-stale.md";
+const CRL_OLDER: &str = "compare the numbers with `warifu crl list`, which omits a CA that its root has listed; if this is \
+    the CA's newest CRL, the CA must issue one with a higher number: see runbooks/crl-stale.md";
 const PASS_ISSUER: &str = "if the CRL's CA is not pinned itself, pass its certificate to `crl update` or `crl fetch` with `--issuer`: see \
     runbooks/crl-stale.md";
 

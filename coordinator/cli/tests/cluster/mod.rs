@@ -18,6 +18,7 @@ mod former_keys;
 mod generation;
 mod hammer;
 mod holders;
+mod holds;
 mod import;
 mod inbox;
 mod lies;

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use warifu_desk::person::{CertificateState, PersonRecord, Retirement};
 use warifu_desk::renewal::{KeySummary, suite_name};
-use warifu_pages::Localize as _;
+use warifu_pages::{Explain as _, Localize as _};
 use warifu_protocol::career::{Career, NameKind};
 use warifu_protocol::renewal::NextKey;
 use warifu_protocol::{Sha256, UnixMillis};
@@ -91,6 +91,7 @@ pub(super) fn certificates(page: &Page, record: &PersonRecord) -> Markup {
     );
     html! {
         h2 #certificates { (page.t("証明書と資格", "Certificates and licences")) }
+        @if let Some(block) = record.crl_block(page.now) { (banner(Tone::Warning, &page.say(&block.text()))) }
         @if rows.is_empty() { (empty(page.t("証明書は登録されていません。", "No certificate was installed."))) }
         @else { (table(&headings, rows)) }
     }

@@ -179,10 +179,10 @@ fn address(target: Target) -> String {
                 Step::NextKey => "?do=next-key",
                 Step::Switch => "?do=switch",
                 Step::Generation => "#keys",
-                Step::Revocation => "#certificates",
+                Step::Revocation | Step::Hold => "#certificates",
                 Step::Destruction => "?do=destroy",
                 Step::Card | Step::Binding => "#cards",
-                Step::Suspension => "",
+                Step::Suspension | Step::Resumption => "",
             };
             format!("/holders/{credential}{part}")
         }

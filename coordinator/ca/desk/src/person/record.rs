@@ -10,6 +10,7 @@ use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, Na
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{Name, Sha256, UnixMillis};
 
+use super::CrlBlock;
 use super::retirement::Retirement;
 use crate::facts::{Fact, Sites};
 
@@ -75,6 +76,12 @@ impl PersonRecord {
                 keys.next.iter().chain(&keys.cancelled).map(|one| (one.handle, one.generated.map(|made| made.key)));
             former.chain(unused).chain([(keys.in_use, career.keys.holder.key)]).find(|one| one.0 == handle)?.1
         })
+    }
+
+    /// Explains a CRL that stops her latest credential.
+    #[must_use]
+    pub fn crl_block(&self, now: UnixMillis) -> Option<CrlBlock> {
+        CrlBlock::of(self.credentials.last()?, now)
     }
 
     /// Warns if her credentials have different numbers, because a CA can give an identifier to somebody else.

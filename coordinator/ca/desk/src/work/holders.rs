@@ -1,6 +1,6 @@
 //! The rows of the duties for which the sites have signed.
 
-use warifu_pages::{Text, text};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::career::{Career, DueRow, Duty};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
@@ -8,12 +8,14 @@ use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
 use super::row::{Party, Row, Step, Target};
 use super::topic::Topic;
 use crate::directory::CARD_NOTICE_MILLIS;
+use crate::person::CrlBlock;
 use crate::renewal::OwedRevocation;
 
 /// Returns the row of one holder's duty.
 pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterRecord, now: UnixMillis) -> Row {
     let holder = &career.keys.holder;
-    let (step, owed) = next_step(duty, career);
+    let block = CrlBlock::of(career, now).filter(|_| duty == Duty::CertificateEnd);
+    let (step, owed) = next_step(duty, career, block.as_ref());
     let at = (at.0 > 0).then_some(*at);
     let mut details = Vec::new();
     let (since, due) = match duty {
@@ -33,13 +35,14 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
         }
         Duty::CertificateEnd | Duty::CardEnd | Duty::CardUnknown | Duty::Binding => (None, at),
     };
-    details.extend(remark(duty, at, now));
+    details.extend(block.map(|block| block.text()).or_else(|| remark(duty, at, now)));
     let by = match step {
         Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
         Step::Destruction if career.destroy_at.is_none() => Party::approving(cluster, &[CommandClass::Destroy]),
         Step::Destruction | Step::Generation | Step::Binding => Party::Nobody,
-        Step::Revocation => Party::Ca,
+        Step::Revocation | Step::Hold => Party::Ca,
+        Step::Resumption => Party::approving(cluster, &[CommandClass::Resume]),
         Step::Card | Step::Suspension => Party::Holder,
     };
     Row {
@@ -55,7 +58,7 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
     }
 }
 
-fn next_step(duty: Duty, Career { keys, .. }: &Career) -> (Step, Text) {
+fn next_step(duty: Duty, Career { keys, .. }: &Career, block: Option<&CrlBlock>) -> (Step, Text) {
     match duty {
         Duty::FirstCertificate if keys.holder.state == CredentialState::Generating => {
             (Step::Generation, text!("鍵の生成", "Generate the key"))
@@ -65,7 +68,14 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career) -> (Step, Text) {
             (Step::Certificate, text!("新しい氏名の証明書の登録", "Install a certificate with the new name"))
         }
         Duty::CertificateEnd | Duty::NextKey => match keys.keys.next.map(|next| next.generated) {
-            None => (Step::NextKey, text!("証明書の更新", "Renew the certificate")),
+            None => match block {
+                None => (Step::NextKey, text!("証明書の更新", "Renew the certificate")),
+                Some(CrlBlock::Held) => (Step::Hold, text!("保留の解除か失効", "Lift the hold, or revoke")),
+                Some(CrlBlock::NoLongerListed) => (Step::Resumption, text!("再開", "Resume the credential")),
+                Some(CrlBlock::CaListed) => {
+                    (Step::NextKey, text!("CRL の登録か証明書の更新", "Load the CRL of her CA, or renew"))
+                }
+            },
             Some(None) => (Step::Generation, text!("次の鍵の生成", "Generate the next key")),
             Some(Some(_)) => (Step::Switch, text!("次の鍵への切り替え", "Switch to the next key")),
         },

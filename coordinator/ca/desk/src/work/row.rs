@@ -43,6 +43,8 @@ pub enum Step {
     Card,
     Binding,
     Suspension,
+    Hold,
+    Resumption,
 }
 
 /// Those who must act.

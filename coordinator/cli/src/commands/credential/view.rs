@@ -77,6 +77,7 @@ fn person(details: &Details) -> String {
             .to_owned();
     };
     let mut rows = Vec::from_iter(person.retirement.map(|retirement| ("retirement", retirement.text().en)));
+    rows.extend(person.crl_block(now()).map(|block| ("WARNING", block.to_string())));
     rows.extend(person.doubt().map(|doubt| ("WARNING", doubt.en)));
     rows.extend(person.former_names().iter().map(|one| ("former name", format!("{}, until {}", one.name, one.until))));
     for (one, state) in person.certificates(now()) {

@@ -78,6 +78,15 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
 }
 
 #[test]
+fn a_hold_is_explained_until_the_certificate_expires() {
+    for (not_after, is_explained) in [(NOW.plus(HOUR), true), (NOW.minus(1), false)] {
+        let mut her = career(HolderRow { state: CredentialState::Suspended, ..row(0) });
+        (her.certificates[0].listing, her.certificates[0].not_after) = (CrlListing::Held, not_after);
+        assert_eq!(japanese_text(&shown(vec![her])).contains("証明書を保留したため"), is_explained);
+    }
+}
+
+#[test]
 fn a_persons_page_has_what_her_earlier_credentials_had() {
     let text = shown(vec![career(row(4)), career(row(3))]);
     for part in

@@ -1,0 +1,40 @@
+//! The ways in which a CRL stops a holder's signing without having revoked her certificate for good.
+
+use warifu_protocol::UnixMillis;
+use warifu_protocol::career::{Career, CrlListing};
+use warifu_protocol::wire::CredentialState;
+
+warifu_pages::messages! {
+    /// The reason why she cannot sign, with its remedy. She may not need a new certificate.
+    pub enum CrlBlock {
+        Held =>
+            "認証局が証明書を保留したため、署名できません。新しい CRL から外れた後に、再開してください。",
+            "the CA has put her certificate on hold, so she cannot sign; resume the credential once a newer CRL omits it";
+        NoLongerListed =>
+            "証明書は CRL から外れましたが、まだ署名できません。保留の解除であれば、再開してください。それ以外は、新しい証明書が必要です。",
+            "her certificate is no longer in a CRL, but she cannot sign yet: if a hold was lifted, resume the credential; \
+             otherwise she needs a new certificate";
+        CaListed =>
+            "中間認証局が CRL に載ったため、署名できません。保留の解除後は、ルート認証局と中間認証局の CRL を登録してください。それ以外は、別の認証局の証明書が必要です。",
+            "a CRL has listed her intermediate CA, so she cannot sign: once a hold is lifted, load the CRLs of the root and \
+             of that CA; otherwise she needs a certificate from another CA";
+    }
+}
+
+impl CrlBlock {
+    /// Returns `None` if no CRL stops this credential, or if the record does not tell which one does.
+    #[must_use]
+    pub fn of(career: &Career, now: UnixMillis) -> Option<Self> {
+        let holder = &career.keys.holder;
+        let certificate = career.certificates.last().filter(|installed| now <= installed.not_after)?;
+        match (certificate.listing, holder.state) {
+            (CrlListing::Held, CredentialState::Suspended) => Some(Self::Held),
+            (CrlListing::Unlisted, CredentialState::Suspended) if !holder.suspended_by_order => {
+                Some(Self::NoLongerListed)
+            }
+            // A CRL that lists her own certificate would have suspended her.
+            (CrlListing::Revoked, CredentialState::Certified | CredentialState::Active) => Some(Self::CaListed),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The desk's advice while a CA or its root has a holder on hold, and after the hold.
+
+use std::io::Write as _;
+use std::process::Stdio;
+
+use anyhow::{Context as _, ensure};
+use warifu_client::files::read_holders_certificate;
+use warifu_pki::Certificate;
+use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+
+use crate::cluster::commands::{Desk, words};
+use crate::cluster::running_under_the_root;
+
+impl Desk<'_> {
+    /// Imports a key for dr-1 from standard input, and returns her credential.
+    fn import_through_a_pipe(&self) -> anyhow::Result<String> {
+        self.run.cluster.deposit_second_key(&self.path(""), "dr-1")?;
+        let officers = &self.run.cluster.officers;
+        let mut import =
+            self.command(&words("credential import --rsa-key /dev/stdin --holder dr-1 --certificate dr-1.crt --yes"));
+        import
+            .arg("--passphrase-file")
+            .arg(&officers.passphrase_file)
+            .arg("--approve-with")
+            .args(&officers.files[2..4]);
+        let mut child = import.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        child.stdin.take().context("a pipe")?.write_all(&std::fs::read(self.path("dr-1.pem"))?)?;
+        let ended = child.wait_with_output()?;
+        ensure!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+        let listed = self.json(&words("credential list"))?;
+        Ok(listed["credentials"][0]["credential"].as_str().context("an identifier")?.to_owned())
+    }
+
+    /// Checks that the work list and her record both give this advice, or that neither says that she cannot sign.
+    fn advises(&self, credential: &str, advice: Option<(&str, &str)>) -> anyhow::Result<()> {
+        let (work, record) = (self.json(&["work"])?.to_string(), self.ends(0, &["credential", "show", credential])?);
+        let Some((owed, reason)) = advice else {
+            ensure!(!work.contains("CRL") && !record.out.contains("cannot sign"), "{work}\n{}", record.out);
+            return Ok(());
+        };
+        ensure!(work.contains(owed) && work.contains(reason), "{work}");
+        record.out_has(reason)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_desk_is_told_how_to_end_each_kind_of_hold() -> anyhow::Result<()> {
+    let run = running_under_the_root().await?;
+    let desk = Desk { run: &run };
+    let credential = desk.import_through_a_pipe()?;
+    let (ca, root) = (run.cluster.hpki.authority(), run.cluster.hpki.authority().root()?);
+    let issuer = Certificate::parse(run.cluster.hpki.certificate_der())?;
+    std::fs::write(desk.path("ca.crt"), issuer.der())?;
+    let (from, until) = list_times(warifu_client::clock::now());
+    let hold = |held: &Certificate| {
+        [Revoked { serial: *held.serial(), since: from, reason: RevocationReason::CertificateHold }]
+    };
+    let load = |crl: Vec<u8>| {
+        std::fs::write(desk.path("next.crl"), crl)?;
+        desk.approved(1, &words("crl update next.crl --issuer ca.crt"))
+    };
+    desk.advises(&credential, None)?;
+
+    load(ca.dated_crl(None, 2, &hold(&read_holders_certificate(&desk.path("dr-1.crt"))?), from, until)?)?;
+    desk.advises(&credential, Some(("Lift the hold", "has put her certificate on hold")))?;
+    load(ca.dated_crl(None, 3, &[], from, until)?)?;
+    desk.advises(&credential, Some(("Resume the credential", "is no longer in a CRL")))?;
+    desk.approved(2, &["credential", "resume", &credential])?;
+    desk.advises(&credential, None)?;
+
+    desk.approved(1, &["credential", "suspend", &credential, "--no-wait"])?;
+    desk.advises(&credential, None)?;
+    desk.approved(2, &["credential", "resume", &credential])?;
+
+    for (number, listed) in [(2, hold(&issuer).as_slice()), (3, &[])] {
+        load(root.dated_crl(None, number, listed, from, until)?)?;
+        desk.advises(&credential, Some(("Load the CRL of her CA", "has listed her intermediate CA")))?;
+    }
+    load(ca.dated_crl(None, 4, &[], from, until)?)?;
+    desk.advises(&credential, None)?;
+    run.cluster.stop();
+    Ok(())
+}
