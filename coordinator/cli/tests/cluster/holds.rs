@@ -38,7 +38,7 @@ impl Desk<'_> {
             ensure!(!work.contains("CRL") && !record.out.contains("cannot sign"), "{work}\n{}", record.out);
             return Ok(());
         };
-        ensure!(work.contains(owed) && work.contains(reason), "{work}");
+        ensure!(work.contains(owed) && work.matches(reason).count() == 1, "{work}");
         record.out_has(reason)
     }
 }
