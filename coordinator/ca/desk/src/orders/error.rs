@@ -78,7 +78,10 @@ pub enum OrderError {
     #[error("the {0} belong to a single order: submit that order separately")]
     AttachmentShared(AttachmentKind),
     /// Some keys of a dealing were not provided.
-    #[error("the order deals keys that were not provided, for these holders: {}", joined(holders, ", "))]
+    #[error(
+        "the order deals keys that are in none of the files provided, for these holders: {}",
+        joined(holders, ", ")
+    )]
     KeysMissing { holders: Vec<Name> },
     /// The request cannot be made into an order, or its attachment does not match it.
     #[error(transparent)]

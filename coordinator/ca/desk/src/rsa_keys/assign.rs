@@ -117,6 +117,7 @@ pub(super) fn assign(
 impl Holders<'_> {
     fn of(&self, path: &Path, stem: &str) -> Result<Claim, KeyReason> {
         match self {
+            Self::Listed(..) | Self::Specified(None, _) if is_descriptor(path) => Err(KeyReason::NoFileName),
             Self::Listed(list, listed) => {
                 let Some([found, others @ ..]) = listed.get(stem).map(Vec::as_slice) else {
                     return Err(KeyReason::NotListed { stem: stem.to_owned(), list: list.to_path_buf() });
@@ -129,7 +130,6 @@ impl Holders<'_> {
             Self::Specified(holder, subject) => {
                 let holder = match holder {
                     Some(holder) => (*holder).clone(),
-                    None if is_descriptor(path) => return Err(KeyReason::NoFileName),
                     None => stem.parse().map_err(KeyReason::FileName)?,
                 };
                 Ok(Claim { holder, subject: subject.cloned(), line: None })

@@ -39,7 +39,9 @@ pub enum KeyReason {
     LinesDiffer,
     #[error("the file name is not a holder identifier: {0}. Rename the file, specify the holder, or use a holder list")]
     FileName(ParseNameError),
-    #[error("it has no file name that could identify its holder: specify the holder")]
+    #[error(
+        "it has no file name that could identify its holder: specify the holder, for this key alone and without a holder list"
+    )]
     NoFileName,
 
     #[error(
@@ -59,7 +61,7 @@ pub enum KeyReason {
     KeyInCluster { owner: KnownCredential },
     #[error("holder {} has {held}, whose key is not ready yet: try again in a few minutes", held.holder)]
     HolderPending { held: KnownCredential },
-    #[error("holder {} has {held} with another key: remove the file, or destroy that credential first", held.holder)]
+    #[error("holder {} has {held} with another key: check whose key this is, and remove the file; a second import needs that credential destroyed", held.holder)]
     HolderInCluster { held: KnownCredential },
 
     #[error(

@@ -186,8 +186,11 @@ fn a_file_descriptor_is_no_holders_name() {
     let path = desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
     let file = std::fs::File::open(&path).expect("opens");
     let files = desk.files(vec![format!("/dev/fd/{}", file.as_raw_fd()).into()]);
-    let KeyBatch { keys, faults, .. } = files.read(None, None, &[], &Silent).expect("read");
-    assert!(keys.is_empty() && faults[0].to_string().contains("specify the holder"), "{faults:?}");
+    for list in [None, Some(desk.put("list.csv", "holder,name,serial\ndr-0,A,7\n"))] {
+        let KeyBatch { keys, faults, .. } =
+            KeyFiles { list, ..files.clone() }.read(None, None, &[], &Silent).expect("read");
+        assert!(keys.is_empty() && faults[0].to_string().contains("has no file name"), "{faults:?}");
+    }
 }
 
 #[test]
