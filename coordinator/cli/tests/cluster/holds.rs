@@ -1,4 +1,4 @@
-//! The desk's advice while a CA or its root has a holder on hold, and after the hold.
+//! The desk's advice when a CRL stops a holder: a hold, its end, or a revocation.
 
 use std::io::Write as _;
 use std::process::Stdio;
@@ -6,7 +6,7 @@ use std::process::Stdio;
 use anyhow::{Context as _, ensure};
 use warifu_client::files::read_holders_certificate;
 use warifu_pki::Certificate;
-use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+use warifu_trial::pki::{RevocationReason, Revoked, list_times, signing_validity};
 
 use crate::cluster::commands::{Desk, words};
 use crate::cluster::running_under_the_root;
@@ -41,10 +41,29 @@ impl Desk<'_> {
         ensure!(work.contains(owed) && work.matches(reason).count() == 1, "{work}");
         record.out_has(reason)
     }
+
+    /// Has the CA issue `again.crt` for her present key.
+    fn certify_again(&self, credential: &str) -> anyhow::Result<()> {
+        self.ends(0, &["credential", "csr", credential, "--out", "again.csr"])?;
+        let csr = pem::parse(std::fs::read(self.path("again.csr"))?)?;
+        let validity = signing_validity(warifu_client::clock::now());
+        let issued = self.run.cluster.hpki.issue_signing_certificate(csr.contents(), &["Medical Doctor"], validity)?;
+        Ok(std::fs::write(self.path("again.crt"), issued)?)
+    }
+
+    /// Counts which of a batch and a single order warn of `again.crt`. Neither is submitted.
+    fn warnings_of_the_same_key(&self, credential: &str) -> anyhow::Result<usize> {
+        let batch = self.ends(0, &words("credential install --from again.crt --intermediate ca.crt --dry-run"))?;
+        let install = format!("credential install {credential} --certificate again.crt --intermediate ca.crt");
+        self.ends(0, &words(&format!("{install} --order-out again.json")))?;
+        let approval = self.by("operator-1", 0, "officer approve --order again.json --yes --key")?;
+        std::fs::remove_file(self.path("again.json"))?;
+        Ok([batch, approval].iter().filter(|ended| format!("{}{}", ended.out, ended.err).contains("SAME KEY")).count())
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_desk_is_told_how_to_end_each_kind_of_hold() -> anyhow::Result<()> {
+async fn the_desk_is_told_what_to_do_after_each_kind_of_listing() -> anyhow::Result<()> {
     let run = running_under_the_root().await?;
     let desk = Desk { run: &run };
     let credential = desk.import_through_a_pipe()?;
@@ -61,23 +80,34 @@ async fn the_desk_is_told_how_to_end_each_kind_of_hold() -> anyhow::Result<()> {
     };
     desk.advises(&credential, None)?;
 
-    load(ca.dated_crl(None, 2, &hold(&read_holders_certificate(&desk.path("dr-1.crt"))?), from, until)?)?;
+    let hers = read_holders_certificate(&desk.path("dr-1.crt"))?;
+    load(ca.dated_crl(None, 2, &hold(&hers), from, until)?)?;
     desk.advises(&credential, Some(("Lift the hold", "has put her certificate on hold")))?;
     load(ca.dated_crl(None, 3, &[], from, until)?)?;
-    desk.advises(&credential, Some(("Resume the credential", "is no longer in a CRL")))?;
+    desk.advises(&credential, Some(("Resume after a hold", "is no longer in a CRL")))?;
     desk.approved(2, &["credential", "resume", &credential])?;
     desk.advises(&credential, None)?;
 
     desk.approved(1, &["credential", "suspend", &credential, "--no-wait"])?;
     desk.advises(&credential, None)?;
+    load(ca.dated_crl(None, 4, &hold(&hers), from, until)?)?;
+    load(ca.dated_crl(None, 5, &[], from, until)?)?;
+    ensure!(desk.json(&["work"])?.to_string().contains("Resume after a hold"), "her suspension hides the hold");
     desk.approved(2, &["credential", "resume", &credential])?;
 
     for (number, listed) in [(2, hold(&issuer).as_slice()), (3, &[])] {
         load(root.dated_crl(None, number, listed, from, until)?)?;
         desk.advises(&credential, Some(("Load the CRL of her CA", "has listed her intermediate CA")))?;
     }
-    load(ca.dated_crl(None, 4, &[], from, until)?)?;
+    load(ca.dated_crl(None, 6, &[], from, until)?)?;
     desk.advises(&credential, None)?;
+
+    desk.certify_again(&credential)?;
+    ensure!(desk.warnings_of_the_same_key(&credential)? == 0, "a routine renewal is warned of");
+    let leaked = Revoked { serial: *hers.serial(), since: from, reason: RevocationReason::KeyCompromise };
+    load(ca.dated_crl(None, 7, &[leaked], from, until)?)?;
+    desk.advises(&credential, Some(("Renew the certificate", "a CRL has listed her certificate")))?;
+    ensure!(desk.warnings_of_the_same_key(&credential)? == 2, "a leaked key is certified without a warning");
     run.cluster.stop();
     Ok(())
 }

@@ -107,7 +107,10 @@ pub(super) async fn plan(
             if row.key == id && has_next_key(&row) {
                 line.warn(&KeyNote::KeepsPresentKey);
             }
-            for note in KeyNote::of_order(&order.0.body.command, &other_keys) {
+            let command = &order.0.body.command;
+            for note in
+                KeyNote::of_order(command, &other_keys).into_iter().chain(KeyNote::of_same_key(command, |_| Some(&row)))
+            {
                 if note.is_warning() || note == KeyNote::NotBackedUp {
                     line.warn(&note);
                 }

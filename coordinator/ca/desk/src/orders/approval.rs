@@ -47,6 +47,8 @@ impl Desk {
     pub fn review(&self, order: &OrderFile, lookup: &HolderLookup) -> Review {
         let body = &order.0.body;
         let (version, id) = body.references();
+        let mut keys = KeyNote::of_order(&body.command, &lookup.keys);
+        keys.extend(KeyNote::of_same_key(&body.command, |id| Some(lookup.row(*id)?.0)));
         Review {
             description: describe::order(body),
             references: version.into_iter().chain([id]).collect(),
@@ -54,7 +56,7 @@ impl Desk {
             warnings: officer_reserve::warnings_after(&self.cluster, &body.command),
             departures: departures(lookup.nodes.as_ref(), &self.cluster, &body.command),
             holders: lookup.describe(&self.cluster, order),
-            keys: KeyNote::of_order(&body.command, &lookup.keys),
+            keys,
             digest: body.digest(),
         }
     }

@@ -1,12 +1,16 @@
-//! The ways in which a CRL stops a holder's signing without having revoked her certificate for good.
+//! The ways in which a CRL stops a holder's signing.
 
 use warifu_protocol::UnixMillis;
 use warifu_protocol::career::{Career, CrlListing};
 use warifu_protocol::wire::CredentialState;
 
 warifu_pages::messages! {
-    /// The reason why she cannot sign, with its remedy. She may not need a new certificate.
+    /// The reason why she cannot sign, with its remedy.
     pub enum CrlBlock {
+        Listed =>
+            "証明書かその認証局が CRL に載ったため、署名できません。鍵が漏えいした場合は、次の鍵でのみ更新してください。更新しない場合は、利用を終了してください。",
+            "a CRL has listed her certificate or its CA, so she cannot sign: renew it, only with a next key if her key has \
+             leaked, or retire her";
         Held =>
             "認証局が証明書を保留したため、署名できません。新しい CRL から外れた後に、再開してください。",
             "the CA has put her certificate on hold, so she cannot sign; resume the credential once a newer CRL omits it";
@@ -22,14 +26,15 @@ warifu_pages::messages! {
 }
 
 impl CrlBlock {
-    /// Returns `None` if no CRL stops this credential, or if the record does not tell which one does.
-    #[must_use]
-    pub fn of(career: &Career, now: UnixMillis) -> Option<Self> {
+    /// Returns `None` if no CRL stops this credential, or if its certificate has expired anyway. An officers' suspension
+    /// hides one by a former CRL, unless the caller knows that a CRL `has_listed` the certificate.
+    pub(crate) fn of(career: &Career, has_listed: bool, now: UnixMillis) -> Option<Self> {
         let holder = &career.keys.holder;
         let certificate = career.certificates.last().filter(|installed| now <= installed.not_after)?;
         match (certificate.listing, holder.state) {
+            (CrlListing::Revoked, CredentialState::Suspended) => Some(Self::Listed),
             (CrlListing::Held, CredentialState::Suspended) => Some(Self::Held),
-            (CrlListing::Unlisted, CredentialState::Suspended) if !holder.suspended_by_order => {
+            (CrlListing::Unlisted, CredentialState::Suspended) if has_listed || !holder.suspended_by_order => {
                 Some(Self::NoLongerListed)
             }
             // A CRL that lists her own certificate would have suspended her.

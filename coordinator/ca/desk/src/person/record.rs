@@ -81,7 +81,7 @@ impl PersonRecord {
     /// Explains a CRL that stops her latest credential.
     #[must_use]
     pub fn crl_block(&self, now: UnixMillis) -> Option<CrlBlock> {
-        CrlBlock::of(self.credentials.last()?, now)
+        CrlBlock::of(self.credentials.last()?, false, now)
     }
 
     /// Warns if her credentials have different numbers, because a CA can give an identifier to somebody else.

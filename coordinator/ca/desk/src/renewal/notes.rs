@@ -6,9 +6,11 @@ use warifu_pages::{Explain as _, Text, messages, text};
 use warifu_pki::Certificate;
 use warifu_protocol::key_directory::{KeysRow, runs_past_2030};
 use warifu_protocol::renewal::NextKeyOrder;
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name, OrderCommand, Origin};
 
 use super::installation::installation;
+use crate::directory::HolderRow;
 use crate::facts::Fact;
 
 messages! {
@@ -41,6 +43,10 @@ messages! {
         KeepsPresentKey =>
             "この加入者には次の鍵がありますが、この操作の対象は現在の鍵です。",
             "this is for the present key, although the holder has a next key";
+        SameKeyWhileSuspended =>
+            "一時停止中の加入者の、同じ鍵の証明書です。鍵が漏えいした場合（失効理由 keyCompromise）は承認せず、次の鍵に切り替えてください。",
+            "she is suspended, and this certifies the SAME KEY again: if it has leaked (keyCompromise), do not approve, \
+             but switch to a next key";
         StaysSuspended =>
             "切り替えの後も、再開するまでは一時停止のままです。",
             "the credential stays suspended until officers resume it";
@@ -82,6 +88,16 @@ impl KeyNote {
     /// Warns if a next key of this length would have to be replaced again by the end of 2030.
     pub(crate) fn of_next_size(row: &KeysRow, bits: u16) -> Option<Self> {
         runs_past_2030(&suite_name(Some(bits)), row.holder.certificate_ends?).then_some(Self::Still2048)
+    }
+
+    /// Warns of a certificate that may return a leaked key to use. The nodes keep no reasons for revocations, so they
+    /// cannot refuse it.
+    pub(crate) fn of_same_key<'a>(
+        command: &OrderCommand,
+        row_of: impl FnOnce(&CredentialId) -> Option<&'a HolderRow>,
+    ) -> Option<Self> {
+        let OrderCommand::InstallCertificate { credential, .. } = command else { return None };
+        (row_of(credential)?.state == CredentialState::Suspended).then_some(Self::SameKeyWhileSuspended)
     }
 
     /// Returns the credentials whose keys an order changes.

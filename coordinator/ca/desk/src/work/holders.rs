@@ -14,7 +14,7 @@ use crate::renewal::OwedRevocation;
 /// Returns the row of one holder's duty.
 pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterRecord, now: UnixMillis) -> Row {
     let holder = &career.keys.holder;
-    let block = CrlBlock::of(career, now).filter(|_| duty == Duty::CertificateEnd);
+    let block = CrlBlock::of(career, at.0 == 0, now).filter(|_| duty == Duty::CertificateEnd);
     let (step, owed) = next_step(duty, career, block.as_ref());
     let at = (at.0 > 0).then_some(*at);
     let mut details = Vec::new();
@@ -69,9 +69,11 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career, block: Option<&CrlBlock>)
         }
         Duty::CertificateEnd | Duty::NextKey => match keys.keys.next.map(|next| next.generated) {
             None => match block {
-                None => (Step::NextKey, text!("証明書の更新", "Renew the certificate")),
+                None | Some(CrlBlock::Listed) => (Step::NextKey, text!("証明書の更新", "Renew the certificate")),
                 Some(CrlBlock::Held) => (Step::Hold, text!("保留の解除か失効", "Lift the hold, or revoke")),
-                Some(CrlBlock::NoLongerListed) => (Step::Resumption, text!("再開", "Resume the credential")),
+                Some(CrlBlock::NoLongerListed) => {
+                    (Step::Resumption, text!("保留後の再開か証明書の更新", "Resume after a hold, or renew"))
+                }
                 Some(CrlBlock::CaListed) => {
                     (Step::NextKey, text!("CRL の登録か証明書の更新", "Load the CRL of her CA, or renew"))
                 }
@@ -94,10 +96,7 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career, block: Option<&CrlBlock>)
 
 fn remark(duty: Duty, at: Option<UnixMillis>, now: UnixMillis) -> Option<Text> {
     Some(match (duty, at) {
-        (Duty::CertificateEnd, None) => text!(
-            "証明書かその認証局が CRL に載ったため、署名できません。更新しない場合は、利用を終了してください。",
-            "a CRL has listed her certificate or its CA, so she cannot sign; retire her if it is not to be renewed"
-        ),
+        (Duty::CertificateEnd, None) => CrlBlock::Listed.text(),
         (Duty::NoCard, _) => {
             text!("使えるカードがないため、署名できません。", "she has no usable card, so she cannot sign")
         }
