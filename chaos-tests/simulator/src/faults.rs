@@ -293,6 +293,10 @@ impl World {
             site.lag = 0;
             site.mischief = None;
             site.image = None;
+            // A new store may wait by design until a forger's pause ends, which is later than the end of the run.
+            if let Some(process) = &mut site.process {
+                process.pardon_forgers();
+            }
         }
     }
 

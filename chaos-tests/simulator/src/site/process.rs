@@ -73,6 +73,12 @@ impl Process {
         self.admission.is_some()
     }
 
+    /// Takes snapshots from every node again, and drops the one that it is verifying.
+    pub(crate) fn pardon_forgers(&mut self) {
+        self.forgers.clear();
+        self.judging = None;
+    }
+
     pub(super) const fn share_giver(&self, node: NodeId) -> ShareIssuer<'_, InTurn> {
         let Self { gate, holds, pools, refusals, .. } = self;
         ShareIssuer { node, gate, holds, pools, refusals, mapper: InTurn }
