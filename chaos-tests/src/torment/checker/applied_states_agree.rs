@@ -7,6 +7,9 @@ use warifu_protocol::{AuditEvent, NodeId, Sha256};
 
 use super::{Checked, Evidence};
 
+/// The run waits until all nodes are at one entry, but they log checkpoints by themselves while they are killed in turn.
+const ENTRIES_DURING_THE_KILL_MAX: u64 = 5;
+
 pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut entries: BTreeMap<u64, (NodeId, Sha256, String)> = BTreeMap::new();
     for (log, event) in evidence.events() {
@@ -37,9 +40,11 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         });
     }
     let last = evidence.states.iter().map(|state| state.marks.keys().next_back()).collect::<Vec<_>>();
-    checked.look(last.windows(2).all(|pair| pair[0] == pair[1]), || {
-        format!("the nodes did not end at one entry: {last:?}")
-    });
+    let are_level = match (last.iter().min().copied().flatten(), last.iter().max().copied().flatten()) {
+        (Some(lowest), Some(highest)) => highest - lowest <= ENTRIES_DURING_THE_KILL_MAX,
+        (lowest, highest) => lowest == highest,
+    };
+    checked.look(are_level, || format!("the nodes ended far apart: {last:?}"));
 }
 
 #[cfg(test)]
@@ -63,6 +68,11 @@ mod tests {
         evidence.states[0].marks = [(1, Sha256::new([1; 32]))].into();
         evidence.states[1].marks = [(1, Sha256::new([2; 32]))].into();
         assert_eq!(violations(check, &evidence), 2, "and the others are behind");
+        for (ahead, expected) in [(ENTRIES_DURING_THE_KILL_MAX, 0), (ENTRIES_DURING_THE_KILL_MAX + 1, 1)] {
+            evidence.states.iter_mut().for_each(|state| state.marks = [(1, Sha256::new([1; 32]))].into());
+            evidence.states[0].marks.insert(1 + ahead, Sha256::new([2; 32]));
+            assert_eq!(violations(check, &evidence), expected, "{ahead} entries ahead");
+        }
         evidence.states.iter_mut().for_each(|state| state.marks.clear());
 
         evidence.states[1].root = Sha256::new([9; 32]);
