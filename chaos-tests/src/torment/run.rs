@@ -243,10 +243,12 @@ impl Course<'_> {
                 format!("a client did not learn the result of its write within {:?} without faults", self.heal)
             });
         }
-        if stuck.is_none()
-            && let Err(error) = until_level(&mut cluster, self.heal).await
-        {
-            stuck = Some(format!("{error:#}"));
+        let mut level = None;
+        if stuck.is_none() {
+            match until_level(&mut cluster, self.heal).await {
+                Ok(index) => level = Some(index),
+                Err(error) => stuck = Some(format!("{error:#}")),
+            }
         }
         progress.tell("reading every disk")?;
         let over_time = attempts.over_time(started, SLICE);
@@ -256,7 +258,7 @@ impl Course<'_> {
         let failures =
             failures.map(|(at, reason)| Failure { at: seconds(at, started), reason: reason.to_owned() }).collect();
         let rounds = struck.iter().map(|one| one.round(&attempts, &writes, started)).collect();
-        let checked = check(cluster).await?;
+        let checked = check(cluster, level).await?;
         let kept = self.keep.then(|| directory.path().display().to_string());
         let report = Report {
             program: progress.0,
@@ -401,8 +403,9 @@ async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Resul
     progress.tell(&format!("the RSA key has new shares at all nodes, of epoch {epoch}"))
 }
 
-/// Waits until every node has applied everything that any has, so that their disks can be compared.
-async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Result<()> {
+/// Waits until every node has applied everything that any has, so that their disks can be compared. Returns the index
+/// of that entry.
+async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Result<u64> {
     let wait = Wait::at_most(deadline).every(POLL);
     loop {
         let mut places = Vec::new();
@@ -412,7 +415,7 @@ async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Resul
         if places.len() == cluster.taken.all().len()
             && places.iter().all(|place| *place == places[0] && place.0 == place.1)
         {
-            return Ok(());
+            return Ok(places[0].0);
         }
         wait.pause().await.with_context(|| {
             format!(
@@ -424,7 +427,7 @@ async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Resul
 }
 
 /// Kills everything, so that the disks are as a power cut leaves them, and reads them.
-async fn check(cluster: Cluster) -> anyhow::Result<Vec<Checked>> {
+async fn check(cluster: Cluster, level: Option<u64>) -> anyhow::Result<Vec<Checked>> {
     let Cluster { fixture, mesh, oracle, lost, tried, told, taken, .. } = cluster;
     let mut cluster = fixture.cluster;
     let nodes: Vec<NodeId> = cluster.running().collect();
@@ -435,7 +438,7 @@ async fn check(cluster: Cluster) -> anyhow::Result<Vec<Checked>> {
         taken.all().iter().map(|node| cluster.node_directory(*node).join("config.toml")).collect();
     let anchors = vec![Certificate::parse(cluster.hpki.certificate_der())?];
     tokio::task::spawn_blocking(move || {
-        let evidence = Evidence::read(&genesis, &configs, &lost, &tried, said, anchors)?;
+        let evidence = Evidence::read(&genesis, &configs, &lost, &tried, said, anchors, level)?;
         drop(cluster);
         Ok(check_all(&evidence).into_iter().chain((told.looked_at > 0).then_some(told)).collect())
     })

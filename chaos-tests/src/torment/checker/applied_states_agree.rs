@@ -7,9 +7,6 @@ use warifu_protocol::{AuditEvent, NodeId, Sha256};
 
 use super::{Checked, Evidence};
 
-/// The run waits until all nodes are at one entry, but they log checkpoints by themselves while they are killed in turn.
-const ENTRIES_DURING_THE_KILL_MAX: u64 = 5;
-
 pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut entries: BTreeMap<u64, (NodeId, Sha256, String)> = BTreeMap::new();
     for (log, event) in evidence.events() {
@@ -39,12 +36,15 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
             format!("nodes {first} and {} ended at one position with different roots", state.node)
         });
     }
-    let last = evidence.states.iter().map(|state| state.marks.keys().next_back()).collect::<Vec<_>>();
-    let are_level = match (last.iter().min().copied().flatten(), last.iter().max().copied().flatten()) {
-        (Some(lowest), Some(highest)) => highest - lowest <= ENTRIES_DURING_THE_KILL_MAX,
-        (lowest, highest) => lowest == highest,
-    };
-    checked.look(are_level, || format!("the nodes ended far apart: {last:?}"));
+    // A node may be past that entry, because the nodes log checkpoints by themselves while they are killed in turn.
+    if let Some(level) = evidence.level {
+        for state in &evidence.states {
+            let last = state.marks.keys().next_back().copied().unwrap_or_default();
+            checked.look(last >= level, || {
+                format!("node {} had applied entry {level}, but its disk ends at entry {last}", state.node)
+            });
+        }
+    }
 }
 
 #[cfg(test)]
@@ -67,15 +67,23 @@ mod tests {
 
         evidence.states[0].marks = [(1, Sha256::new([1; 32]))].into();
         evidence.states[1].marks = [(1, Sha256::new([2; 32]))].into();
-        assert_eq!(violations(check, &evidence), 2, "and the others are behind");
-        for (ahead, expected) in [(ENTRIES_DURING_THE_KILL_MAX, 0), (ENTRIES_DURING_THE_KILL_MAX + 1, 1)] {
-            evidence.states.iter_mut().for_each(|state| state.marks = [(1, Sha256::new([1; 32]))].into());
-            evidence.states[0].marks.insert(1 + ahead, Sha256::new([2; 32]));
-            assert_eq!(violations(check, &evidence), expected, "{ahead} entries ahead");
-        }
+        assert_eq!(violations(check, &evidence), 1);
         evidence.states.iter_mut().for_each(|state| state.marks.clear());
 
         evidence.states[1].root = Sha256::new([9; 32]);
         assert_eq!(violations(check, &evidence), 1);
+    }
+
+    #[test]
+    fn a_disk_that_lacks_an_entry_which_all_nodes_had_applied_is_seen() {
+        let mut evidence = Evidence { level: Some(7), ..evidence() };
+        let mark = Sha256::new([1; 32]);
+        evidence.states.iter_mut().for_each(|state| state.marks = [(6, mark), (7, mark)].into());
+        evidence.states[0].marks.insert(8, mark);
+        assert_eq!(violations(check, &evidence), 0, "an entry was logged during the kill");
+        evidence.states[1].marks.remove(&7);
+        assert_eq!(violations(check, &evidence), 1);
+        evidence.states[2].marks.clear();
+        assert_eq!(violations(check, &evidence), 2);
     }
 }

@@ -44,6 +44,8 @@ pub(in crate::torment) struct Evidence {
     pub(super) tried: Vec<TriedLog>,
     /// The registries of the nodes that live.
     pub(super) states: Vec<State>,
+    /// The entry that every node had applied before the kill. A run that got stuck has none.
+    pub(super) level: Option<u64>,
     /// The raft logs of the nodes that live: of each entry its place and the hash of what it says.
     pub(super) raft: BTreeMap<NodeId, BTreeMap<u64, (LogPosition, Sha256)>>,
     /// Where each order stands in some raft log.
@@ -134,6 +136,7 @@ impl Evidence {
             logs: Vec::new(),
             tried: Vec::new(),
             states: Vec::new(),
+            level: None,
             raft: BTreeMap::new(),
             orders: BTreeMap::new(),
             spoken: BTreeMap::new(),
@@ -155,6 +158,7 @@ impl Evidence {
         tried: &[TriedDisk],
         said: Said,
         anchors: Vec<Certificate>,
+        level: Option<u64>,
     ) -> anyhow::Result<Self> {
         let cluster = genesis.cluster();
         let mut identities: BTreeMap<NodeId, Vec<PublicKey>> = BTreeMap::new();
@@ -165,7 +169,7 @@ impl Evidence {
             }
         };
         genesis.body().nodes.iter().for_each(|entry| note(entry.id, entry.identity));
-        let mut evidence = Self { said, anchors, ..Self::empty(cluster, genesis.body().threshold.0.into()) };
+        let mut evidence = Self { said, anchors, level, ..Self::empty(cluster, genesis.body().threshold.0.into()) };
         for path in configs {
             let config = NodeConfig::load(path)?;
             let node = config.node.id;
