@@ -42,6 +42,13 @@ impl Desk<'_> {
         record.out_has(reason)
     }
 
+    /// Returns who must do what the work list says is owed.
+    fn who_must(&self, owed: &str) -> anyhow::Result<String> {
+        let work = self.json(&["work"])?;
+        let row = work["rows"].as_array().into_iter().flatten().find(|row| row["owed"].to_string().contains(owed));
+        Ok(row.and_then(|row| row["by"].as_str()).with_context(|| format!("no \"{owed}\" in {work}"))?.to_owned())
+    }
+
     /// Has the CA issue `again.crt` for her present key.
     fn certify_again(&self, credential: &str) -> anyhow::Result<()> {
         self.ends(0, &["credential", "csr", credential, "--out", "again.csr"])?;
@@ -83,8 +90,10 @@ async fn the_desk_is_told_what_to_do_after_each_kind_of_listing() -> anyhow::Res
     let hers = read_holders_certificate(&desk.path("dr-1.crt"))?;
     load(ca.dated_crl(None, 2, &hold(&hers), from, until)?)?;
     desk.advises(&credential, Some(("Lift the hold", "has put her certificate on hold")))?;
+    assert_eq!(desk.who_must("Lift the hold")?, "the CA");
     load(ca.dated_crl(None, 3, &[], from, until)?)?;
     desk.advises(&credential, Some(("Resume after a hold", "is no longer in a CRL")))?;
+    assert_eq!(desk.who_must("Resume after a hold")?, "operator");
     desk.approved(2, &["credential", "resume", &credential])?;
     desk.advises(&credential, None)?;
 
