@@ -4,9 +4,13 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::task::JoinHandle;
+use warifu_threshold::wiping_stack;
 
 /// The niceness of work that must go on beside signing: it gets a tenth of a busy processor.
 pub(crate) const BEHIND_SIGNING: i32 = 10;
+/// The stack that is overwritten after background work. Ceremonies, scans and backups open Ed25519 shares, which are
+/// copied freely.
+pub(crate) const BACKGROUND_STACK_BYTES: usize = 64 * 1024;
 
 static KEEPS_PRIORITY: AtomicBool = AtomicBool::new(false);
 
@@ -39,7 +43,8 @@ pub(crate) fn behind_signing<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     // A thread cannot take its priority back, so the work gets its own.
     let behind = move || {
         step_back(BEHIND_SIGNING);
-        work()
+        // The C library keeps the stack of a thread that has ended.
+        wiping_stack::<BACKGROUND_STACK_BYTES, _>(work)
     };
     std::thread::scope(|scope| scope.spawn(behind).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
 }
@@ -114,5 +119,36 @@ mod noted {
 
     pub(super) fn all() -> Vec<String> {
         BTreeSet::from_iter(NOTED.lock().clone()).into_iter().collect()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use std::os::unix::fs::FileExt as _;
+
+    use super::*;
+
+    const PLANTED: u8 = 0xa5;
+    /// More than later calls overwrite by chance.
+    const PLANTED_BYTES: usize = 16_000;
+
+    /// Leaves bytes on the stack, and returns their address.
+    pub(crate) fn plant_on_the_stack() -> usize {
+        let planted = [PLANTED; PLANTED_BYTES];
+        std::hint::black_box(&planted).as_ptr().addr()
+    }
+
+    pub(crate) fn is_planted_at(address: usize) -> bool {
+        let (memory, mut found) =
+            (std::fs::File::open("/proc/self/mem").expect("the own memory"), vec![0; PLANTED_BYTES]);
+        // The stack of a thread that has ended may be unmapped.
+        memory.read_exact_at(&mut found, address as u64).is_ok()
+            && found.windows(32).any(|piece| piece == [PLANTED; 32])
+    }
+
+    #[test]
+    fn work_behind_signing_leaves_nothing_on_the_stack() {
+        assert!(is_planted_at(plant_on_the_stack()), "the control was not found");
+        assert!(!is_planted_at(behind_signing(plant_on_the_stack)));
     }
 }

@@ -4,6 +4,9 @@
 use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 
 use tokio::sync::oneshot;
+use warifu_threshold::wiping_stack;
+
+use crate::blocking::BACKGROUND_STACK_BYTES;
 
 /// Pieces of work that may wait; whoever hands in more waits with them, for bulk work has time.
 const WAITING_MAX: usize = 16;
@@ -35,7 +38,7 @@ impl BulkThread {
         std::thread::Builder::new().name("bulk".to_owned()).spawn(move || {
             crate::blocking::step_back(niceness);
             for piece in work {
-                piece();
+                wiping_stack::<BACKGROUND_STACK_BYTES, _>(piece);
             }
         })?;
         Ok(Self { queue })
@@ -61,6 +64,7 @@ impl BulkThread {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::blocking::tests::{is_planted_at, plant_on_the_stack};
 
     #[tokio::test]
     async fn bulk_work_runs_in_order_at_the_lowest_priority_and_outlives_a_panic() {
@@ -71,5 +75,14 @@ mod tests {
         assert_eq!(priority(), own, "other threads keep theirs");
         assert_eq!(bulk.run(|| -> u8 { panic!("a piece that fails") }).await, None);
         assert_eq!(bulk.run(|| 7).await, Some(7));
+    }
+
+    #[tokio::test]
+    async fn bulk_work_leaves_nothing_on_the_stack() {
+        let bulk = BulkThread::start().expect("a thread");
+        let place = bulk.run(plant_on_the_stack).await.expect("no panic");
+        // The result is sent before the stack is wiped.
+        bulk.run(|| ()).await;
+        assert!(!is_planted_at(place));
     }
 }
