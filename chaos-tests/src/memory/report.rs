@@ -53,7 +53,9 @@ impl Report {
         }
         let finds = Vec::from_iter(pieces.into_iter().map(|((number, mapping), lengths)| {
             let secret = &secrets[number];
-            Find { secret: secret.name.clone(), mapping, lengths, allowed: secret.holders.contains(&node) }
+            // A share on an idle stack was not wiped. Only chance would overwrite it before its epoch ends.
+            let allowed = secret.holders.contains(&node) && (secret.is_control || mapping != "stack");
+            Find { secret: secret.name.clone(), mapping, lengths, allowed }
         }));
         let bytes = memory.iter().map(|mapping| mapping.bytes.len()).sum();
         self.searches.push(Searched { after, node, bytes, secrets: secrets.len(), finds, missed_controls });
@@ -98,6 +100,17 @@ mod tests {
             let mut report = Report::default();
             assert!(!report.passes());
             report.search("a step", node, &[Mapping { kind: "heap", bytes: memory.into() }], &secrets);
+            assert_eq!(report.passes(), passes, "{report}");
+        }
+    }
+
+    #[test]
+    fn a_share_in_use_may_be_on_the_heap_but_not_on_a_stack() {
+        let node = NodeId::new(1).expect("a node");
+        let secrets = [Secret::new("share".to_owned(), b"12345678".to_vec(), vec![node])];
+        for (kind, passes) in [("heap", true), ("stack", false)] {
+            let mut report = Report::default();
+            report.search("a step", node, &[Mapping { kind, bytes: "12345678".into() }], &secrets);
             assert_eq!(report.passes(), passes, "{report}");
         }
     }
