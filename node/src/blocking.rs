@@ -138,17 +138,17 @@ pub(crate) mod tests {
         std::hint::black_box(&planted).as_ptr().addr()
     }
 
-    pub(crate) fn is_planted_at(address: usize) -> bool {
+    pub(crate) fn is_planted_at(address: usize) -> std::io::Result<bool> {
         let (memory, mut found) =
             (std::fs::File::open("/proc/self/mem").expect("the own memory"), vec![0; PLANTED_BYTES]);
-        // The stack of a thread that has ended may be unmapped.
-        memory.read_exact_at(&mut found, address as u64).is_ok()
-            && found.windows(32).any(|piece| piece == [PLANTED; 32])
+        memory.read_exact_at(&mut found, address as u64)?;
+        Ok(found.windows(32).any(|piece| piece == [PLANTED; 32]))
     }
 
     #[test]
     fn work_behind_signing_leaves_nothing_on_the_stack() {
-        assert!(is_planted_at(plant_on_the_stack()), "the control was not found");
-        assert!(!is_planted_at(behind_signing(plant_on_the_stack)));
+        assert!(is_planted_at(plant_on_the_stack()).expect("the own stack"), "the control was not found");
+        // The thread has ended, so its stack may be unmapped.
+        assert!(!is_planted_at(behind_signing(plant_on_the_stack)).unwrap_or(false));
     }
 }

@@ -83,6 +83,6 @@ mod tests {
         let place = bulk.run(plant_on_the_stack).await.expect("no panic");
         // The result is sent before the stack is wiped.
         bulk.run(|| ()).await;
-        assert!(!is_planted_at(place));
+        assert!(!is_planted_at(place).expect("the stack of a running thread"));
     }
 }

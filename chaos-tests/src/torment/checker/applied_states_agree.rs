@@ -39,7 +39,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     // A node may be past that entry, because the nodes log checkpoints by themselves while they are killed in turn.
     if let Some(level) = evidence.level {
         for state in &evidence.states {
-            let last = state.marks.keys().next_back().copied().unwrap_or_default();
+            let last = state.last_applied();
             checked.look(last >= level, || {
                 format!("node {} had applied entry {level}, but its disk ends at entry {last}", state.node)
             });

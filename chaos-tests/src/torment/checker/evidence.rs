@@ -125,6 +125,13 @@ pub(super) struct State {
     pub(super) credentials: BTreeMap<CredentialId, CredentialState>,
 }
 
+impl State {
+    /// The index of the last entry that the node applied, or 0 if it applied none.
+    pub(super) fn last_applied(&self) -> u64 {
+        self.marks.keys().next_back().copied().unwrap_or_default()
+    }
+}
+
 impl Evidence {
     /// Before anything is read.
     pub(super) fn empty(cluster: ClusterId, threshold: usize) -> Self {
@@ -221,7 +228,7 @@ impl Evidence {
     pub(super) fn applied_entries(&self) -> impl Iterator<Item = (NodeId, (LogPosition, Sha256))> {
         self.raft.iter().flat_map(|(node, entries)| {
             let state = self.states.iter().find(|state| state.node == *node);
-            let end = state.and_then(|state| state.marks.keys().next_back().copied()).unwrap_or_default();
+            let end = state.map_or(0, State::last_applied);
             entries.range(..=end).map(|(_, entry)| (*node, *entry))
         })
     }
