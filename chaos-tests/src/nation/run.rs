@@ -105,8 +105,7 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
         peaks.push(backup.peak_bytes);
     } else {
         desk::measure(cluster, &commands, options.keys, &mut figures).await?;
-        // By now, the nodes have ended the check of all shares that follows a start.
-        sites::rest(cluster, window, &mut figures).await?;
+        sites::rest(cluster, holders, window, &mut figures).await?;
     }
     if let Some(seconds) = options.outage_seconds.filter(|_| is_largest) {
         sites::outage(cluster, &population, Duration::from_secs(seconds), &mut figures).await?;

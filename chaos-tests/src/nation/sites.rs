@@ -22,6 +22,8 @@ use crate::state_size::snapshot;
 /// Time for any one step with 800,000 keys on a busy machine.
 pub(super) const DEADLINE: Duration = Duration::from_secs(1_800);
 const POLL: Duration = Duration::from_millis(200);
+/// After its start, a node checks all its shares at about this rate. No metric shows when that check ends.
+const SHARES_CHECKED_PER_SECOND: u32 = 500;
 /// A node has this gauge once its index of holders is complete.
 const INDEXED: &str = "warifu_node_holder_certificates_ending{within=\"14d\"}";
 
@@ -58,7 +60,15 @@ pub(super) async fn start(cluster: &mut LocalCluster, figures: &mut Figures) -> 
     figures.note("store of shares, MB", megabytes(cluster, site, "local.redb")?)
 }
 
-pub(super) async fn rest(cluster: &LocalCluster, window: Duration, figures: &mut Figures) -> anyhow::Result<()> {
+pub(super) async fn rest(
+    cluster: &LocalCluster,
+    holders: u32,
+    window: Duration,
+    figures: &mut Figures,
+) -> anyhow::Result<()> {
+    let check = Duration::from_secs(holders.div_ceil(SHARES_CHECKED_PER_SECOND).into());
+    PROGRESS.tell(&format!("waiting {check:?} for the nodes to check their shares"))?;
+    sleep(check).await;
     let sites = all(cluster);
     let before = processor(cluster, &sites)?;
     sleep(window).await;
