@@ -38,7 +38,6 @@ pub struct HolderCredential {
     pub suite: Option<String>,
     /// DER of its certificate, followed by those of CAs between it and a pinned CA. It is absent if they are not known.
     /// Since interface version 5.
-    #[cfg(feature = "version-5")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificates: Option<Vec<Blob>>,
 }

@@ -106,7 +106,6 @@ pub struct SignAnswerBody {
     pub results: Vec<SignResult>,
     /// DER of the CA certificates between the documents' certificates and a pinned CA, if there are any. Since interface
     /// version 5.
-    #[cfg(feature = "version-5")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub intermediates: Option<Vec<Blob>>,
 }

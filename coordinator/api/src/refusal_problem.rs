@@ -9,7 +9,6 @@ const RETRY_AFTER_SECONDS: u32 = 1;
 
 impl From<&Refusal> for Problem {
     fn from(refusal: &Refusal) -> Self {
-        #[cfg(feature = "version-5")]
         if *refusal == Refusal::order_lost(false) {
             return Self::from(&Refusal::OrderLost);
         }
@@ -95,7 +94,6 @@ fn order_status(refusal: &Refusal) -> u16 {
         | Refusal::ApprovalDuplicate { .. }
         | Refusal::ApprovalsMissing { .. }
         | Refusal::BoundCardNeeded => 403,
-        #[cfg(feature = "version-5")]
         Refusal::RevocationIncomplete { .. } => 403,
         _ => 409,
     }
@@ -123,7 +121,6 @@ mod tests {
         }
     }
 
-    #[cfg(feature = "version-5")]
     #[test]
     fn a_lost_order_has_one_code_in_every_cluster() {
         for is_strict in [false, true] {
@@ -145,9 +142,7 @@ mod tests {
             (Refusal::OfficerUnknown { officer: "eve".parse().expect("a name") }, 403),
             (Refusal::CrlStale { issuer: "CA".to_owned() }, 503),
             (Refusal::NodeUnconfirmed, 503),
-            #[cfg(feature = "version-5")]
             (Refusal::RevocationIncomplete { needed: 2, present: 1 }, 403),
-            #[cfg(feature = "version-5")]
             (Refusal::KeyRuleForbids { rule: warifu_protocol::KeyRule::Imports }, 409),
         ];
         for (refusal, status) in table {

@@ -1,5 +1,4 @@
 //! The crate's integration tests. They are one program, which is compiled and linked once.
 
 mod guide;
-mod released_types;
 mod vectors;

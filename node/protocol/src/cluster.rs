@@ -285,9 +285,7 @@ impl ClusterRecord {
                 revised.retire(old);
                 revised.check_retired()?;
             }
-            #[cfg(feature = "version-5")]
             OrderCommand::MakeStrict(conversion) => return self.converted(conversion),
-            #[cfg(feature = "version-5")]
             OrderCommand::SetKeyRules { rules } => {
                 let Some(strict) = &mut revised.strict else {
                     let reason = "a legacy cluster has no rules on keys; make it strict first".to_owned();
@@ -323,7 +321,6 @@ impl ClusterRecord {
         }
         let class = order.body.command.class();
         let approved = self.check_approvals(order, class);
-        #[cfg(feature = "version-5")]
         if let Err(Refusal::ApprovalsMissing { needed, present, .. }) = approved
             && class == CommandClass::Revoke
             && self.is_strict()
@@ -332,7 +329,6 @@ impl ClusterRecord {
         }
         approved?;
         self.check_consents(order, class)?;
-        #[cfg(feature = "version-5")]
         self.check_key_rules(&order.body.command)?;
         Ok(())
     }

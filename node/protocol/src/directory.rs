@@ -42,10 +42,8 @@ pub enum DirectoryQuery {
     /// Since version 4.
     EndingCards { before: UnixMillis, after: Option<Blob> },
     /// Searches for holders by their keys too, and returns `limit` of them, 1 to 256. Since version 5.
-    #[cfg(feature = "version-5")]
     Keys { search: Search, filter: crate::key_directory::KeyFilter, after: Option<Blob>, limit: u16 },
     /// Counts the keys. Since version 5.
-    #[cfg(feature = "version-5")]
     KeyCounts,
 }
 
@@ -55,11 +53,9 @@ impl DirectoryQuery {
     pub fn is_within_limits(&self) -> bool {
         match self {
             Self::Search { search, limit, .. } => search.is_short() && (1..=PAGE_ROWS_MAX).contains(limit),
-            #[cfg(feature = "version-5")]
             Self::Keys { search, limit, .. } => {
                 search.is_short() && (1..=crate::key_directory::KEY_ROWS_MAX).contains(limit)
             }
-            #[cfg(feature = "version-5")]
             Self::KeyCounts => true,
             Self::LookUp(keys) => {
                 let is_long = |key: &Lookup| matches!(key, Lookup::SerialNumber(text) if text.len() > SEARCH_BYTES_MAX);
@@ -139,10 +135,8 @@ pub enum DirectoryAnswer {
     /// Cards.
     EndingCards { rows: Vec<CardRow>, next: Option<Blob> },
     /// The result of a search by keys.
-    #[cfg(feature = "version-5")]
     Keys(crate::key_directory::KeysPage),
     /// The numbers of keys.
-    #[cfg(feature = "version-5")]
     KeyCounts(crate::key_directory::KeyCounts),
 }
 

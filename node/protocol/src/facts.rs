@@ -22,7 +22,6 @@ use crate::{
 /// Questions in one query, where each row of a page counts as one. An asker with more sends several.
 pub const QUESTIONS_MAX: usize = 256;
 /// A question with a certificate counts as this many, because every node parses the certificate.
-#[cfg(feature = "version-5")]
 const CERTIFICATE_WEIGHT: usize = QUESTIONS_MAX / crate::limits::REVOCATION_QUERIES_MAX;
 
 /// Questions for every node.
@@ -68,41 +67,29 @@ pub enum Question {
     /// Which credential has the card with this digest of issuer and serial number?
     CardOwner(Sha256),
     /// How far is the conversion to a strict cluster? Since version 5.
-    #[cfg(feature = "version-5")]
     Conversion,
     /// Did a recovery lose the order with this digest? Since version 5.
-    #[cfg(feature = "version-5")]
     Lost(Sha256),
     /// Could the cluster be recovered now, and to when? Since version 5.
-    #[cfg(feature = "version-5")]
     RecoveryLight,
     /// Which keys does this credential have, and which has it had? Since version 5.
-    #[cfg(feature = "version-5")]
     Keys(CredentialId),
     /// Which handovers does this credential have? Since version 5.
-    #[cfg(feature = "version-5")]
     Handovers(CredentialId),
     /// Whose handovers were made or used after this position? Since version 5.
-    #[cfg(feature = "version-5")]
     HandoverNews(crate::handover::HandoverNews),
     /// Which ordered keys wait for a new approval? Since version 5.
-    #[cfg(feature = "version-5")]
     WaitingKeys,
     /// Did the sites write the order with this digest, for such keys? Since version 5.
-    #[cfg(feature = "version-5")]
     Redrafted(Sha256),
     /// To whom is this duty owed? Since version 5.
-    #[cfg(feature = "version-5")]
     Due(crate::career::DueQuery),
     /// What does this credential have, and what has it had? Since version 5.
-    #[cfg(feature = "version-5")]
     Career(CredentialId),
     /// Which credentials has this holder had? Since version 5.
-    #[cfg(feature = "version-5")]
     CredentialsOf(Name),
     /// Does an active CRL of this issuer list this certificate, which has at most 8,192 bytes? Nodes do not verify that
     /// the issuer signed it. It counts as 8 questions. Since version 5.
-    #[cfg(feature = "version-5")]
     Revocation(crate::wire::RevocationQuery),
 }
 
@@ -142,40 +129,28 @@ pub enum Answer {
     /// Absent if the card is neither bound nor pending.
     CardOwner(Option<CredentialId>),
     /// The stage of the conversion.
-    #[cfg(feature = "version-5")]
     Conversion(ConversionStage),
     /// True if the order is lost. Nodes remember that at least until it expires.
-    #[cfg(feature = "version-5")]
     Lost(bool),
     /// The state of the backups.
-    #[cfg(feature = "version-5")]
     RecoveryLight(crate::recovery_light::RecoveryLight),
     /// Absent if there is no such credential.
-    #[cfg(feature = "version-5")]
     Keys(Option<Box<crate::key_directory::KeysRow>>),
     /// A node shows a handover as void while it holds a stop that voids it.
-    #[cfg(feature = "version-5")]
     Handovers(crate::handover::Handovers),
     /// At most 128, ascending by time and credential.
-    #[cfg(feature = "version-5")]
     HandoverNews(Vec<crate::handover::HandoverNews>),
     /// Absent while the log is below version 5, where a change of the roster abandons the queue.
-    #[cfg(feature = "version-5")]
     WaitingKeys(Option<crate::generation::WaitingKeys>),
     /// True if they did, and the inbox still has it.
-    #[cfg(feature = "version-5")]
     Redrafted(bool),
     /// One page of the list.
-    #[cfg(feature = "version-5")]
     Due(crate::career::DuePage),
     /// Absent if there is no such credential.
-    #[cfg(feature = "version-5")]
     Career(Option<Box<crate::career::Career>>),
     /// The oldest first, including destroyed ones.
-    #[cfg(feature = "version-5")]
     CredentialsOf(Vec<CredentialId>),
     /// Null if the certificate cannot be read.
-    #[cfg(feature = "version-5")]
     Revocation(Option<crate::wire::RevocationView>),
 }
 
@@ -278,9 +253,7 @@ impl Question {
     fn weight(&self) -> Option<usize> {
         match self {
             Self::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX => None,
-            #[cfg(feature = "version-5")]
             Self::Due(query) => (query.limit > 0).then_some(usize::from(query.limit)),
-            #[cfg(feature = "version-5")]
             Self::Revocation(query) => (query.certificate.as_slice().len() <= crate::limits::CERTIFICATE_BYTES_MAX)
                 .then_some(CERTIFICATE_WEIGHT),
             _ => Some(1),

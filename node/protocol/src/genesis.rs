@@ -10,16 +10,18 @@ use crate::{
     PolicyError, PublicKey, Threshold, UnixMillis,
 };
 
-/// The format of a legacy cluster's genesis.
-pub const FORMAT_LEGACY: u32 = 1;
-/// The format of a [strict cluster](crate::strict)'s genesis. Programs before version 0.5.0 refuse it.
+/// The format of every new genesis: a [strict cluster](crate::strict) whose log begins at version 6.
+pub const FORMAT: u32 = 3;
+/// The format of a stored strict genesis, whose log begins at version 5.
 pub const FORMAT_STRICT: u32 = 2;
+/// The format of a legacy cluster's genesis, whose log begins at version 1.
+pub const FORMAT_LEGACY: u32 = 1;
 
 /// Everything that the founders agree on.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GenesisBody {
-    /// [`FORMAT_LEGACY`] or [`FORMAT_STRICT`].
+    /// [`FORMAT`], or an earlier one in a stored genesis.
     pub format: u32,
     /// Name for people.
     pub name: Name,
@@ -95,12 +97,12 @@ pub enum GenesisError {
         size: usize,
     },
     /// Another format number.
-    #[error("genesis format {format} is not supported: this version reads formats 1 and 2")]
+    #[error("genesis format {format} is not supported: this version reads formats 1 to {FORMAT}; upgrade this program")]
     UnknownFormat {
         /// Number found.
         format: u32,
     },
-    #[error("a strict genesis has format 2 and `key_rules`, and a legacy one has neither; draft the genesis again")]
+    #[error("a genesis has `key_rules` unless its format is 1; draft the genesis again")]
     PartlyStrict,
     #[error("only a strict cluster can pin the CAs of applicants; leave them out, or make the cluster strict")]
     ApplicantCaInLegacy,
@@ -162,7 +164,7 @@ impl GenesisBody {
 
     /// Makes this the genesis of a strict cluster.
     pub fn make_strict(&mut self, key_rules: KeyRules) {
-        self.format = FORMAT_STRICT;
+        self.format = FORMAT;
         self.key_rules = Some(key_rules);
         self.policy = self.effective_policy();
     }
@@ -183,10 +185,10 @@ impl GenesisBody {
     /// # Errors
     /// Names the first rule that is broken.
     pub fn check(&self) -> Result<(), GenesisError> {
-        if ![FORMAT_LEGACY, FORMAT_STRICT].contains(&self.format) {
+        if !(FORMAT_LEGACY..=FORMAT).contains(&self.format) {
             return Err(GenesisError::UnknownFormat { format: self.format });
         }
-        if self.is_strict() != (self.format == FORMAT_STRICT) {
+        if self.is_strict() == (self.format == FORMAT_LEGACY) {
             return Err(GenesisError::PartlyStrict);
         }
         Agreement {

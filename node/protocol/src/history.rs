@@ -111,27 +111,19 @@ pub enum CredentialChange {
     /// The certificate appeared on its CA's CRL. Recorded since version 2.
     CertificateListed { certificate: CertificateHash },
     /// A next key with this handle was ordered. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     NextKeyOrdered { key: crate::CredentialId, bits: u16 },
     /// The sites generated the next key. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     NextKeyGenerated { key: crate::CredentialId },
     /// The next key was cancelled, abandoned, or ended with its credential. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     NextKeyEnded { key: crate::CredentialId },
     /// The next key became the key in use. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     KeySwitched { from: crate::CredentialId, to: crate::CredentialId },
     /// A former key was destroyed. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     FormerKeyDestroyed { key: crate::CredentialId },
     /// A card made a handover. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     HandoverMade { card: CertificateHash, facility: Name, not_after: UnixMillis },
     /// This card's handover approved its successor. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     HandoverUsed { card: CertificateHash },
     /// This card's handover became void. Recorded since version 5.
-    #[cfg(feature = "version-5")]
     HandoverVoid { card: CertificateHash, cause: crate::handover::HandoverVoid },
 }

@@ -106,7 +106,7 @@ pub use session::{
 };
 pub use since::FeatureGate;
 pub use stop::*;
-pub use strict::{Conversion, KeyRule, KeyRules, Strictness, UnconsentedReplacement};
+pub use strict::{Conversion, KeyRule, KeyRules, Strictness, UnconsentedReplacement, Unconverted};
 pub use subject::*;
-pub use versions::{LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, log_entry_version};
+pub use versions::{LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, LOG_ENTRY_VERSION_SERVED, log_entry_version};
 pub use witness::{CheckpointOffer, CosignedCheckpoint, LogFault, LogId, WitnessAnswer, WitnessedLog};

@@ -234,14 +234,11 @@ pub enum OrderCommand {
         bits: u16,
     },
     /// Makes a legacy cluster strict, for good. Since version 5.
-    #[cfg(feature = "version-5")]
     MakeStrict(crate::Conversion),
     /// Replaces a strict cluster's rules on keys. Since version 5.
-    #[cfg(feature = "version-5")]
     SetKeyRules { rules: crate::KeyRules },
     /// Queues a next RSA key for each credential, which the nodes generate together. The order's identifier names the
     /// version of the roster. Since version 5.
-    #[cfg(feature = "version-5")]
     GenerateNextKeys {
         /// 1 to 16 keys.
         keys: Vec<crate::renewal::NextKeyOrder>,
@@ -249,14 +246,12 @@ pub enum OrderCommand {
         bits: u16,
     },
     /// Destroys a credential's next key, or takes it out of the queue. Since version 5.
-    #[cfg(feature = "version-5")]
     CancelNextKey {
         credential: CredentialId,
         /// The handle of the next key.
         key: CredentialId,
     },
     /// Installs the certificate of a credential's next key, which becomes the key in use. Since version 5.
-    #[cfg(feature = "version-5")]
     SwitchKey {
         credential: CredentialId,
         /// The handle of the next key.
@@ -267,7 +262,6 @@ pub enum OrderCommand {
     },
     /// Binds a renewed My Number Card with the approval of the old card's handover, and unbinds the old card. Since
     /// version 5.
-    #[cfg(feature = "version-5")]
     BindByHandover {
         /// The binding that the new card signed.
         binding: Binding,
@@ -399,7 +393,6 @@ impl OrderCommand {
     /// Returns the conversion, if the order makes the cluster strict.
     #[must_use]
     pub const fn conversion(&self) -> Option<&crate::Conversion> {
-        #[cfg(feature = "version-5")]
         if let Self::MakeStrict(conversion) = self {
             return Some(conversion);
         }

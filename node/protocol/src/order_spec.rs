@@ -122,7 +122,6 @@ impl OrderCommand {
                         bound_card: None,
                     })
             }
-            #[cfg(feature = "version-5")]
             Self::BindByHandover { binding, certificate, intermediates, .. } => {
                 let card = OrderCertificates::Card { kind: binding.kind, certificate, intermediates, bound_card: None };
                 spec("authenticator-handed-over", 5, CommandClass::BindFurther, of(binding.credential), Lost)
@@ -209,13 +208,10 @@ impl OrderCommand {
             Self::DealKeys { .. } => spec("dealing-ordered", 2, CommandClass::Import, Unversioned, Lost),
             Self::NewRsaKeys { .. } => spec("new-keys-ordered", 3, CommandClass::Import, Unversioned, Lost),
             Self::GenerateRsaKeys { .. } => spec("enrol-at-sites", 4, CommandClass::Import, Unversioned, Lost),
-            #[cfg(feature = "version-5")]
             Self::GenerateNextKeys { .. } => spec("next-keys-ordered", 5, CommandClass::NextKey, Unversioned, Lost),
-            #[cfg(feature = "version-5")]
             Self::CancelNextKey { credential, .. } => {
                 spec("next-key-cancelled", 5, CommandClass::Destroy, of(*credential), Applied)
             }
-            #[cfg(feature = "version-5")]
             Self::SwitchKey { credential, certificate, intermediates, .. } => {
                 spec("key-switched", 5, CommandClass::InstallCertificate, of(*credential), Applied)
                     .with_certificates(OrderCertificates::Holder { certificate, intermediates })
@@ -231,11 +227,9 @@ impl OrderCommand {
                 let object = OrderObject::Existing(ObjectRef::Roster);
                 spec("minority-threshold-set", 2, CommandClass::Roster, object, Chained)
             }
-            #[cfg(feature = "version-5")]
             Self::MakeStrict(_) => {
                 spec("made-strict", 5, CommandClass::Roster, OrderObject::Existing(ObjectRef::Roster), Chained)
             }
-            #[cfg(feature = "version-5")]
             Self::SetKeyRules { .. } => {
                 spec("key-rules-set", 5, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
             }

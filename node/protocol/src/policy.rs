@@ -52,7 +52,6 @@ pub enum CommandClass {
     /// required too.
     BindWithNotice,
     /// Order a next key. It needs the approvals of [`Self::Import`] and of [`Self::Destroy`], and has no row of its own.
-    #[cfg(feature = "version-5")]
     #[serde(skip)]
     NextKey,
 }
@@ -101,7 +100,6 @@ impl CommandClass {
             | Self::Policy
             | Self::Anchors
             | Self::BindWithNotice => (OfficerRole::SecurityOfficer, 2),
-            #[cfg(feature = "version-5")]
             Self::NextKey => return Self::Import.default_approvals(),
         };
         ApprovalRule { role, count }
@@ -130,7 +128,6 @@ impl CommandClass {
             | Self::Roster
             | Self::Policy
             | Self::Anchors => None,
-            #[cfg(feature = "version-5")]
             Self::NextKey => None,
         }
     }
@@ -314,7 +311,6 @@ impl Policy {
     /// in both numbers.
     #[must_use]
     pub fn rules_for(&self, class: CommandClass) -> Vec<ApprovalRule> {
-        #[cfg(feature = "version-5")]
         if class == CommandClass::NextKey {
             // The same officers could approve a new key and a destruction separately, so they count for both.
             let [new, old] = [CommandClass::Import, CommandClass::Destroy].map(|row| self.approvals_for(row));

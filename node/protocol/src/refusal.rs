@@ -510,35 +510,28 @@ pub enum Refusal {
     #[error("the keys cannot be dealt: {reason}")]
     DealingRefused { reason: String },
     /// A strict cluster does not take keys in this way.
-    #[cfg(feature = "version-5")]
     #[error(
         "the cluster's key rule `{rule}` forbids this order; let the sites generate an RSA key, or have the security officers and the sites change the rule"
     )]
     KeyRuleForbids { rule: crate::KeyRule },
     /// A revocation in a strict cluster has too few approvals.
-    #[cfg(feature = "version-5")]
     #[error(
         "the revocation has {present} of {needed} approvals, and has stopped nothing; suspend the credential now, then collect the other approvals"
     )]
     RevocationIncomplete { needed: u8, present: u8 },
     /// A recovery went back to a point before the order took effect; see [`Self::order_lost`].
-    #[cfg(feature = "version-5")]
     #[error("the order was lost in the recovery; write a new one")]
     OrderLost,
     /// A credential has at most one next key.
-    #[cfg(feature = "version-5")]
     #[error("credential {credential} already has a next key; install its certificate, or cancel it first")]
     NextKeyExists { credential: CredentialId },
     /// The key was never ordered, is cancelled, or is in use already.
-    #[cfg(feature = "version-5")]
     #[error("key {key} is not the next key of credential {credential}; look at the credential's keys again")]
     NextKeyUnknown { credential: CredentialId, key: CredentialId },
     /// The next key is still in the queue.
-    #[cfg(feature = "version-5")]
     #[error("the sites have not generated the next key yet; wait for it")]
     NextKeyNotGenerated,
     /// A recovery would lose the next key. An order in the inbox waits.
-    #[cfg(feature = "version-5")]
     #[error("the next key is in no complete backup point yet; the switch is possible once the sites have backed up")]
     NextKeyNotBackedUp,
 }
@@ -546,7 +539,6 @@ pub enum Refusal {
 impl Refusal {
     /// Returns the refusal of a lost order. Released nodes, coordinators and auditors cannot read [`Self::OrderLost`], so
     /// a legacy cluster puts its words into a refusal that they know.
-    #[cfg(feature = "version-5")]
     #[must_use]
     pub fn order_lost(is_strict: bool) -> Self {
         if is_strict { Self::OrderLost } else { Self::InboxRefused { reason: Self::OrderLost.to_string() } }
@@ -649,9 +641,7 @@ impl Refusal {
             | Self::InboxRefused { .. }
             | Self::DealingRefused { .. }
             | Self::NotStopping => Fault::Order,
-            #[cfg(feature = "version-5")]
             Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } | Self::OrderLost => Fault::Order,
-            #[cfg(feature = "version-5")]
             Self::NextKeyExists { .. }
             | Self::NextKeyUnknown { .. }
             | Self::NextKeyNotGenerated

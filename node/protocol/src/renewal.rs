@@ -117,7 +117,6 @@ impl OrderCommand {
     /// Returns the next keys that the order asks for.
     #[must_use]
     pub fn next_keys(&self) -> &[NextKeyOrder] {
-        #[cfg(feature = "version-5")]
         if let Self::GenerateNextKeys { keys, .. } = self {
             return keys;
         }
@@ -129,7 +128,6 @@ impl OrderCommand {
     pub const fn generated_bits(&self) -> Option<u16> {
         match self {
             Self::GenerateRsaKeys { bits, .. } => Some(*bits),
-            #[cfg(feature = "version-5")]
             Self::GenerateNextKeys { bits, .. } => Some(*bits),
             _ => None,
         }

@@ -83,10 +83,8 @@ pub enum AnchorKind {
     /// JPKI user-authentication CA of My Number Cards.
     JpkiUserAuthentication,
     /// JPKI CA of the signature certificates with which applicants sign. Only a strict cluster pins one.
-    #[cfg(feature = "version-5")]
     ApplicantJpki,
     /// HPKI CA of the signature certificates with which applicants sign. Only a strict cluster pins one.
-    #[cfg(feature = "version-5")]
     ApplicantHpki,
 }
 
@@ -96,7 +94,6 @@ impl AnchorKind {
     pub const fn is_for_applicants(self) -> bool {
         match self {
             Self::HpkiSigning | Self::HpkiAuthentication | Self::JpkiUserAuthentication => false,
-            #[cfg(feature = "version-5")]
             Self::ApplicantJpki | Self::ApplicantHpki => true,
         }
     }

@@ -1,8 +1,8 @@
 //! Strict clusters, in which no setting of any machine can weaken the threat model.
 //!
 //! A cluster is strict by its genesis or by a [`Conversion`], and stays so. Its log has at least version 5, every
-//! replacement of a store needs the consent of t sites, and it begins with a narrower policy. Any other cluster is a
-//! legacy cluster.
+//! replacement of a store needs the consent of t sites, and it begins with a narrower policy. Every new cluster is strict.
+//! A legacy cluster is a stored one that has not been converted yet.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AnchorEntry, ApprovalRule, ClusterRecord, CommandClass, KeyMaking, Name, NodeId, OfficerRole, OrderCommand,
-    OrderId, Policy, Sha256,
+    OrderId, Policy, Refusal, Sha256,
 };
 
-/// What a strict cluster has beside the released [`ClusterRecord`].
+/// What a strict cluster has beside the stored [`ClusterRecord`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Strictness {
@@ -82,7 +82,7 @@ impl Default for KeyRules {
 }
 
 impl KeyRules {
-    /// What a legacy cluster allows.
+    /// Allows every kind of key, as the log of a legacy cluster does.
     pub const ALLOW_ALL: Self = Self { imports: true, dealers: true, ed25519: true };
 
     #[must_use]
@@ -149,6 +149,34 @@ impl Policy {
     }
 }
 
+/// A legacy cluster was asked for what only a strict one does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("a legacy cluster takes no new key and no application until its officers run `warifu roster make-strict`")]
+pub struct Unconverted;
+
+impl From<Unconverted> for Refusal {
+    fn from(unconverted: Unconverted) -> Self {
+        Self::KeyRefused { reason: unconverted.to_string() }
+    }
+}
+
+impl OrderCommand {
+    /// Returns true if the order makes or imports a key.
+    #[must_use]
+    pub const fn brings_key(&self) -> bool {
+        matches!(
+            self,
+            Self::Enrol { .. }
+                | Self::Import { .. }
+                | Self::DealKeys { .. }
+                | Self::NewRsaKeys { .. }
+                | Self::DealNewKeys { .. }
+                | Self::GenerateRsaKeys { .. }
+                | Self::GenerateNextKeys { .. }
+        )
+    }
+}
+
 impl ClusterRecord {
     #[must_use]
     pub const fn is_strict(&self) -> bool {
@@ -192,54 +220,58 @@ impl ClusterRecord {
     pub fn only_loads_crls(&self, role: OfficerRole) -> bool {
         self.is_strict() && role == OfficerRole::Administrator && self.policy.administrators_classes().next().is_none()
     }
-}
 
-#[cfg(feature = "version-5")]
-mod orders {
-    use super::{Conversion, KeyRules, STRICT_REVOCATION, Strictness};
-    use crate::{ClusterRecord, CommandClass, OfficerRole, OrderCommand, Refusal};
+    /// Refuses an order that would bring a key into a legacy cluster.
+    ///
+    /// Stored logs have such orders, so this is checked before an order is logged and never when it is applied.
+    pub fn check_converted_for(&self, command: &OrderCommand) -> Result<(), Unconverted> {
+        if command.brings_key() { self.check_converted() } else { Ok(()) }
+    }
 
-    impl ClusterRecord {
-        /// Refuses an order that the rules on keys forbid.
-        pub fn check_key_rules(&self, command: &OrderCommand) -> Result<(), Refusal> {
-            self.key_rules().forbidding(command).map_or(Ok(()), |rule| Err(Refusal::KeyRuleForbids { rule }))
+    /// Refuses new keys and applications in a legacy cluster, where two officers may have collected every store.
+    pub const fn check_converted(&self) -> Result<(), Unconverted> {
+        if self.is_strict() { Ok(()) } else { Err(Unconverted) }
+    }
+
+    /// Refuses an order that the rules on keys forbid.
+    pub fn check_key_rules(&self, command: &OrderCommand) -> Result<(), Refusal> {
+        self.key_rules().forbidding(command).map_or(Ok(()), |rule| Err(Refusal::KeyRuleForbids { rule }))
+    }
+
+    /// Returns the cluster after its conversion. The caller compares the conversion with the roster chain.
+    pub(crate) fn converted(&self, conversion: &Conversion) -> Result<Self, Refusal> {
+        let refused = |reason: String| Refusal::RosterRefused { reason };
+        if self.is_strict() {
+            return Err(refused("the cluster is strict already".to_owned()));
+        }
+        if conversion.applicant_cas.iter().any(|anchor| !anchor.kind.is_for_applicants()) {
+            let reason = "a conversion adds only the CAs of applicants".to_owned();
+            return Err(Refusal::AnchorsRefused { reason });
+        }
+        let mut converted = self.clone();
+        converted.strict = Some(Strictness { since: self.revision() + 1, key_rules: KeyRules::default() });
+        converted.anchors.extend_from_slice(&conversion.applicant_cas);
+        for id in &conversion.administrators {
+            let mut operators = converted.officers.iter_mut().filter(|one| one.role == OfficerRole::Operator);
+            let operator = operators.find(|one| one.id == *id).ok_or_else(|| {
+                refused(format!("{id} cannot become an administrator: name only operators, each once"))
+            })?;
+            operator.role = OfficerRole::Administrator;
         }
 
-        /// Returns the cluster after its conversion. The caller compares the conversion with the roster chain.
-        pub(crate) fn converted(&self, conversion: &Conversion) -> Result<Self, Refusal> {
-            let refused = |reason: String| Refusal::RosterRefused { reason };
-            if self.is_strict() {
-                return Err(refused("the cluster is strict already".to_owned()));
-            }
-            if conversion.applicant_cas.iter().any(|anchor| !anchor.kind.is_for_applicants()) {
-                let reason = "a conversion adds only the CAs of applicants".to_owned();
-                return Err(Refusal::AnchorsRefused { reason });
-            }
-            let mut converted = self.clone();
-            converted.strict = Some(Strictness { since: self.revision() + 1, key_rules: KeyRules::default() });
-            converted.anchors.extend_from_slice(&conversion.applicant_cas);
-            for id in &conversion.administrators {
-                let mut operators = converted.officers.iter_mut().filter(|one| one.role == OfficerRole::Operator);
-                let operator = operators.find(|one| one.id == *id).ok_or_else(|| {
-                    refused(format!("{id} cannot become an administrator: name only operators, each once"))
-                })?;
-                operator.role = OfficerRole::Administrator;
-            }
-
-            // An unattended key must not inherit what the old policy gave to administrators.
-            let rows = &mut converted.policy.approvals;
-            for class in self.policy.administrators_classes() {
-                rows.entry(class).and_modify(|rule| rule.role = class.default_approvals().role);
-            }
-            let revocation = rows.entry(CommandClass::Revoke).or_insert(STRICT_REVOCATION);
-            revocation.count = revocation.count.max(STRICT_REVOCATION.count);
-
-            // All three parts change, so no order that was kept back can undo one of them.
-            converted.roster_version.0 += 1;
-            converted.policy_version.0 += 1;
-            converted.anchors_version.0 += 1;
-            converted.check().map_err(|error| refused(error.to_string()))?;
-            Ok(converted)
+        // An unattended key must not inherit what the old policy gave to administrators.
+        let rows = &mut converted.policy.approvals;
+        for class in self.policy.administrators_classes() {
+            rows.entry(class).and_modify(|rule| rule.role = class.default_approvals().role);
         }
+        let revocation = rows.entry(CommandClass::Revoke).or_insert(STRICT_REVOCATION);
+        revocation.count = revocation.count.max(STRICT_REVOCATION.count);
+
+        // All three parts change, so no order that was kept back can undo one of them.
+        converted.roster_version.0 += 1;
+        converted.policy_version.0 += 1;
+        converted.anchors_version.0 += 1;
+        converted.check().map_err(|error| refused(error.to_string()))?;
+        Ok(converted)
     }
 }

@@ -7,14 +7,18 @@
 /// Newest version of [`LogEntry`](crate::LogEntry) that this program knows: of its encoding, and of what applying it
 /// does. Whatever changes either raises it, and is done only for entries of that version, which the cluster uses once
 /// every node knows it. What each version brought stands in [`since`](crate::since).
-pub const LOG_ENTRY_VERSION: u16 = 5;
+pub const LOG_ENTRY_VERSION: u16 = 6;
 
 /// The version before all nodes have said that they know more. Every program reads all versions from here on: the log
 /// may hold them.
 pub const LOG_ENTRY_VERSION_FIRST: u16 = 1;
 
+/// The oldest version of the log at which a node serves. Below it, the node waits until t nodes have reported
+/// [`LOG_ENTRY_VERSION`], and the log then moves straight there.
+pub const LOG_ENTRY_VERSION_SERVED: u16 = 5;
+
 /// Newest version of frames, and of the messages in them, that this program speaks.
-pub const PROTOCOL_VERSION: u8 = 5;
+pub const PROTOCOL_VERSION: u8 = 6;
 
 /// Oldest version of frames that this program speaks. At least one release speaks two, so that sites are upgraded one
 /// after the other.

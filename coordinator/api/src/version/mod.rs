@@ -47,9 +47,8 @@ use http::HeaderValue;
 /// gets the coordinator's newest.
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
-/// The newest version, which [`ApiClient`](crate::ApiClient) asks for. It is 4 without the feature `version-5`.
-pub const INTERFACE_VERSION: InterfaceVersion =
-    if cfg!(feature = "version-5") { InterfaceVersion::V5 } else { InterfaceVersion::V4 };
+/// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
+pub const INTERFACE_VERSION: InterfaceVersion = InterfaceVersion::V5;
 
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

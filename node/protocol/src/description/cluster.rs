@@ -93,9 +93,7 @@ fn anchor(AnchorEntry { kind, certificate, policies }: &AnchorEntry) -> Fact {
         AnchorKind::HpkiSigning => text!("HPKI 署名用", "HPKI signing"),
         AnchorKind::HpkiAuthentication => text!("HPKI 認証用", "HPKI authentication"),
         AnchorKind::JpkiUserAuthentication => text!("JPKI 利用者証明用", "JPKI user-authentication"),
-        #[cfg(feature = "version-5")]
         AnchorKind::ApplicantJpki => text!("申請者の JPKI 署名用", "applicants' JPKI signature"),
-        #[cfg(feature = "version-5")]
         AnchorKind::ApplicantHpki => text!("申請者の HPKI 署名用", "applicants' HPKI signature"),
     };
     let hash = Sha256::new(sha256(certificate.as_slice()));

@@ -10,10 +10,8 @@ mod holders;
 mod legacy;
 mod orders;
 mod recovery_light;
-#[cfg(feature = "version-5")]
 mod renewal;
 mod sources;
-#[cfg(feature = "version-5")]
 mod strict;
 pub mod terms;
 #[cfg(test)]

@@ -108,11 +108,8 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             .facts(enrolments.iter().map(enrolment))
         }
         OrderCommand::Import { import } => import_key(import),
-        #[cfg(feature = "version-5")]
         OrderCommand::GenerateNextKeys { keys, bits } => super::renewal::next_keys(keys, *bits),
-        #[cfg(feature = "version-5")]
         OrderCommand::CancelNextKey { credential, key } => super::renewal::cancellation(*credential, *key),
-        #[cfg(feature = "version-5")]
         OrderCommand::SwitchKey { credential, key, certificate, .. } => {
             super::renewal::switch(*credential, *key, certificate)
         }
@@ -154,7 +151,6 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             .english_only("anyone who has this card and its PIN can sign as the holder")
             .caution(card_caution())
         }
-        #[cfg(feature = "version-5")]
         OrderCommand::BindByHandover { binding: Binding { credential, card, .. }, old_card, .. } => {
             let Text { ja: japanese, en: english } = holders::card(*old_card);
             Description::new(text!(
@@ -365,9 +361,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
                 .change(sources, |old| Change::new(cluster::minority_threshold(old.minority_threshold), new))
                 .caution(cluster_caution())
         }
-        #[cfg(feature = "version-5")]
         OrderCommand::MakeStrict(conversion) => super::strict::conversion(conversion, sources),
-        #[cfg(feature = "version-5")]
         OrderCommand::SetKeyRules { rules } => super::strict::key_rules(*rules, sources).caution(cluster_caution()),
         OrderCommand::Retention(RetentionOrder::Set { rule }) => retention_rule(*rule),
         OrderCommand::Retention(RetentionOrder::EraseCards { through }) => Description::new(text!(

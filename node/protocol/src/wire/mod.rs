@@ -4,6 +4,7 @@ mod ceremony;
 mod order;
 mod secret;
 mod sign;
+mod since;
 mod views;
 
 pub use ceremony::*;
