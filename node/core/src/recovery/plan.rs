@@ -29,6 +29,14 @@ pub struct PlanBody {
     pub replaces: Vec<Sha256>,
 }
 
+impl PlanBody {
+    /// Begins the plan of a real recovery that adds no order, accepts no gap and replaces no other plan.
+    #[must_use]
+    pub const fn new(at: UnixMillis, offers: Vec<NodeSigned<Offer>>) -> Self {
+        Self { at, is_drill: false, accepts_journal_gaps: false, offers, added: Vec::new(), replaces: Vec::new() }
+    }
+}
+
 /// A verified plan.
 #[derive(Debug)]
 pub struct Plan {
