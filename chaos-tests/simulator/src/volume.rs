@@ -193,8 +193,8 @@ impl Volume {
     }
 }
 
-pub(crate) const fn plan_body(offers: Vec<NodeSigned<Offer>>, added: Vec<Order>, at: UnixMillis) -> PlanBody {
-    PlanBody { at, is_drill: false, accepts_journal_gaps: false, offers, added, replaces: Vec::new() }
+pub(crate) fn plan_body(offers: Vec<NodeSigned<Offer>>, added: Vec<Order>, at: UnixMillis) -> PlanBody {
+    PlanBody { added, ..PlanBody::new(at, offers) }
 }
 
 /// Has the security officers approve a plan, and each site check it and consent, with its old and its new identity.
