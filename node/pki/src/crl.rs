@@ -89,7 +89,7 @@ impl RevocationEffect {
 }
 
 impl RevokedEntry {
-    /// Returns the date of a routine revocation as a legacy cluster records it: by the earliest entry alone.
+    /// Returns the date of a routine revocation as the stored log of a legacy cluster records it: by the earliest entry alone.
     #[must_use]
     pub fn routine_since(&self) -> Option<UnixMillis> {
         RevocationEffect::of(self.reason, self.since).routine_end()

@@ -187,8 +187,7 @@ impl ClusterRecord {
     }
 }
 
-/// The sites' consents to the replacements in a legacy cluster's roster file (JSON). They have a file of their own, because released
-/// programs refuse a roster file with more in it.
+/// The sites' consents, which earlier releases stored beside a legacy cluster's roster file (JSON). It is only read.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConsentsFile {
@@ -203,7 +202,7 @@ impl ConsentsFile {
     }
 }
 
-/// A site's report that its settings have `replacements_need_consent`.
+/// A site's demand for the consent rule. Only stored logs have it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ConsentDemand {}
 
@@ -215,7 +214,7 @@ impl NodeStatement for ConsentDemand {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConsentRule {
-    /// True once t sites have demanded it. It then holds for good.
+    /// False only in a legacy cluster whose log is below version 6, until t sites have demanded it.
     pub holds: bool,
     /// The nodes of the roster that demanded it on their present store, ascending. Demands end when it holds.
     pub demanded_by: Vec<NodeId>,

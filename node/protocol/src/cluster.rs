@@ -38,7 +38,7 @@ pub struct ClusterRecord {
     pub anchors_version: ObjectVersion,
     /// Keys of nodes that were removed or replaced; they never come back.
     pub retired: Vec<RetiredNode>,
-    /// `None` in a legacy cluster. The released encoding has no room for it, so whoever stores the record stores this
+    /// `None` in a legacy cluster. The stored encoding has no room for it, so whoever stores the record stores this
     /// beside it.
     #[serde(skip)]
     pub strict: Option<Strictness>,
@@ -448,7 +448,7 @@ pub struct RosterFile {
     /// Every order that changed nodes, coordinators, officers, policy or anchors, in the order in which they were
     /// applied.
     pub orders: Vec<Order>,
-    /// The consents to its replacements. A legacy cluster has them in a [`ConsentsFile`](crate::ConsentsFile) instead.
+    /// The consents to its replacements. A stored file may have them in a [`ConsentsFile`](crate::ConsentsFile) instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consents: Vec<NodeSigned<Consent>>,
 }
@@ -477,11 +477,10 @@ pub enum RosterFileError {
 }
 
 impl RosterFile {
-    /// Returns the file for a chain. That of a legacy cluster keeps the form that released programs read.
+    /// Returns the file for a chain.
     #[must_use]
     pub fn of(chain: &RosterChain) -> Self {
-        let consents = if chain.cluster().is_strict() { chain.consents().to_vec() } else { Vec::new() };
-        Self { orders: chain.orders().to_vec(), consents }
+        Self { orders: chain.orders().to_vec(), consents: chain.consents().to_vec() }
     }
 
     /// Reads JSON. The orders are not verified.

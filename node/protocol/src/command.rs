@@ -61,16 +61,16 @@ pub enum LogEntryError {
 }
 
 impl LogEntry {
-    /// Wraps a command, in the oldest version that has it.
+    /// Wraps a command, in the newest version.
     #[must_use]
-    pub fn new(at: UnixMillis, command: Command) -> Self {
-        Self { version: command.since(), at, command }
+    pub const fn new(at: UnixMillis, command: Command) -> Self {
+        Self::for_log(at, command, crate::LOG_ENTRY_VERSION)
     }
 
     /// Wraps a command as a leader does while the cluster uses version `in_use`.
     #[must_use]
-    pub fn for_log(at: UnixMillis, command: Command, in_use: u16) -> Self {
-        Self { version: command.entry_version(in_use), at, command }
+    pub const fn for_log(at: UnixMillis, command: Command, in_use: u16) -> Self {
+        Self { version: in_use, at, command }
     }
 
     /// The same in another version.

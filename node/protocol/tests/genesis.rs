@@ -30,7 +30,7 @@ fn a_genesis_that_breaks_one_rule_is_refused_by_that_rule() {
     let duplicate = |what: String| GenesisError::Duplicate { what };
     let table: [(&str, Change<GenesisBody>, GenesisError); 27] = [
         ("format 0", |body| body.format = 0, GenesisError::UnknownFormat { format: 0 }),
-        ("format 2", |body| body.format = 2, GenesisError::PartlyStrict),
+        ("format 1", |body| body.format = 1, GenesisError::PartlyStrict),
         ("format 4", |body| body.format = 4, GenesisError::UnknownFormat { format: 4 }),
         ("t = 0", |body| body.threshold = Threshold(0), threshold(0, 5)),
         ("t = 1", |body| (body.threshold, body.liars) = (Threshold(1), 0), threshold(1, 5)),

@@ -17,8 +17,8 @@ use warifu_protocol::audit_query::{CallBody, SignedCall};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::wire::{
-    CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignCall, SignItem, SignReply,
-    SignWork, StopAnswer, StopReceipts, View, Workplace,
+    CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignCall, SignReply,
+    StopAnswer, View, Workplace,
 };
 use warifu_protocol::{
     AuditEntry, AuditEvent, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry, LogEntryError, NodeSigned,
@@ -168,15 +168,7 @@ fn the_samples_of_releases_never_change() {
     const RELEASED_LINES: usize = 288;
     let released = String::from_iter(golden_lines()[..RELEASED_LINES].iter().map(|line| line.join(" ") + "\n"));
     let hash = "508bdbe6184463267b74813d6764172dc5b3b3cf16c9342d77268bf2a167fb64";
-    assert_eq!(hex::encode(sha256(released.as_bytes())), hash, "undo it; new samples go into a file of version 5");
-}
-
-#[test]
-fn records_that_version_4_knows_stay_readable_for_its_auditors() {
-    for LogEntry { command, .. } in golden::<LogEntry>().into_iter().filter(|entry| entry.version <= 4) {
-        let under_5 = if command.is_kept() { 4 } else { 5 };
-        assert_eq!([3, 4, 5].map(|in_use| command.entry_version(in_use)), [3, 4, under_5], "{}", command.kind());
-    }
+    assert_eq!(hex::encode(sha256(released.as_bytes())), hash, "undo it; new samples go into a file of version 6");
 }
 
 #[test]
@@ -218,8 +210,7 @@ fn an_order_with_a_field_that_nobody_knows_is_refused_at_every_depth() {
 #[test]
 fn an_entry_has_the_oldest_version_that_knows_its_command_and_is_read_in_no_older_one() {
     for entry in golden::<LogEntry>() {
-        assert_eq!(LogEntry::new(entry.at, entry.command.clone()), entry);
-        assert_eq!(u16::from(OrderCall::Propose(Box::new(entry.command.clone())).since()), entry.version);
+        assert_eq!(entry.command.since(), entry.version);
         let bytes = postcard::to_stdvec(&entry).unwrap();
         assert_eq!((LogEntry::decode(&bytes), entry.encode()), (Ok(entry.clone()), Ok(bytes)));
         if entry.version > 1 {
@@ -229,37 +220,4 @@ fn an_entry_has_the_oldest_version_that_knows_its_command_and_is_read_in_no_olde
             assert_eq!(LogEntry::decode(&postcard::to_stdvec(&earlier).unwrap()), Err(LogEntryError::Malformed));
         }
     }
-}
-
-#[test]
-fn callers_of_version_1_get_only_what_they_read() {
-    let events = |reply| if let OrderReply::View(Some(View::History(events))) = reply { Some(events) } else { None };
-    let told = |events| OrderReply::View(Some(View::History(events)));
-    // The first history has every event of the first release, the others have those that came later.
-    let histories = Vec::from_iter(golden().into_iter().filter_map(events));
-    assert!(histories.len() > 1);
-    assert_eq!(told(histories.concat()).in_version(5), told(histories.concat()));
-    // The first three are those of the released versions.
-    for version in 2..=4 {
-        assert_eq!(told(histories.concat()).in_version(version), told(histories[..3].concat()));
-    }
-    assert_eq!(told(histories.concat()).in_version(1), told(histories[0].clone()));
-
-    for (stop, since) in golden::<LogEntry>().iter().filter_map(|it| Some((it.command.as_stop()?, it.version))) {
-        let kept = Box::new(StopReceipts { stop, receipt: None, logged: None, gone: None });
-        let told = OrderReply::Receipts(Some(kept.clone())).in_version(1);
-        assert_eq!(told, OrderReply::Receipts((since == 1).then_some(kept)));
-    }
-
-    let item = |work| SignItem { work, epoch: Epoch(1), signers: Vec::new() };
-    let batch = |work| SignCall::SignBatch { items: vec![item(work)], refill: 4 };
-    let later = batch(SignWork::CsrAt { credential: CREDENTIAL, version: ObjectVersion(7) });
-    let earlier = batch(SignWork::Csr { credential: CREDENTIAL });
-    assert_eq!((later.since(), earlier.since()), (2, 1));
-    assert_eq!(later.in_first_version(), earlier);
-
-    let given = |answer| SignReply { answers: vec![answer], commitments: Vec::new() };
-    let committed = given(SignAnswer::CommittedShare { share: [0x5a; 32], commitment: [0xc0; 32] });
-    assert_eq!(committed.clone().in_version(2), committed);
-    assert_eq!(committed.in_version(1), given(SignAnswer::Share([0x5a; 32])));
 }

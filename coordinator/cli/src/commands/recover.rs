@@ -107,12 +107,11 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             let plan = Plan::of(
                 &genesis,
                 PlanBody {
-                    at: now(),
                     is_drill: drill,
                     accepts_journal_gaps: accept_journal_gaps,
-                    offers,
                     added,
                     replaces,
+                    ..PlanBody::new(now(), offers)
                 },
             )?;
             let file = PlanFile { plan: plan.body.clone(), approvals: Vec::new(), consents: Vec::new() };

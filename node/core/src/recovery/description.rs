@@ -130,18 +130,8 @@ impl Plan {
             lines
                 .push("GAPS IN THE JOURNALS ARE ACCEPTED: what was revoked after the point may sign again.".to_owned());
         }
-        for offer in
-            self.body.offers.iter().filter(|offer| self.follows_version_4 && offer.body.journal.is_of_version_4())
-        {
-            lines.push(format!(
-                "Site {} has offered with version 0.4.0, so LOST ORDERS WILL BE CALLED APPLIED, and outdated revocations may hold. Upgrade it and get a new offer to avoid that.",
-                offer.node
-            ));
-        }
         if cluster.is_strict() {
             lines.push("The cluster stays strict.".to_owned());
-        } else if let Some(offer) = self.body.offers.iter().find(|offer| offer.body.journal.has_consent_rule) {
-            lines.push(format!("Replacing a store needs the consent of sites, as site {} reports.", offer.node));
         }
         lines.push("All sessions and all orders in the inbox end.".to_owned());
         if self.sites().len() < cluster.stop_quorum() {

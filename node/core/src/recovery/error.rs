@@ -19,10 +19,10 @@ pub enum RecoveryError {
         "the offer of site {site} is from a store that a recovery or a replacement has retired, so the offer is old or the site's journal lacks its newer files: the site mounts or restores them and offers again (runbook recover), or the desk leaves it out"
     )]
     RetiredStore { site: NodeId },
-    #[error(
-        "site {site} has offered with version 0.4.0, but the backups of site {witness} need a later one: site {site} upgrades and offers again, or the desk leaves it out"
-    )]
-    Outdated { site: NodeId, witness: NodeId },
+    #[error("the plan is of a program before version 0.6.0: the desk upgrades, and makes the plan again")]
+    PlanOutdated,
+    #[error("the plan begins its log at version {version}, which this program does not know: upgrade it")]
+    PlanTooNew { version: u16 },
     #[error("site {site} has two offers: keep its newest")]
     Twice { site: NodeId },
     #[error("{present} site(s) have made an offer, but a recovery needs {needed}")]

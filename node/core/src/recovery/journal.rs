@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::CrlNumber;
-use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{
     Consent, NodeSigned, Order, OrderCommand, RecoveryFate, Sha256, StopCommand, StopId, UnixMillis,
@@ -14,15 +13,11 @@ use super::indexes::{begins_recovery, first_index, recoveries_before};
 use super::switches::ReadyKey;
 use crate::registry::{
     CrlTally, Registry as _, StateStore, StateStoreError, applied_consents, consent_rule, crl_number, crl_tally,
-    crls_after, log_version,
+    crls_after,
 };
 
-/// No order has this log index, so version 4 ignores the dates that [`Extract::others`] has under it.
+/// No order has this log index, so [`Extract::others`] has its dates under it.
 const DATE_INDEX: u64 = 0;
-/// The digest under which every extract since version 5 dates its own end.
-const END: Sha256 = Sha256::new([0; 32]);
-/// The digest under which it dates the site's newest point, if the log had left version 4 by then.
-const UPGRADED: Sha256 = Sha256::new([1; 32]);
 
 /// One line of a journal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -162,12 +157,12 @@ pub struct Extract {
     pub has_consent_rule: bool,
     pub restrictions: Vec<Restriction>,
     /// [`Self::other_orders`], and the dates of the restrictions and of the roster. A field of their own would change the
-    /// signed bytes, which released desks and sites verify.
+    /// signed bytes of stored offers.
     pub others: Vec<LostOrder>,
     /// The highest number of each series of CRLs.
     pub crls: Vec<(CrlPlace, CrlNumber)>,
-    /// The next keys of the offered points, by the point's index. Without any, the offer has the bytes that released
-    /// programs verify, so this stays the offer's last field.
+    /// The next keys of the offered points, by the point's index. Without any, the offer has the bytes of a
+    /// stored one, so this stays the offer's last field.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next_keys: Vec<(u64, Vec<ReadyKey>)>,
 }
@@ -175,22 +170,17 @@ pub struct Extract {
 impl Extract {
     /// Returns what the registry of a point knows without a journal.
     pub fn of_point<S: StateStore>(state: &S) -> Result<Self, StateStoreError> {
-        let mut extract = Self {
+        Ok(Self {
             roster: state.roster_orders(0, usize::MAX)?,
             consents: applied_consents(state)?,
             has_consent_rule: consent_rule(state)?.holds,
             ..Self::default()
-        };
-        if log_version(state)? >= STRICT_SINCE {
-            extract.add_date(UPGRADED, state.time()?);
-        }
-        Ok(extract)
+        })
     }
 
     /// Adds what [`Self::of_point`] returned for the site's newest point.
     pub fn complete(&mut self, of_point: Self) {
         self.has_consent_rule |= of_point.has_consent_rule;
-        self.others.extend(of_point.others);
         self.next_keys.extend(of_point.next_keys);
         if of_point.roster.len() > self.roster.len() {
             self.roster = of_point.roster;
@@ -209,11 +199,6 @@ impl Extract {
         self.others.push(LostOrder { digest, not_after: at, index: DATE_INDEX, summary: String::new() });
     }
 
-    /// Returns true if release 0.4.0 could no longer follow the log at the site's newest point.
-    pub(super) fn has_left_version_4(&self) -> bool {
-        self.dates().contains_key(&UPGRADED)
-    }
-
     /// Returns the orders that a recovery from an earlier point loses.
     pub fn other_orders(&self) -> impl Iterator<Item = &LostOrder> {
         self.others.iter().filter(|one| one.index != DATE_INDEX)
@@ -224,7 +209,7 @@ impl Extract {
         self.others.iter().filter(|one| one.index == DATE_INDEX).map(|one| (one.digest, one.not_after)).collect()
     }
 
-    /// Returns true if the site runs release 0.4.0.
+    /// Returns true if release 0.4.0 wrote this part of a stored plan. Release 0.5.0 dated at least its end.
     pub(super) fn is_of_version_4(&self) -> bool {
         self.others.iter().all(|one| one.index != DATE_INDEX)
     }
@@ -330,7 +315,6 @@ impl Journals {
         for (digest, at) in dates {
             self.extract.add_date(digest, at);
         }
-        self.extract.add_date(END, self.extract.end);
         Extract { restrictions, crls: Vec::from_iter(self.crls), ..self.extract }
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! 1. Each site that takes part signs an [`Offer`] with its backup points, its journal and its new keys.
 //! 2. The desk derives a [`Plan`] from the offers, and the officers and the sites each derive it again. It replaces all
-//!    n stores by ordinary orders whose identifiers commit to it, so released programs follow them as any other roster.
+//!    n stores by ordinary orders whose identifiers commit to it, so every asker follows them as any other roster.
 //! 3. The security officers approve those orders, and thereby the plan.
 //! 4. Each site consents, and writes a marker that keeps its old store from starting again.
 //! 5. Each site derives the same state from the backup point and the plan, which carries later restrictions over

@@ -8,8 +8,8 @@ use warifu_protocol::canonical::{TAG_RECOVERY_PLAN, postcard_message, sha256};
 use warifu_protocol::cluster::revisions;
 use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{
-    Blob, ClusterRecord, Genesis, NodeEntry, NodeId, NodeSigned, Order, OrderBody, OrderCommand, OrderId, PublicKey,
-    RosterChain, Sha256, SpkiHash, StoreId, UnixMillis,
+    Blob, ClusterRecord, Genesis, LOG_ENTRY_VERSION, NodeEntry, NodeId, NodeSigned, Order, OrderBody, OrderCommand,
+    OrderId, PublicKey, RosterChain, Sha256, SpkiHash, StoreId, UnixMillis,
 };
 
 use super::indexes::{MARK, begins_recovery, first_index};
@@ -27,13 +27,24 @@ pub struct PlanBody {
     pub added: Vec<Order>,
     /// The plans that were given up for this one.
     pub replaces: Vec<Sha256>,
+    /// The version at which the new log begins. Stored plans name none and keep their digest, so this is the last field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_version: Option<u16>,
 }
 
 impl PlanBody {
     /// Begins the plan of a real recovery that adds no order, accepts no gap and replaces no other plan.
     #[must_use]
     pub const fn new(at: UnixMillis, offers: Vec<NodeSigned<Offer>>) -> Self {
-        Self { at, is_drill: false, accepts_journal_gaps: false, offers, added: Vec::new(), replaces: Vec::new() }
+        Self {
+            at,
+            is_drill: false,
+            accepts_journal_gaps: false,
+            offers,
+            added: Vec::new(),
+            replaces: Vec::new(),
+            log_version: Some(LOG_ENTRY_VERSION),
+        }
     }
 }
 
@@ -49,7 +60,7 @@ pub struct Plan {
     pub lost: Vec<LostOrder>,
     /// Which recovery of the cluster this is, from 1.
     pub number: u8,
-    /// True if a named site runs release 0.4.0. All sites then derive the state as that release does.
+    /// True for a stored plan in which a site of release 0.4.0 took part. It still derives the state as that release did.
     pub follows_version_4: bool,
     /// The cluster at each revision of the chain.
     rosters: Vec<ClusterRecord>,
@@ -62,6 +73,9 @@ pub struct Plan {
 impl Plan {
     /// Verifies the offers, and chooses the newest point that t of them have.
     pub fn of(genesis: &Genesis, body: PlanBody) -> Result<Self, RecoveryError> {
+        if let Some(version) = body.log_version.filter(|version| *version > LOG_ENTRY_VERSION) {
+            return Err(RecoveryError::PlanTooNew { version });
+        }
         let (chain, rosters) = newest_chain(genesis, &body.offers)?;
         check_offers(chain.cluster(), &body)?;
         let point = newest_point(chain.cluster(), &body.offers)?;
@@ -70,7 +84,9 @@ impl Plan {
         if present < needed.into() && (body.is_drill || !body.accepts_journal_gaps) {
             return Err(RecoveryError::JournalGaps { present, needed });
         }
-        let follows_version_4 = must_follow_version_4(chain.cluster(), &body.offers)?;
+        let follows_version_4 = body.log_version.is_none()
+            && !chain.cluster().is_strict()
+            && body.offers.iter().any(|offer| offer.body.journal.is_of_version_4());
         let restrictions = Restrictions::of(&body, &point, &rosters[point.revision as usize..], follows_version_4)?;
         let dates = median_dates(&body.offers);
         // Every version counts, so that one site can hide neither an order's holders nor its expiry.
@@ -185,7 +201,7 @@ impl Plan {
             let is_unexpired = one.order.body.not_after >= self.point.at;
             entries.push(restriction(one, one.index.or_else(|| is_unexpired.then(|| self.index()))));
         }
-        // Version 4 takes a stop that every site holds for certain, and so does this one if the stop has merely expired.
+        // A stop that has merely expired is left out, because the next recovery would take it for certain if every site held it.
         let stays_doubtful =
             |one: &&Restriction| !self.follows_version_4 && self.chain.cluster().check_authority(&one.order).is_err();
         entries.extend(self.restrictions.doubtful.iter().filter(stays_doubtful).map(|one| restriction(one, None)));
@@ -223,15 +239,6 @@ impl Plan {
 pub fn recovered_node(order: &Order) -> Option<&NodeEntry> {
     let OrderCommand::ReplaceStore { node, store } = &order.body.command else { return None };
     (*store == store_of(&node.identity)).then_some(node)
-}
-
-/// The rules of release 0.4.0 are weaker, so one site's offer selects them only while that release could still run a node.
-fn must_follow_version_4(cluster: &ClusterRecord, offers: &[NodeSigned<Offer>]) -> Result<bool, RecoveryError> {
-    let Some(outdated) = offers.iter().find(|offer| offer.body.journal.is_of_version_4()) else { return Ok(false) };
-    match offers.iter().find(|offer| offer.body.journal.has_left_version_4()) {
-        Some(witness) => Err(RecoveryError::Outdated { site: outdated.node, witness: witness.node }),
-        None => Ok(!cluster.is_strict()),
-    }
 }
 
 fn median_dates(offers: &[NodeSigned<Offer>]) -> BTreeMap<Sha256, UnixMillis> {

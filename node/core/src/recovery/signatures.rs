@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::{
-    Approval, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, Order, OrderBody, Refusal, RosterChain, Sha256,
-    chain_hash,
+    Approval, ClusterRecord, Consent, Genesis, LOG_ENTRY_VERSION, NodeId, NodeSigned, Order, OrderBody, Refusal,
+    RosterChain, Sha256, chain_hash,
 };
 
 use super::{Extract, Plan, PlanBody, RecoveryError};
@@ -59,6 +59,10 @@ impl Plan {
 
     /// Checks the plan against a site's journal as it is now. `demands_consent` is its setting `replacements_need_consent`.
     pub fn check_journal(&self, site: NodeId, journal: &Extract, demands_consent: bool) -> Result<(), RecoveryError> {
+        // An earlier plan would begin the log under old rules. One that the sites have consented to can still be applied.
+        if self.body.log_version != Some(LOG_ENTRY_VERSION) {
+            return Err(RecoveryError::PlanOutdated);
+        }
         // Where the journal is damaged, the offer has the roster and the rule of its newest point.
         let offered = &self.offer(site)?.journal;
         let is_offered = offered.restrictions == journal.restrictions

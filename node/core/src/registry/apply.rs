@@ -6,12 +6,12 @@ use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, Refusal, Sessio
 use super::ceremony::{ed25519, refreshes_due, rsa, shares};
 use super::context::{ApplyAbort, Context};
 use super::crl::uploads;
+use super::old_rules::{self, ByVersion, ProgramOutdated, Stamp};
 use super::reader::{Registry, encode, key, table};
 use super::records::ClusterRecord;
 use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::verified_login::VerifiedLogin;
-use super::versions::{self, ByVersion, ProgramOutdated};
 use super::{due, handover, history, inbox, nodes, orders, plan, replacements, sessions, strict};
 
 /// The result of applying one entry.
@@ -38,6 +38,7 @@ pub struct EntryOutcome {
 pub fn found<S: StateStore>(state: &mut Overlay<'_, S>, genesis: &Genesis) -> Result<Sha256, StateStoreError> {
     let record = ClusterRecord::founded(genesis);
     let mut changes = strict::cluster_records(&record);
+    changes.extend(old_rules::found(genesis));
     changes.extend([
         (key(table::TIME, &[]), Some(encode(&genesis.body().created))),
         (key(table::MEMBERSHIP_PLAN, &[]), Some(encode(&plan::found(&record)))),
@@ -111,7 +112,7 @@ pub fn try_entry<S: StateStore>(
     verified: Option<&VerifiedLogin>,
 ) -> Result<TriedEntry, ApplyError> {
     let mut pending = Overlay::new(state);
-    let by_version = LogEntry::version_of(bytes).map(|version| versions::judge(&pending, version));
+    let by_version = LogEntry::version_of(bytes).map(|version| old_rules::judge(&pending, version));
     let decoded = match by_version {
         Ok(judged) => match judged? {
             ByVersion::Readable => LogEntry::decode(bytes).map_err(|error| malformed(&error)),
@@ -130,7 +131,7 @@ pub fn try_entry<S: StateStore>(
             handover::voiding::follow_changes(state, &mut pending)?;
             rsa::generation::redraft_expired(&mut pending, now)?;
             inbox::clear_ended(&mut pending, now)?;
-            history::note(state, &mut pending, (index, now, entry.version), None)?;
+            history::note(state, &mut pending, (index, now, Stamp::of(&entry)), None)?;
             let outcome = apply_command(&mut pending, (index, now), &entry, verified)?;
             if let (Command::SessionOpened(_), Ok(_)) = (&entry.command, &outcome) {
                 replaced = sessions::closed_in(pending.changes())?;
@@ -159,7 +160,7 @@ fn apply_command<S: StateStore>(
     let mut trial = Overlay::new(&*pending);
     let cluster = trial.cluster()?;
     let command = &entry.command;
-    let context = Context { index, now, version: entry.version, cluster: &cluster, verified };
+    let context = Context { index, now, stamp: Stamp::of(entry), cluster: &cluster, verified };
     let outcome = match command {
         Command::NodeStarted(started) => nodes::started(&mut trial, &context, started),
         Command::CheckpointWitnessed(checkpoint) => nodes::checkpoint(&mut trial, &context, checkpoint),
@@ -205,7 +206,7 @@ fn apply_command<S: StateStore>(
         Ok(applied) => {
             super::backups::note_changes(&mut trial)?;
             handover::voiding::follow_changes(&*pending, &mut trial)?;
-            history::note(&*pending, &mut trial, (index, now, entry.version), Some(command))?;
+            history::note(&*pending, &mut trial, (index, now, context.stamp), Some(command))?;
             let changes = trial.into_changes();
             pending.absorb(changes);
             Ok(Ok(applied))

@@ -5,13 +5,12 @@ use warifu_protocol::backup::{
 };
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::recovery_light::RecoveryLight;
-use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{ClusterRecord, NodeId, NodeSigned, Refusal};
 
 use super::context::{ApplyAbort, Context};
 use super::nodes::check_signature;
-use super::{Overlay, Registry as _, StateStore, StateStoreError, encode, log_version, read, table};
+use super::{Overlay, Registry as _, StateStore, StateStoreError, encode, read, table};
 
 /// Returns the record.
 pub fn backups<S: StateStore>(state: &S) -> Result<Backups, StateStoreError> {
@@ -77,8 +76,6 @@ pub fn conversion_stage<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Re
         ConversionStage::Applied
     } else if cluster.is_strict() {
         ConversionStage::Done
-    } else if log_version(state)? < STRICT_SINCE {
-        ConversionStage::NeedsUpgrade
     } else if point.is_none() {
         ConversionStage::NeedsBackup
     } else {

@@ -7,11 +7,10 @@
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
-use warifu_protocol::since::VOID_BINDINGS_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialChange, CredentialId, FeatureGate,
-    OrderId, Refusal, UnixMillis,
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialChange, CredentialId, OrderId,
+    Refusal, UnixMillis,
 };
 
 use super::card_validity;
@@ -19,11 +18,11 @@ use super::cards::{self, Evidence};
 use super::context::{ApplyAbort, Context};
 use super::credentials::{existing, write_changed, wrong_state};
 use super::due;
+use super::old_rules::{Rule, StampRule};
 use super::reader::{Registry, encode, key, table};
 use super::records::{AuthenticatorRecord, CredentialRecord, Due, PendingBinding, SerialOwner};
 use super::sessions;
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::versions::log_version;
 
 /// All that a binding rests on.
 pub(super) struct BindingEvidence<'a> {
@@ -215,7 +214,7 @@ fn admit<S: StateStore>(
         let named = checked.certificate.subject();
         let subject = named.to_subject_fields().map_err(|_| Refusal::CardSubjectMismatch)?;
         if subject != credential.subject
-            || (named.has_more_than_a_holder() && !FeatureGate::MoreInCertificates.is_in(context.version))
+            || (named.has_more_than_a_holder() && !context.stamp.has(StampRule::MoreInCertificates))
         {
             return Err(Refusal::CardSubjectMismatch.into());
         }
@@ -224,9 +223,7 @@ fn admit<S: StateStore>(
         return Err(Refusal::CardBoundAlready.into());
     }
     let void = CredentialChange::Annotated { note: binding.void_note().note };
-    if log_version(state)? >= VOID_BINDINGS_SINCE
-        && state.history(binding.credential)?.iter().any(|event| event.change == void)
-    {
+    if Rule::VoidBindings.holds(state)? && state.history(binding.credential)?.iter().any(|event| event.change == void) {
         return Err(Refusal::CardRefused { reason: "its application was refused".to_owned() }.into());
     }
     card_validity::keep(state, context, &checked)?;

@@ -2,12 +2,13 @@
 
 use warifu_pki::ListedAt;
 use warifu_protocol::directory::CardStatus;
-use warifu_protocol::{FeatureGate, Policy, UnixMillis};
+use warifu_protocol::{Policy, UnixMillis};
 
 use super::cards::CheckedCard;
 use super::context::Context;
 use super::crl::lookup::{covering, crl_tally, crl_to_rely_on};
 use super::crl::serials::is_listed;
+use super::old_rules::StampRule;
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::AuthenticatorRecord;
 use super::store::{Overlay, StateStore, StateStoreError};
@@ -22,7 +23,7 @@ pub(super) fn keep<S: StateStore>(
     card: &CheckedCard,
 ) -> Result<(), StateStoreError> {
     let place = key(table::CARD_VALIDITY, &[card.serial_digest.as_ref()]);
-    if FeatureGate::CardValidity.is_in(context.version) && state.get(&place)?.is_none() {
+    if context.stamp.has(StampRule::CardValidity) && state.get(&place)?.is_none() {
         state.put(place, encode(&(card.certificate.not_after(), ListedAt::of(&card.certificate))));
     }
     Ok(())

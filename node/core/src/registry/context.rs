@@ -1,8 +1,9 @@
 //! The context that every rule of the registry receives, and the ways in which a rule aborts without a change.
 
 use warifu_pki::Profile;
-use warifu_protocol::{FeatureGate, OrderId, Refusal, UnixMillis};
+use warifu_protocol::{OrderId, Refusal, UnixMillis};
 
+use super::old_rules::{Stamp, StampRule};
 use super::reader::read;
 use super::records::ClusterRecord;
 use super::store::{StateStore, StateStoreError};
@@ -15,8 +16,7 @@ pub(super) struct Context<'a> {
     pub(super) index: u64,
     /// Time of the entry: the largest so far.
     pub(super) now: UnixMillis,
-    /// Version of the entry, which says what it may bring about: [`warifu_protocol::FeatureGate`].
-    pub(super) version: u16,
+    pub(super) stamp: Stamp,
     pub(super) cluster: &'a ClusterRecord,
     pub(super) verified: Option<&'a VerifiedLogin>,
 }
@@ -24,7 +24,7 @@ pub(super) struct Context<'a> {
 impl Context<'_> {
     /// By which rules certificates and lists of the entry are read.
     pub(super) const fn profile(&self) -> Profile {
-        profile_of(self.version)
+        self.stamp.profile()
     }
 
     /// The deadline of a ceremony's step that begins with this entry.
@@ -34,14 +34,10 @@ impl Context<'_> {
 
     /// Gives the step of a key generation, refresh or repair that begins with this entry its own deadline.
     pub(super) const fn renew(&self, deadline: &mut UnixMillis) {
-        if FeatureGate::StepDeadlines.is_in(self.version) {
+        if self.stamp.has(StampRule::StepDeadlines) {
             *deadline = self.step_deadline();
         }
     }
-}
-
-pub(super) const fn profile_of(version: u16) -> Profile {
-    if FeatureGate::WiderProfile.is_in(version) { Profile::Current } else { Profile::First }
 }
 
 /// Reads, changes and writes one record.

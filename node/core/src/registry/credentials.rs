@@ -6,8 +6,7 @@ use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AnchorKind, Blob, CeremonyId, CredentialId, Enrolment, FeatureGate, OrderId, Origin, Refusal, SubjectFields,
-    UnixMillis,
+    AnchorKind, Blob, CeremonyId, CredentialId, Enrolment, OrderId, Origin, Refusal, SubjectFields, UnixMillis,
 };
 
 use super::bindings;
@@ -19,6 +18,7 @@ use super::crl::holds;
 use super::due;
 use super::key_reads::{KeyReads as _, record_key};
 use super::next_keys;
+use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
@@ -149,7 +149,7 @@ pub(super) fn install_under<S: StateStore>(
     let checked =
         check_signing_certificate(&certificate, &group_key, &credential.subject, &intermediates, &anchors, context.now)
             .map_err(|error| refused(&error))?;
-    if checked.has_more && !FeatureGate::MoreInCertificates.is_in(context.version) {
+    if checked.has_more && !context.stamp.has(StampRule::MoreInCertificates) {
         let reason = "its subject or hcRole has more than the programs of some sites read: it can be installed once all sites are upgraded";
         return Err(Refusal::CertificateRefused { reason: reason.to_owned() }.into());
     }

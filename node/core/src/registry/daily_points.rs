@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 use warifu_protocol::UnixMillis;
 use warifu_protocol::backup::BackupPoint;
-use warifu_protocol::since::DAILY_POINTS_SINCE;
 
-use super::{Overlay, StateStore, StateStoreError, encode, log_version, read, table};
+use super::old_rules::Rule;
+use super::{Overlay, StateStore, StateStoreError, encode, read, table};
 
 /// The number of daily points that the log and each site keep. A further one displaces the oldest.
 pub const DAILY_POINTS_KEPT: usize = 7;
@@ -29,7 +29,7 @@ pub fn daily_points<S: StateStore>(state: &S) -> Result<Vec<DailyPoint>, StateSt
 pub fn lacks_daily_point<S: StateStore>(state: &S, at: UnixMillis) -> Result<bool, StateStoreError> {
     let day = |time: UnixMillis| time.plus(UnixMillis::JAPAN_MILLIS).0 / DAY_MILLIS;
     let is_new_day = daily_points(state)?.last().is_none_or(|last| day(last.at) < day(at));
-    Ok(is_new_day && log_version(state)? >= DAILY_POINTS_SINCE)
+    Ok(is_new_day && Rule::DailyPoints.holds(state)?)
 }
 
 /// Marks a point that has just become complete, if it is its day's first.

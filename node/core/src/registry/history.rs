@@ -8,12 +8,13 @@ use warifu_protocol::handover::{HandoverState, Handovers};
 use warifu_protocol::renewal::CredentialKeys;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CertificateHash, Command, CredentialChange, CredentialEvent, CredentialId, FeatureGate, Name, NodeId, Note,
-    OrderCommand, OrderId, Origin, UnixMillis,
+    CertificateHash, Command, CredentialChange, CredentialEvent, CredentialId, Name, NodeId, Note, OrderCommand,
+    OrderId, Origin, UnixMillis,
 };
 
 use super::handover::records::{changed_in, handovers};
 use super::key_reads::KeyReads as _;
+use super::old_rules::{Stamp, StampRule};
 use super::past;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding};
@@ -29,12 +30,12 @@ pub const NOTES_MAX: usize = 16;
 /// Handovers that are kept as made or void. Beyond it the oldest goes, because a card alone can add any number.
 const HANDOVER_EVENTS_MAX: usize = 8;
 
-/// Writes down what `trial`, on top of `before`, does to credentials in the entry of this index, time and version;
+/// Writes down what `trial`, on top of `before`, does to credentials in the entry of this index, time and stamp;
 /// without a command, what came due.
 pub(super) fn note<S: StateStore>(
     before: &S,
     trial: &mut Overlay<'_, S>,
-    (index, at, version): (u64, UnixMillis, u16),
+    (index, at, stamp): (u64, UnixMillis, Stamp),
     command: Option<&Command>,
 ) -> Result<(), StateStoreError> {
     let ids: BTreeSet<CredentialId> = trial.changes().keys().filter_map(|changed| credential_of(changed)).collect();
@@ -68,7 +69,7 @@ pub(super) fn note<S: StateStore>(
             past::follow(before, trial, id, (old, &new), at)?;
         }
         let mut changes = compare(old.as_ref(), &new);
-        if FeatureGate::CardsInHistory.is_in(version)
+        if stamp.has(StampRule::CardsInHistory)
             && let Some(old) = &old
         {
             // Before the state that follows from it.

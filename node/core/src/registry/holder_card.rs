@@ -6,9 +6,9 @@ use warifu_protocol::{Blob, CertificateHash, CredentialId, Name, Refusal, UnixMi
 use super::bindings;
 use super::cards::{self, Evidence};
 use super::context::{ApplyAbort, Context};
+use super::old_rules::Stamp;
 use super::reader::Registry as _;
 use super::store::{StateStore, StateStoreError};
-use super::versions::log_version;
 
 /// Checks a card's signature as a login would, whatever the credential's state, and returns the holder. `certificates`
 /// has the card's certificate, then its intermediates.
@@ -31,7 +31,7 @@ pub fn check_holder_card<S: StateStore>(
         let (certificate, signature) = (certificate.as_slice(), signature.as_slice());
         let kind = bindings::usable(&record, CertificateHash::new(sha256(certificate)))?.kind;
         let (cluster, now) = (state.cluster()?, now.max(state.time()?));
-        let context = Context { index: u64::MAX, now, version: log_version(state)?, cluster: &cluster, verified: None };
+        let context = Context { index: u64::MAX, now, stamp: Stamp::in_use(state)?, cluster: &cluster, verified: None };
         cards::check(state, &context, &Evidence { kind, certificate, intermediates, message, signature })?;
         Ok(record.holder)
     };

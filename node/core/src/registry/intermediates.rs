@@ -5,12 +5,11 @@ use warifu_pki::path::names_issuer;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::since::INTERMEDIATES_SINCE;
 use warifu_protocol::{Blob, SpkiHash};
 
+use super::old_rules::Rule;
 use super::reader::{Registry, key, prefix_end, table};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::versions::log_version;
 
 /// The keys under one CA's name that a lookup finds. A CA changes its key every few years.
 const GENERATIONS_MAX: usize = 256;
@@ -21,7 +20,7 @@ pub(super) fn remember<S: StateStore>(
     authority: &Certificate,
     anchor: SpkiHash,
 ) -> Result<(), StateStoreError> {
-    if log_version(state)? >= INTERMEDIATES_SINCE {
+    if Rule::Intermediates.holds(state)? {
         let name = sha256(authority.subject().der());
         let place = key(table::INTERMEDIATE, &[&name, authority.spki_hash().as_ref(), anchor.as_ref()]);
         state.put(place, authority.der().to_vec());

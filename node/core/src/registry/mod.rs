@@ -23,6 +23,7 @@ mod lost_orders;
 mod names;
 mod next_keys;
 mod nodes;
+mod old_rules;
 mod orders;
 mod other_keys;
 mod past;
@@ -39,7 +40,6 @@ mod store;
 mod strict;
 mod switch;
 mod verified_login;
-mod versions;
 mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, TriedEntry, apply, apply_verified, found, try_entry};
@@ -71,6 +71,7 @@ pub use intermediates::intermediates_of;
 pub use key_reads::KeyReads;
 pub(crate) use names::is_spelt_alike;
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};
+pub use old_rules::{ProgramOutdated, awaited_nodes, log_version};
 pub use orders::is_order_lost;
 pub(crate) use past::{Past, past_of};
 pub use plan::membership_applied;
@@ -90,4 +91,3 @@ pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_s
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};
 pub use strict::{check_conversion, cluster_records};
 pub use verified_login::VerifiedLogin;
-pub use versions::{ProgramOutdated, log_version};

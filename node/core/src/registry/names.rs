@@ -9,11 +9,11 @@ use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{CredentialId, Name, Note, Refusal, TerminalId, UnixMillis};
 
 use super::context::ApplyAbort;
-use super::past::{self, PAST_SINCE, Past};
+use super::old_rules::Rule;
+use super::past::{self, Past};
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::CredentialRecord;
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::versions::log_version;
 use super::{GenerationReads as _, credentials};
 
 /// A name waits this long for its object: the longest life of the order that enrols it, and as long again for its key.
@@ -81,7 +81,7 @@ fn rename<S: StateStore>(
     let certified = || alternative_names(record.as_ref()?.certificate.as_ref()?.der.as_slice()).into_iter().next();
     let known = old.kanji.clone().or_else(certified);
     let both = known.as_ref().zip(given.kanji.as_ref());
-    let keeps_reading = both.is_none_or(|(old, new)| is_spelt_alike(old, new)) || log_version(&*state)? < PAST_SINCE;
+    let keeps_reading = both.is_none_or(|(old, new)| is_spelt_alike(old, new)) || !Rule::Past.holds(&*state)?;
     let new = HolderNames {
         kanji: given.kanji.or_else(|| old.kanji.clone()),
         kana: given.kana.or_else(|| old.kana.clone().filter(|_| keeps_reading)),

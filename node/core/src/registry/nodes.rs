@@ -5,11 +5,11 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{Checkpoint, NodeId, NodeSigned, NodeStarted, NodeStatement, Refusal};
 
 use super::context::{ApplyAbort, Context};
+use super::old_rules;
 use super::plan;
 use super::reader::{Registry, encode, key, table};
 use super::records::NodeRecord;
 use super::store::{Overlay, StateStore};
-use super::versions;
 
 /// Checks a node's signature under its roster key.
 pub(super) fn check_signature<T: NodeStatement>(context: &Context<'_>, signed: &NodeSigned<T>) -> Result<(), Refusal> {
@@ -27,7 +27,7 @@ pub(super) fn started<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, signed)?;
     let (node, body) = (signed.node, &signed.body);
-    versions::started(state, node, body.log_version)?;
+    old_rules::started(state, node, body.log_version)?;
     let mut record = match Registry::node(state, node)? {
         None => NodeRecord {
             store: body.store,
@@ -41,7 +41,7 @@ pub(super) fn started<S: StateStore>(
             share_report_seq: context.index,
         },
         Some(record) if record.store != body.store => return Err(Refusal::NodeStoreChanged { node }.into()),
-        // A node proposes its start until it has applied it. Released auditors could not read a refusal of its own.
+        // A node proposes its start until it has applied it.
         Some(record) if record.has_started() && (record.boot, record.incarnation) == (body.boot, body.incarnation) => {
             return Err(Refusal::OrderReplayed.into());
         }

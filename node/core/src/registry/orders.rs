@@ -1,6 +1,5 @@
 //! Orders: the checks of their approvals and validity, and their execution.
 
-use warifu_protocol::since::NAMED_HOLDERS_SINCE;
 use warifu_protocol::wire::{Applied, ObjectRef};
 use warifu_protocol::{
     Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, Sha256, TerminalId,
@@ -14,10 +13,10 @@ use super::context::{ApplyAbort, Context};
 use super::crl::sets::{self, AnnouncedSet};
 use super::crl::uploads;
 use super::crl::uploads::Announced;
+use super::old_rules::Rule;
 use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::versions::log_version;
 use super::{credentials, evidence, handover, inbox, names, next_keys, roster, sessions, switch};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
@@ -35,7 +34,7 @@ pub(super) fn apply<S: StateStore>(
     if state.order_applied(digest)? {
         return Err(Refusal::OrderReplayed.into());
     }
-    check_not_lost(state, context, digest)?;
+    check_not_lost(state, digest)?;
     // Before the object is looked at: what the log refuses for the object's sake was ordered by those who may.
     context.cluster.check_authority(order)?;
     if let OrderObject::Existing(ObjectRef::Credential(credential)) = body.command.spec().object {
@@ -60,8 +59,7 @@ pub(super) fn remember<S: StateStore>(state: &mut Overlay<'_, S>, digest: Sha256
     state.put(key(table::ORDER_EXPIRY, &[&not_after.0.to_be_bytes(), digest.as_ref()]), Vec::new());
 }
 
-/// Records an order as lost until it expires. It stays in the table of applied orders, so that a node of version 4
-/// refuses and forgets it as this one does.
+/// Records an order as lost until it expires. It stays in the table of applied orders, with an empty value.
 pub(super) fn lose<S: StateStore>(state: &mut Overlay<'_, S>, digest: Sha256, not_after: UnixMillis) {
     remember(state, digest, not_after);
     state.put(key(table::ORDER, &[digest.as_ref()]), Vec::new());
@@ -72,19 +70,21 @@ pub fn is_order_lost<S: StateStore>(state: &S, digest: Sha256) -> Result<bool, S
     Ok(state.get(&key(table::ORDER, &[digest.as_ref()]))?.is_some_and(|expiry| expiry.is_empty()))
 }
 
-pub(super) fn check_not_lost<S: StateStore>(
-    state: &S,
-    context: &Context<'_>,
-    digest: Sha256,
-) -> Result<(), ApplyAbort> {
-    if is_order_lost(state, digest)? { Err(Refusal::order_lost(context.cluster.is_strict()).into()) } else { Ok(()) }
+pub(super) fn check_not_lost<S: StateStore>(state: &S, digest: Sha256) -> Result<(), ApplyAbort> {
+    if !is_order_lost(state, digest)? {
+        Ok(())
+    } else if Rule::LostOrderCode.holds(state)? {
+        Err(Refusal::OrderLost.into())
+    } else {
+        Err(Refusal::InboxRefused { reason: Refusal::OrderLost.to_string() }.into())
+    }
 }
 
 /// Refuses an order that names a holder, if the state knows its credential as anything but that holder's newest.
 pub(super) fn check_holder<S: StateStore>(state: &S, body: &OrderBody) -> Result<(), ApplyAbort> {
     let Some(credential) = body.command.credential().filter(|_| body.names_holder()) else { return Ok(()) };
     let Some(record) = state.credential(credential)? else { return Ok(()) };
-    if log_version(state)? < NAMED_HOLDERS_SINCE {
+    if !Rule::NamedHolders.holds(state)? {
         return Ok(());
     }
     let found = if !body.names(&body.holder_to_name(&record.holder, &record.subject)) {
@@ -94,7 +94,6 @@ pub(super) fn check_holder<S: StateStore>(state: &S, body: &OrderBody) -> Result
     } else {
         return Ok(());
     };
-    // Released programs read this refusal in the audit logs, and would fail on a new one.
     let needs = "the newest credential of the holder that the order names; report the coordinator that looked it up";
     Err(Refusal::CredentialState { state: found.to_owned(), needs: needs.to_owned() }.into())
 }

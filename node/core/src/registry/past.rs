@@ -8,13 +8,11 @@ use warifu_protocol::renewal::{KeyHandle, PAST_KEYS_MAX};
 use warifu_protocol::{CertificateHash, CredentialChange, CredentialId, SubjectFields, UnixMillis};
 
 use super::key_reads::KeyReads as _;
+use super::old_rules::Rule;
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::{CertificateRecord, CredentialRecord};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::versions::log_version;
 
-/// The log version from which the record is written. An order's own entry may still have version 4.
-pub(super) const PAST_SINCE: u16 = 5;
 /// Entries of each kind; beyond it the oldest goes. A working life has about ten.
 const PAST_MAX: usize = 2 * PAST_KEYS_MAX;
 
@@ -82,7 +80,7 @@ pub(super) fn add<S: StateStore>(
     lost: Past,
 ) -> Result<(), StateStoreError> {
     let is_empty = lost.names.is_empty() && lost.certificates.is_empty() && lost.cards.is_empty();
-    if is_empty || log_version(&*state)? < PAST_SINCE {
+    if is_empty || !Rule::Past.holds(&*state)? {
         return Ok(());
     }
     let mut past = past_of(&*state, id)?;

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_pki::{Crl, CrlNumber};
-use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::wire::{CredentialState, CrlPlace};
 use warifu_protocol::{
     Command, CredentialId, Epoch, LogEntry, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, StopCommand,
@@ -17,11 +16,11 @@ use warifu_protocol::{
 
 use super::ceremony::{ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
+use super::old_rules::{self, Stamp};
 use super::{
     Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, Overlay,
     Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
-    decode, encode, handover, history, key, log_version, lost_orders, nodes, orders, plan, roster, state_root, switch,
-    table,
+    decode, encode, handover, history, key, lost_orders, nodes, orders, plan, roster, state_root, switch, table,
 };
 use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
 
@@ -88,9 +87,8 @@ pub fn recover<S: StateStore>(
         return Err(StateStoreError { reason: "it is not the registry of the plan's backup point".to_owned() });
     }
     let now = plan.body.at.max(store.time()?);
-    // The point may be older than the conversion.
-    let version = log_version(store)?.max(if cluster.is_strict() { STRICT_SINCE } else { 0 });
-    let context = Context { index: plan.index(), now, version, cluster, verified: None };
+    let stamp = Stamp::of_recovery(store, plan, cluster)?;
+    let context = Context { index: plan.index(), now, stamp, cluster, verified: None };
     let mut steps = Steps { store, write };
     steps.run(|state| {
         if !plan.follows_version_4 {
@@ -142,7 +140,7 @@ pub fn recover<S: StateStore>(
         Ok(())
     })?;
     steps.edit(table::CRL, |record: &mut CrlRecord| {
-        // Released desks send a CRL only if its date differs from the active one's.
+        // A desk sends a CRL again if its date differs from the active one's.
         record.this_update = record.this_update.minus(1);
         (record.hash, record.next_update) = (CRL_TO_RELOAD, record.next_update.min(plan.point.at));
     })?;
@@ -194,6 +192,7 @@ fn admit_stores<S: StateStore>(
     let current = MembershipPlan { number: context.index, voters: recovery.sites(), nodes };
     plan::write(state, &MembershipPlans { current, previous: None, reached: true });
     state.absorb(super::cluster_records(cluster));
+    old_rules::recover(state, recovery)?;
     state.put(vec![table::TIME], encode(&context.now));
     state.put(vec![table::RECOVERED], encode(&context.now));
     state.put(vec![table::DEALING_EPOCH], encode(&Epoch(u32::from(recovery.number) << 24)));
@@ -212,7 +211,7 @@ fn carry<S: StateStore>(
     let changes = Vec::from_iter(changes);
     let first = context.index - certain.len() as u64;
     let applied = |order: &Order, index| {
-        let entry = LogEntry::for_log(plan.time_of(order), Command::Order(order.clone()), context.version);
+        let entry = context.stamp.carry(plan.time_of(order), Command::Order(order.clone()));
         Carried::Applied { index, entry: Box::new(entry) }
     };
     let mut carried = Vec::new();
@@ -266,7 +265,7 @@ fn restrict<S: StateStore>(
         Ok(_) => {
             let at = if plan.follows_version_4 { context.now } else { plan.time_of(order) };
             let command = Command::Order(order.clone());
-            history::note(&*state, &mut trial, (context.index, at, context.version), Some(&command))?;
+            history::note(&*state, &mut trial, (context.index, at, context.stamp), Some(&command))?;
             let changes = trial.into_changes();
             state.absorb(changes);
         }
@@ -316,7 +315,7 @@ fn suspend_instead<S: StateStore>(
         Ok(_) | Err(ApplyAbort::Refused(_)) if plan.follows_version_4 => {}
         Ok(_) => {
             let command = Command::Order(order.clone());
-            history::note(&*state, &mut trial, (context.index, at, context.version), Some(&command))?;
+            history::note(&*state, &mut trial, (context.index, at, context.stamp), Some(&command))?;
         }
         Err(ApplyAbort::Refused(_)) => {
             restrict_in_advance(&mut trial, context.now, &OrderCommand::Suspend { credential })?

@@ -1,9 +1,8 @@
 //! The rule that replacing a store needs the consent of t sites, and those consents.
 //!
-//! Released programs refuse a consent in that order, so each site puts its consent into the log before the order is
-//! submitted. The rule goes by the state and not by an entry's version, which a Byzantine leader chooses.
+//! Each site puts its consent into the log before the order is submitted. In the stored log of a legacy cluster, the rule
+//! holds only once t sites have demanded it.
 
-use warifu_protocol::since::REPLACEMENT_CONSENTS_SINCE;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     ClusterRecord, Consent, ConsentDemand, ConsentRule, NodeId, NodeSigned, Order, PublicKey, Refusal, Sha256,
@@ -12,9 +11,9 @@ use warifu_protocol::{
 use super::context::{ApplyAbort, Context};
 use super::inbox;
 use super::nodes::check_signature;
+use super::old_rules::Rule;
 use super::reader::{Registry as _, decode, encode, key, read, table};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::versions::log_version;
 
 /// Consents that the state keeps of one site, which is more than a cluster has stores. A further one replaces the oldest.
 const CONSENTS_KEPT: usize = 16;
@@ -33,7 +32,7 @@ pub fn consent_rule<S: StateStore>(state: &S) -> Result<ConsentRule, StateStoreE
         demanded_by.extend((identity == Some(node.identity)).then_some(node.id));
     }
     demanded_by.sort_unstable();
-    let holds = cluster.is_strict() || state.get(&key(table::CONSENT_DEMAND, &[]))?.is_some();
+    let holds = Rule::ConsentAlways.holds(state)? || state.get(&key(table::CONSENT_DEMAND, &[]))?.is_some();
     Ok(ConsentRule { holds, demanded_by })
 }
 
@@ -61,12 +60,12 @@ pub struct LoggedConsents {
     pub missing: u8,
 }
 
-/// Returns the consents to an order, or `None` if it replaces no store or the log is too old to take them.
+/// Returns the consents to an order, or `None` if it replaces no store.
 ///
 /// # Errors
 /// When the store fails.
 pub fn logged_consents<S: StateStore>(state: &S, order: &Order) -> Result<Option<LoggedConsents>, StateStoreError> {
-    if !order.body.command.replaces_store() || log_version(state)? < REPLACEMENT_CONSENTS_SINCE {
+    if !order.body.command.replaces_store() {
         return Ok(None);
     }
     let cluster = state.cluster()?;

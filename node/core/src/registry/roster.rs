@@ -7,16 +7,17 @@
 
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    AnchorEntry, BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
+    AnchorEntry, BootId, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Refusal, StoreId,
 };
 
 use super::ceremony::{ed25519, ending, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::key_reads::KeyReads as _;
+use super::old_rules::{self, StampRule};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{nodes, other_keys, plan, replacements, strict, versions};
+use super::{nodes, other_keys, plan, replacements, strict};
 use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
@@ -38,7 +39,7 @@ pub(super) fn revise<S: StateStore>(
         }
         OrderCommand::UpdateRoster { .. } => {
             plan::follow(state, &revised, order.body.digest(), None)??;
-            if FeatureGate::RsaRefresh.is_in(context.version) {
+            if context.stamp.has(StampRule::RsaRefresh) {
                 check_rsa_fits(state, &revised)??;
             }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {
@@ -46,7 +47,7 @@ pub(super) fn revise<S: StateStore>(
                 check_shares(state, &revised, gone)?;
                 leave(state, &Context { cluster: &revised, ..*context }, gone)?;
                 state.delete(key(table::NODE, &[&[gone.get()]]));
-                versions::forget(state, gone);
+                old_rules::forget(state, gone);
             }
             for back in revised
                 .node_ids()
@@ -80,7 +81,7 @@ pub(super) fn revise<S: StateStore>(
     rsa::generation::cluster_revised(state, context, &revised)?;
     state.put(key(table::ROSTER_ORDER, &[&revised.revision().to_be_bytes()]), encode(order));
     state.absorb(strict::cluster_records(&revised));
-    versions::settle(state)?;
+    old_rules::settle(state)?;
     Ok(Applied::Done)
 }
 

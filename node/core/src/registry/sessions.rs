@@ -10,14 +10,15 @@
 use warifu_protocol::limits::{SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    CardClosing, CertificateHash, CredentialId, FeatureGate, Name, PublicKey, Refusal, SessionClosing, SessionId,
-    SessionOpening, Statement, TerminalId,
+    CardClosing, CertificateHash, CredentialId, Name, PublicKey, Refusal, SessionClosing, SessionId, SessionOpening,
+    Statement, TerminalId,
 };
 
 use super::bindings;
 use super::cards::{self, Evidence};
 use super::context::{ApplyAbort, Context, must_read};
 use super::crl::lookup;
+use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, open_sessions, table};
 use super::records::SessionRecord;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
@@ -86,13 +87,13 @@ pub(super) fn open<S: StateStore>(
         return Err(Refusal::CardUnbound.into());
     }
     clear_ended(state, context)?;
-    if FeatureGate::LoginReplaces.is_in(context.version) {
+    if context.stamp.has(StampRule::LoginReplaces) {
         replace(state, statement)?;
     }
     if running_sessions(state, context, credential_id)? >= SESSIONS_OPEN_MAX {
         return Err(Refusal::SessionsTooMany { limit: SESSIONS_OPEN_MAX as u64 }.into());
     }
-    if FeatureGate::LoginRemembered.is_in(context.version) {
+    if context.stamp.has(StampRule::LoginRemembered) {
         workplaces::remember(state, context, statement)?;
     }
     write(state, session, &SessionRecord { statement: statement.clone(), card, closed: false });

@@ -9,11 +9,11 @@ use warifu_protocol::{
 };
 
 use super::context::{ApplyAbort, Context, must_read};
+use super::old_rules::{self, Stamp};
 use super::orders;
 use super::reader::{Registry, key, table};
 use super::records::{CredentialRecord, SessionRecord};
 use super::store::{StateStore, StateStoreError};
-use super::versions::log_version;
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::printable::error_chain;
 
@@ -42,10 +42,8 @@ pub fn check_stop<S: StateStore>(
     now: UnixMillis,
     stop: &StopCommand,
 ) -> Result<Result<StopStanding, Refusal>, StateStoreError> {
-    let (found, active) = (stop.since(), log_version(state)?);
-    if found > active {
-        // Held, it could never be logged.
-        return Ok(Err(Refusal::LogVersionUnused { found, active }));
+    if let Some(refusal) = old_rules::stop_too_new(state, stop)? {
+        return Ok(Err(refusal));
     }
     let outcome = match stop {
         StopCommand::Order(order) => check_order(state, now, order),
@@ -93,9 +91,9 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
     let cluster = state.cluster()?;
     // As in the log, time does not go back.
     let now = now.max(state.time()?);
-    let context = Context { index: u64::MAX, now, version: log_version(state)?, cluster: &cluster, verified: None };
+    let context = Context { index: u64::MAX, now, stamp: Stamp::in_use(state)?, cluster: &cluster, verified: None };
     cluster.check_authority(order)?;
-    orders::check_not_lost(state, &context, body.digest())?;
+    orders::check_not_lost(state, body.digest())?;
     if state.order_applied(body.digest())? {
         // An order that was undone later stays undone, however often it is sent.
         return if is_stopped(state, object, kind)? {

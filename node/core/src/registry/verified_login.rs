@@ -7,7 +7,7 @@ use warifu_pki::{Certificate, Profile, verify_card_signature};
 use warifu_protocol::{Command, LogEntry, PublicKey, SessionOpening};
 
 use super::cards::Evidence;
-use super::context::profile_of;
+use super::old_rules::Stamp;
 
 /// A login whose card signature was verified, with the card's certificate. It changes no verdict: it only
 /// spares [`apply_verified`](super::apply_verified) the same work for the same bytes.
@@ -26,8 +26,9 @@ impl VerifiedLogin {
     #[must_use]
     pub fn of(entry: &[u8]) -> Option<Self> {
         let entry = LogEntry::decode(entry).ok()?;
+        let profile = Stamp::of(&entry).profile();
         let Command::SessionOpened(opening) = entry.command else { return None };
-        let (profile, message) = (profile_of(entry.version), opening.statement.message());
+        let message = opening.statement.message();
         let certificate = Certificate::parse_in(profile, opening.card_certificate.as_slice()).ok()?;
         verify_card_signature(certificate.key(), &message, opening.card_signature.as_slice()).ok()?;
         Some(Self { profile, certificate, message, opening, terminal: OnceLock::new() })

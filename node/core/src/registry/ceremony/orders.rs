@@ -1,12 +1,11 @@
 //! The orders of open generations, imports and dealings. The state keeps them with their approvals, so that a node can
 //! verify them itself before it stores a share, even if it got the state from a snapshot.
 
-use warifu_protocol::since::TERMS_SINCE;
 use warifu_protocol::{CeremonyId, KeyToDeal, Order, OrderCommand};
 
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry as _, encode, key, read, table};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
-use crate::registry::versions::log_version;
 
 /// The role of an order in its ceremony.
 #[derive(Clone, Copy)]
@@ -35,7 +34,7 @@ impl Kept {
         id: CeremonyId,
         order: &Order,
     ) -> Result<(), StateStoreError> {
-        if log_version(state)? >= TERMS_SINCE {
+        if Rule::CeremonyOrders.holds(state)? {
             state.put(self.key(id), encode(order));
         }
         Ok(())
@@ -43,23 +42,19 @@ impl Kept {
 }
 
 pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId) -> Result<(), StateStoreError> {
-    if log_version(state)? >= TERMS_SINCE {
+    if Rule::CeremonyOrders.holds(state)? {
         state.delete(Kept::Opening.key(id));
         state.delete(Kept::Mandate.key(id));
     }
     Ok(())
 }
 
-/// Whether officers of the current roster have ordered this ceremony, with a command that `is_meant` accepts. A log of an
-/// older version keeps no orders, and is believed.
+/// Whether officers of the current roster have ordered this ceremony, with a command that `is_meant` accepts.
 pub(crate) fn is_ordered<S: StateStore>(
     state: &S,
     id: CeremonyId,
     is_meant: impl FnOnce(&OrderCommand) -> bool,
 ) -> Result<bool, StateStoreError> {
-    if log_version(state)? < TERMS_SINCE {
-        return Ok(true);
-    }
     let cluster = state.cluster()?;
     let kept = |kept: Kept| {
         let order = kept.read(state, id)?;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use warifu_pki::{Certificate, Crl};
-use warifu_protocol::since::LISTED_ISSUER_SINCE;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
@@ -11,11 +10,12 @@ use super::issuers::{Issuer, Voucher, refused};
 use super::{holds, last_numbers, lookup, serials};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::handover::voiding;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
 use crate::registry::recovery::{CRL_TO_RELOAD, had_newer_crl};
 use crate::registry::store::{Overlay, StateStore};
-use crate::registry::{bindings, cards, credentials, log_version, sessions, switch};
+use crate::registry::{bindings, cards, credentials, sessions, switch};
 use warifu_protocol::printable::error_chain;
 
 /// Reads a list by the rules that its entry goes by.
@@ -109,7 +109,7 @@ fn suspend<S: StateStore>(
     if let Some(mut credential) = state.credential(id)?
         && matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended)
         && is_its_certificate(&credential, issuer, revoked)
-        && (is_its_issuer(&credential, issuer) || log_version(state)? < LISTED_ISSUER_SINCE)
+        && (is_its_issuer(&credential, issuer) || !Rule::ListedIssuer.holds(state)?)
     {
         credential.certificate_listed = true;
         credential.settle();

@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 
 use warifu_pki::{Certificate, Crl, ListedAt, RevocationReason, serial_digest};
-use warifu_protocol::{FeatureGate, Sha256, SpkiHash};
+use warifu_protocol::{Sha256, SpkiHash};
 
 use super::lookup::covering;
 use super::serials::is_listed;
 use crate::registry::context::Context;
+use crate::registry::old_rules::StampRule;
 use crate::registry::reader::{Registry as _, key, prefix_end, table};
 use crate::registry::records::{CertificateRecord, SerialOwner};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -21,7 +22,7 @@ pub(super) fn record<S: StateStore>(
     issuer: SpkiHash,
     crl: &Crl,
 ) -> Result<(), StateStoreError> {
-    if !FeatureGate::HoldsReleased.is_in(context.version) {
+    if !context.stamp.has(StampRule::HoldsReleased) {
         return Ok(());
     }
     let prefix = key(table::CERTIFICATE_HELD, &[issuer.as_ref()]);
@@ -64,7 +65,7 @@ pub(in crate::registry) fn release<S: StateStore>(
     installed: &CertificateRecord,
 ) -> Result<bool, StateStoreError> {
     let certificate = Certificate::parse(installed.der.as_slice()).ok();
-    let Some(certificate) = certificate.filter(|_| FeatureGate::HoldsReleased.is_in(context.version)) else {
+    let Some(certificate) = certificate.filter(|_| context.stamp.has(StampRule::HoldsReleased)) else {
         return Ok(false);
     };
     let digest = serial_digest(installed.issuer, certificate.serial());

@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 
 use warifu_pki::{Certificate, Crl, ListedAt, TrustAnchor, verify_authority};
-use warifu_protocol::since::PINNED_CRLS_FIRST_SINCE;
 use warifu_protocol::{AnchorKind, Blob, Refusal, Sha256, SpkiHash};
 
 use super::lookup::has_crl;
+use crate::registry::cards;
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::Registry;
 use crate::registry::store::{StateStore, StateStoreError};
-use crate::registry::{cards, log_version};
 use warifu_protocol::printable::error_chain;
 
 /// The reason for refusing the CRL of an unknown CA. Clients look for this text, because it has no code of its own.
@@ -83,7 +83,7 @@ impl Issuers {
         context: &Context<'_>,
         certificates: &[Blob],
     ) -> Result<Self, ApplyAbort> {
-        let keeps_reasons = log_version(state)? >= PINNED_CRLS_FIRST_SINCE;
+        let keeps_reasons = Rule::PinnedCrlsFirst.holds(state)?;
         for der in certificates {
             match Self::brought(state, context, std::slice::from_ref(der)) {
                 Ok(brought) => self.accepted.extend(brought.accepted),

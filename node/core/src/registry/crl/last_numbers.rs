@@ -2,20 +2,19 @@
 //! released or its key is certified again. An older CRL must not undo its revocations then.
 
 use warifu_pki::{Crl, CrlNumber};
-use warifu_protocol::since::LAST_CRL_NUMBERS_SINCE;
 use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{Refusal, Sha256, SpkiHash};
 
 use super::lookup::{all_of, crl_number};
 use crate::registry::context::ApplyAbort;
-use crate::registry::log_version;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{encode, key, read, table};
 use crate::registry::recovery::CRL_TO_RELOAD;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Records the number and hash of each active CRL of this CA.
 pub(super) fn record<S: StateStore>(state: &mut Overlay<'_, S>, issuer: SpkiHash) -> Result<(), StateStoreError> {
-    if log_version(state)? >= LAST_CRL_NUMBERS_SINCE {
+    if Rule::LastCrlNumbers.holds(state)? {
         for (series, crl) in all_of(state, issuer)? {
             let number = crl_number(state, series, &crl)?;
             state.put(record_key((issuer, series)), encode(&(number, crl.hash)));

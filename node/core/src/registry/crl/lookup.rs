@@ -1,7 +1,7 @@
 //! Lookup of active CRLs by the certificates that they cover. A CA may have a CRL for each of thousands of distribution
 //! points, as JPKI has for municipalities; a lookup for a login or a document costs the same as with one CRL.
 //!
-//! The first list that comes in by an entry with [`FeatureGate::ListsFound`] makes the index for all that are there. Until
+//! The first list that comes in by an entry with [`StampRule::ListsFound`] makes the index for all that are there. Until
 //! then a CA's lists are gone through, of which the first release saw [`Registry::crls_of`].
 
 use std::collections::BTreeMap;
@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 use warifu_pki::{Certificate, CrlNumber, ListedAt};
 use warifu_protocol::limits::{CRLS_AT_POINT_MAX, CRLS_MAX};
 use warifu_protocol::wire::CrlPlace;
-use warifu_protocol::{FeatureGate, Policy, Refusal, SessionId, Sha256, SpkiHash};
+use warifu_protocol::{Policy, Refusal, SessionId, Sha256, SpkiHash};
 
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::old_rules::StampRule;
 use crate::registry::reader::{Registry, decode, encode, key, prefix_end, read, table};
 use crate::registry::records::CrlRecord;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -272,7 +273,7 @@ fn tally_or_index<S: StateStore>(
     context: &Context<'_>,
 ) -> Result<Option<CrlTally>, StateStoreError> {
     let kept = crl_tally(state)?;
-    if kept.is_some() || !FeatureGate::ListsFound.is_in(context.version) {
+    if kept.is_some() || !context.stamp.has(StampRule::ListsFound) {
         return Ok(kept);
     }
     let mut tally = CrlTally::default();

@@ -12,7 +12,6 @@ use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_SET_BYTES_MAX, CRL_SET_ISSUERS_MAX, CRL_SET_PIECE_BYTES, CRL_SET_PIECES_MAX, CRL_SETS_MAX,
     CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX,
 };
-use warifu_protocol::since::PINNED_CRLS_FIRST_SINCE;
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, CrlSet, OrderId, Refusal, Sha256};
 
@@ -21,7 +20,7 @@ use super::issuers::{Issuers, refused};
 use super::lookup;
 use super::uploads::{drop_chunks, gather, leave};
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::log_version;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{decode, encode, key, read, table};
 use crate::registry::records::{CrlRecord, CrlSetNamed, CrlSetUpload};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -57,8 +56,8 @@ pub(in crate::registry) fn announce<S: StateStore>(
     if on_its_way(state, order)?.is_some() {
         return Err(Refusal::OrderReplayed.into());
     }
-    // Released nodes refuse the whole set for one intermediate CA.
-    if log_version(state)? < PINNED_CRLS_FIRST_SINCE {
+    // A stored log refused the whole set for one intermediate CA.
+    if !Rule::PinnedCrlsFirst.holds(state)? {
         Issuers::brought(state, context, issuers)?;
     }
     make_room(state, context)?;
@@ -179,7 +178,7 @@ fn judge_all<S: StateStore>(
     let pinned = Issuers::pinned(context)?;
     let mut waiting = lists.to_vec();
     // A pinned CA's CRL may revoke an intermediate CA, release it, or replace the stale CRL that it depends on.
-    if !issuers.is_empty() && lists.len() > 1 && log_version(state)? >= PINNED_CRLS_FIRST_SINCE {
+    if !issuers.is_empty() && lists.len() > 1 && Rule::PinnedCrlsFirst.holds(state)? {
         let is_of_pinned = |der: &mut &[u8]| read_list(context, der).is_ok_and(|crl| pinned.of(&crl).is_ok());
         let first = Vec::from_iter(waiting.extract_if(.., is_of_pinned));
         judge_each(state, context, &pinned, &first, taken)?;

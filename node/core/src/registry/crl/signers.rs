@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use warifu_pki::{Certificate, Crl, ListedAt, serial_digest};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, SignerRevocation};
-use warifu_protocol::{AnchorKind, ClusterRecord, FeatureGate, SpkiHash};
+use warifu_protocol::{AnchorKind, ClusterRecord, SpkiHash};
 
 use super::lookup::covering;
 use super::serials::is_listed;
 use crate::registry::context::Context;
+use crate::registry::old_rules::{Rule, StampRule};
 use crate::registry::reader::{Registry as _, encode, key, prefix_end, read, table};
 use crate::registry::records::CrlRecord;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -23,14 +24,14 @@ pub(super) fn record<S: StateStore>(
     record: &CrlRecord,
     crl: &Crl,
 ) -> Result<(), StateStoreError> {
-    if !FeatureGate::RoutineRevocations.is_in(context.version) || !is_of_signers(context.cluster, issuer, record) {
+    if !context.stamp.has(StampRule::RoutineRevocations) || !is_of_signers(context.cluster, issuer, record) {
         return Ok(());
     }
     let prefix = key(table::ROUTINE_REVOCATION, &[crl.series().as_ref()]);
     let mut earlier = BTreeMap::from_iter(state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?);
+    let keeps_ends = Rule::RoutineEnds.holds(state)?;
     for entry in crl.revoked() {
-        // A legacy cluster may have nodes of release 0.4.0, and must come to their state.
-        let end = if context.cluster.is_strict() { entry.effect.routine_end() } else { entry.routine_since() };
+        let end = if keeps_ends { entry.effect.routine_end() } else { entry.routine_since() };
         let Some(since) = end.as_ref().map(encode) else { continue };
         let place =
             key(table::ROUTINE_REVOCATION, &[crl.series().as_ref(), serial_digest(issuer, &entry.serial).as_ref()]);

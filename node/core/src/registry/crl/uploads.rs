@@ -15,12 +15,13 @@ use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_CHUNK_BYTES, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRL_UPLOADS_MAX,
 };
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{Blob, FeatureGate, OrderId, Refusal, Sha256};
+use warifu_protocol::{Blob, OrderId, Refusal, Sha256};
 
 use super::activation::{read_list, take};
 use super::issuers::{Issuers, refused};
 use super::sets;
 use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::old_rules::StampRule;
 use crate::registry::reader::{Registry, decode, encode, key, prefix_end, table};
 use crate::registry::records::CrlUpload;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -136,7 +137,7 @@ pub(in crate::registry) fn chunk<S: StateStore>(
         return Ok(Applied::CrlExpected { order, next: upload.next });
     }
     match activate(state, context, order, &upload) {
-        Err(ApplyAbort::Refused(refusal)) if FeatureGate::RefusedListLeaves.is_in(context.version) => {
+        Err(ApplyAbort::Refused(refusal)) if context.stamp.has(StampRule::RefusedListLeaves) => {
             Err(ApplyAbort::ListRefused { order, refusal })
         }
         outcome => outcome,

@@ -16,7 +16,7 @@ pub(in crate::registry) fn void_all<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let mut trial = Overlay::new(&*state);
     voiding::void(&mut trial, credential, |_| Some(HandoverVoid::Recovery))?;
-    history::note(&*state, &mut trial, (context.index, context.now, context.version), None)?;
+    history::note(&*state, &mut trial, (context.index, context.now, context.stamp), None)?;
     let changes = trial.into_changes();
     state.absorb(changes);
     Ok(())

@@ -28,7 +28,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
         InboxCommand::Post(postings) => bounded(postings)?.iter().try_for_each(|one| post(state, context, one))?,
         InboxCommand::Endorse(endorsements) => {
             for Endorsement { order, approvals, consents } in bounded(endorsements)? {
-                check_not_lost(state, context, *order)?;
+                check_not_lost(state, *order)?;
                 let found = existing(state, *order)?;
                 endorse(state, context, found, approvals, consents)?;
             }
@@ -84,7 +84,7 @@ fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, postin
         return endorse(state, context, found, &order.approvals, &order.consents);
     }
     check_time(context, order)?;
-    check_not_lost(state, context, digest)?;
+    check_not_lost(state, digest)?;
     context.cluster.check_key_rules(&order.body.command)?;
     if state.order_applied(digest)? {
         return Err(refused(format!("order {} was applied already", order.body.id)));

@@ -8,10 +8,9 @@ use warifu_protocol::limits::{
     INBOX_BYTES_PER_OFFICER_MAX, INBOX_KEPT_BYTES_MAX, INBOX_KEPT_MILLIS, INBOX_KEPT_ORDERS_MAX,
     INBOX_ORDERS_PER_OFFICER_MAX,
 };
-use warifu_protocol::since::OPEN_ORDERS_COUNTED_SINCE;
 use warifu_protocol::{InboxEntry, InboxState, Name, OfficerSignature, Order, OrderCertificates, Sha256, UnixMillis};
 
-use crate::registry::log_version;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{encode, key, read, table};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
@@ -56,7 +55,7 @@ pub(super) fn places<S: StateStore>(
 fn quotas<S: StateStore>(state: &S) -> Result<&'static [(u8, Usage)], StateStoreError> {
     const OPEN: Usage = Usage { orders: INBOX_ORDERS_PER_OFFICER_MAX, bytes: INBOX_BYTES_PER_OFFICER_MAX };
     const KEPT: Usage = Usage { orders: INBOX_KEPT_ORDERS_MAX, bytes: INBOX_KEPT_BYTES_MAX };
-    Ok(if log_version(state)? >= OPEN_ORDERS_COUNTED_SINCE {
+    Ok(if Rule::OpenOrdersCounted.holds(state)? {
         &[(table::INBOX_OPEN_USAGE, OPEN), (table::INBOX_USAGE, KEPT)]
     } else {
         &[(table::INBOX_USAGE, OPEN)]

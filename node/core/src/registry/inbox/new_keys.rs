@@ -5,7 +5,6 @@
 //! each holder gets one key however often the dealer starts again.
 
 use warifu_protocol::limits::DEALING_KEYS_MAX;
-use warifu_protocol::since::DEALER_APPROVALS_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
     Enrolment, InboxEntry, InboxState, KeyMaking, KeyToDeal, Name, OfficerRole, Order, OrderCommand, Origin, Refusal,
@@ -18,10 +17,10 @@ use crate::registry::ceremony::orders::Kept;
 use crate::registry::ceremony::rsa;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
+use crate::registry::old_rules::Rule;
 use crate::registry::orders::check_time;
 use crate::registry::reader::Registry as _;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
-use crate::registry::versions::log_version;
 
 /// Checks that the keys could be dealt now.
 pub(in crate::registry) fn order_new_keys<S: StateStore>(
@@ -61,7 +60,7 @@ pub(in crate::registry) fn deal_new_keys<S: StateStore>(
     let OrderCommand::NewRsaKeys { enrolments, bits, dealer } = &order.body.command else { return Err(not_ordered()) };
     check_time(context, order)?;
     check_dealer(context, dealer)?;
-    if log_version(state)? >= DEALER_APPROVALS_SINCE {
+    if Rule::DealerApprovals.holds(state)? {
         let mut current = order.clone();
         context.cluster.retain_valid(&mut current);
         if !context.cluster.is_complete(&current) {

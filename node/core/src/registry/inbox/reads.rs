@@ -11,10 +11,10 @@ use warifu_protocol::{
 
 use super::{entries, new_keys};
 use crate::registry::apply::{ApplyError, apply};
+use crate::registry::old_rules::log_version;
 use crate::registry::reader::{Registry as _, encode, table};
 use crate::registry::records::CeremonyKind;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
-use crate::registry::versions::log_version;
 
 /// Entries that one page looks at.
 const PAGE_ENTRIES_MAX: usize = 256;

@@ -17,8 +17,7 @@
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    Blob, CeremonyId, CredentialId, EpochReceipt, EpochRetired, FeatureGate, NodeId, NodeSigned, NodeStatement,
-    OrderId, Refusal,
+    Blob, CeremonyId, CredentialId, EpochReceipt, EpochRetired, NodeId, NodeSigned, NodeStatement, OrderId, Refusal,
 };
 
 use super::generation;
@@ -27,6 +26,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::check_signature;
+use crate::registry::old_rules::StampRule;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{
     CeremonyKind, CeremonyRecord, CeremonyStep, CredentialRecord, EpochMade, PreviousEpoch, StoreNumbers,
@@ -57,7 +57,7 @@ pub(in crate::registry) fn start<S: StateStore>(
             rsa::refresh::order(state, context, next.handle, &record)?;
         }
         match state.credential(*id)?.filter(|record| record.needs_shares() && record.is_rsa()) {
-            Some(record) if FeatureGate::RsaRefresh.is_in(context.version) => {
+            Some(record) if context.stamp.has(StampRule::RsaRefresh) => {
                 rsa::refresh::order(state, context, keys.in_use, &record)?;
             }
             Some(_) | None => others.push(*id),

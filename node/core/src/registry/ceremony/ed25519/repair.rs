@@ -6,8 +6,8 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, REPAIR_ATTEMPTS_MAX, REPAIRS_OPEN_MAX};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    Blob, CeremonyId, CredentialId, FeatureGate, NodeId, NodeSigned, Refusal, RepairAbort, RepairAccusation,
-    RepairCommitments, RepairConfirm, RepairPartKind, RepairStart, Sha256,
+    Blob, CeremonyId, CredentialId, NodeId, NodeSigned, Refusal, RepairAbort, RepairAccusation, RepairCommitments,
+    RepairConfirm, RepairPartKind, RepairStart, Sha256,
 };
 use warifu_threshold::ed25519::PublicPackage;
 use warifu_threshold::ed25519::repair::{PointBytes, commitments_fit, interpolate, scalar_fits};
@@ -17,6 +17,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::check_signature;
+use crate::registry::old_rules::StampRule;
 use crate::registry::reader::{Registry, encode, key, prefix_end, repair_message_key, table};
 use crate::registry::records::{CredentialRecord, RepairBasis, RepairRecord};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -56,7 +57,7 @@ pub(in crate::registry) fn start<S: StateStore>(
         if !record.is_share_missing(receiver, &stores) {
             return Err(Refusal::ShareNotMissing { node: receiver, credential: *id }.into());
         }
-        if FeatureGate::NewSitesWait.is_in(context.version)
+        if context.stamp.has(StampRule::NewSitesWait)
             && record.waits_for_refresh(receiver, &stores, context.cluster.threshold)
         {
             let needs = "a refresh first, because a removed node holds some of the current shares".to_owned();

@@ -6,7 +6,6 @@
 //! deadline, and the tool deals again.*
 
 use warifu_protocol::limits::{DEALING_KEYS_MAX, DEALING_MILLIS_MAX, DEALINGS_OPEN_MAX};
-use warifu_protocol::since::DEALING_ROSTER_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
     AnchorKind, Blob, CredentialId, DealingOverdue, DealtKey, Epoch, KeyMaking, KeyToDeal, KeysReady, Name, NodeId,
@@ -18,10 +17,10 @@ use crate::registry::ceremony::orders::Kept;
 use crate::registry::ceremony::{ed25519, orders};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{CredentialKey, DealingKey, DealingRecord, EpochMade};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
-use crate::registry::versions::log_version;
 use crate::registry::{cards, credentials};
 use warifu_pki::{Certificate, check_signing_certificate};
 use warifu_protocol::printable::error_chain;
@@ -63,7 +62,7 @@ pub(in crate::registry) fn open_for<S: StateStore>(
     let current = context.cluster.roster_version;
     if let Some(written) = order.body.dealing_roster()
         && written != current
-        && log_version(state)? >= DEALING_ROSTER_SINCE
+        && Rule::DealingRoster.holds(state)?
     {
         return Err(Refusal::ObjectVersionMoved { written, current }.into());
     }

@@ -124,7 +124,8 @@ pub(in crate::registry) fn cluster_revised<S: StateStore>(
     Ok(())
 }
 
-/// Abandons all keys if their orders are not for the revised roster or approval rule, as version 4 does.
+/// Abandons all keys if their orders are not for the revised roster or approval rule, as stored logs did before the
+/// queue was lasting.
 fn abandon_outdated<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

@@ -1,13 +1,12 @@
 //! Typed reads of the queue and of the proofs of origin.
 
 use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OriginProof, WaitingKeys};
-use warifu_protocol::since::LASTING_QUEUE_SINCE;
 use warifu_protocol::{CredentialId, Order, OrderId, Sha256, UnixMillis};
 
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{decode, key, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder, Redrafts};
 use crate::registry::store::{StateStore, StateStoreError};
-use crate::registry::versions::log_version;
 
 /// The time for which abandoned keys are reported.
 const ABANDONED_SHOWN_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -32,7 +31,7 @@ pub trait GenerationReads: StateStore {
     where
         Self: Sized,
     {
-        Ok(log_version(self)? >= LASTING_QUEUE_SINCE)
+        Ok(Rule::LastingQueue.holds(self)?)
     }
 
     /// Returns the keys that wait for a new approval. [`GenerationRecord::queued`] does not count them.
