@@ -74,6 +74,7 @@ pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use seed::{Dice, SeedTree};
 pub use signer::Signer;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
+pub use strict::make_legacy;
 pub use waiting::{Wait, eventually, until, until_some};
 pub use world::{
     COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, dealt, founded_store, hashes_for, rebuilt_root,

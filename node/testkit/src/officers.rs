@@ -1,9 +1,10 @@
 //! Officers, who found a cluster and approve its orders.
 
+use warifu_protocol::genesis::FORMAT;
 use warifu_protocol::{
     AnchorEntry, AnchorKind, Approval, Blob, ClusterId, Consent, Genesis, GenesisBody, GenesisDocument,
-    GenesisSignature, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy,
-    Threshold, UnixMillis,
+    GenesisSignature, KeyRules, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId,
+    Policy, Threshold, UnixMillis,
 };
 
 use crate::{NOW, Signer, coordinator_entry, identity, name, node_entry};
@@ -27,21 +28,21 @@ impl Officers {
         Self(all.map(|(id, role)| (id, role, key(id))).into())
     }
 
-    /// Five sites, of which three sign and one may lie, a coordinator, these officers, and anchors that are no
-    /// certificates. The kept inputs of the fuzz targets are for a cluster that begins so.
+    /// A strict cluster that allows every kind of key: five sites, of which three sign and one may lie, a coordinator,
+    /// these officers, and anchors that are no certificates.
     pub fn genesis_body(&self) -> GenesisBody {
         let anchor = |kind| AnchorEntry { kind, certificate: Blob(vec![1]), policies: vec!["1.2.3".to_owned()] };
         let officers =
             self.0.iter().map(|(id, role, key)| OfficerEntry { id: name(id), role: *role, key: key.public() });
         GenesisBody {
-            format: 1,
-            key_rules: None,
+            format: FORMAT,
+            key_rules: Some(KeyRules::ALLOW_ALL),
             name: name("trial"),
             created: NOW,
             threshold: Threshold(3),
             liars: 1,
             minority_threshold: false,
-            policy: Policy::default(),
+            policy: Policy::default().effective(true),
             nodes: (1..=5).map(node_entry).collect(),
             coordinators: vec![coordinator_entry(1)],
             officers: officers.collect(),
@@ -81,11 +82,11 @@ impl Officers {
         of_role.take(count).map(|(id, ..)| self.approval(body, id)).collect()
     }
 
-    /// The order with exactly the approvals that the default policy asks for, and with the consent of `sites` if it
+    /// The order with exactly the approvals that the strict default policy asks for, and with the consent of `sites` if it
     /// needs any.
     pub fn approve(&self, body: OrderBody, sites: &[u8]) -> Order {
         let class = body.command.class();
-        let rules = Policy::default().rules_for(class);
+        let rules = Policy::default().effective(true).rules_for(class);
         let approvals = rules.iter().flat_map(|rule| self.approvals(&body, rule.role, rule.count.into())).collect();
         let consent = |site: &u8| identity(body.cluster, *site).sign(Consent { order: body.digest() });
         let consents = sites.iter().filter(|_| class.needs_consent()).map(consent).collect();

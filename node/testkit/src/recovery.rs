@@ -36,14 +36,7 @@ impl Recovery {
             let entry = node_entry_of(old.node(), seed + old.node().get());
             old.sign(offer(world, before, NodeEntry { identity: successor(old).public_key(), ..entry }))
         });
-        let body = PlanBody {
-            at: world.now,
-            is_drill: false,
-            accepts_journal_gaps: false,
-            offers: offers.collect(),
-            added: Vec::new(),
-            replaces: Vec::new(),
-        };
+        let body = PlanBody::new(world.now, offers.collect());
         let plan = Plan::of(&world.genesis, body.clone()).unwrap();
         let orders = Vec::from_iter(plan.replacements().map(|order| world.officers.approve(order.clone(), &[])));
         let approvals =

@@ -10,7 +10,8 @@ static KEYS: LazyLock<Vec<Pem>> = LazyLock::new(|| pem::parse_many(include_str!(
 
 /// Returns one of the keys as PKCS#8. The kit's cards have key 0.
 ///
-/// The simulator's runs depend on keys 12 to 14, so new keys go at the end of the file.
+/// The simulator's runs depend on keys 12 to 14, and the holders of a [`World`](crate::World) have keys 15 and 16, so new
+/// keys go at the end of the file.
 pub fn trial_key_der(number: usize) -> &'static [u8] {
     KEYS.get(number).expect("trial-keys.pem needs more keys").contents()
 }

@@ -1,12 +1,41 @@
-//! Strict clusters in a [`World`].
+//! The kinds of cluster in a [`World`]: new ones, stored ones, and the conversion.
 
 use warifu_core::registry::{Registry as _, applied_consents};
-use warifu_protocol::{Conversion, KeyRules, OrderCommand, RosterChain};
+use warifu_protocol::genesis::{FORMAT_LEGACY, FORMAT_STRICT};
+use warifu_protocol::{CommandClass, Conversion, GenesisBody, KeyRules, LOG_ENTRY_VERSION, OrderCommand, RosterChain};
 
 use crate::World;
 
+/// Turns a genesis into that of a stored legacy cluster, with the approvals that such a cluster began with.
+pub fn make_legacy(body: &mut GenesisBody) {
+    (body.format, body.key_rules) = (FORMAT_LEGACY, None);
+    body.policy.approvals.remove(&CommandClass::Revoke);
+}
+
 impl World {
-    /// A cluster with nothing but a strict genesis.
+    /// A stored legacy cluster at log version 1, for tests of replay and conversion.
+    pub fn legacy() -> Self {
+        Self::founded_with(make_legacy)
+    }
+
+    /// A stored legacy cluster whose log has reached this version.
+    pub fn legacy_at(version: u16) -> Self {
+        let mut world = Self::legacy();
+        world.use_version(version);
+        world
+    }
+
+    /// A stored legacy cluster after its upgrade, and before its conversion.
+    pub fn unconverted() -> Self {
+        Self::legacy_at(LOG_ENTRY_VERSION)
+    }
+
+    /// A stored strict cluster, whose log is at version 5.
+    pub fn strict_at_5() -> Self {
+        Self::founded_with(|body| body.format = FORMAT_STRICT)
+    }
+
+    /// A new cluster with these rules on keys.
     pub fn strict(rules: KeyRules) -> Self {
         Self::founded_with(|body| body.make_strict(rules))
     }

@@ -3,10 +3,12 @@
 use frost_ed25519::keys::{IdentifierList, PublicKeyPackage, generate_with_dealer};
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng as _;
+use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{
     CredentialRecord, EntryOutcome, MemoryStore, Overlay, Registry, SessionRecord, VerifiedLogin, apply_verified,
-    encode, found, key, log_version, state_root, table,
+    consent_rule, encode, found, key, log_version, state_root, table,
 };
+use warifu_pki::CertificateKey;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::{Applied, CredentialState, Verdict};
 use warifu_protocol::{
@@ -25,6 +27,9 @@ pub const DESK: TerminalId = TerminalId::new([0xd1; 16]);
 pub const RETIRED: TerminalId = TerminalId::new([0xd2; 16]);
 /// The terminal at the pharmacy.
 pub const COUNTER: TerminalId = TerminalId::new([0xd3; 16]);
+
+/// The trial keys of the physician and the pharmacist. Tests take lower numbers for theirs.
+const HOLDERS_KEYS: [usize; 2] = [14, 15];
 
 pub struct World {
     pub store: MemoryStore,
@@ -58,7 +63,7 @@ pub fn session_key() -> Signer {
 }
 
 impl World {
-    /// A cluster with nothing but its genesis.
+    /// A new cluster with nothing but its genesis: strict, at the newest version, and with every kind of key allowed.
     pub fn founded() -> Self {
         Self::founded_with(|_| {})
     }
@@ -89,7 +94,8 @@ impl World {
         Self::founded().equip()
     }
 
-    fn equip(mut self) -> Self {
+    /// The same for a cluster with another genesis.
+    pub fn equip(mut self) -> Self {
         let world = &mut self;
         world.renew_lists(1);
         for (terminal, facility, key) in
@@ -105,7 +111,7 @@ impl World {
         self
     }
 
-    /// With a physician and a pharmacist whose keys are generated.
+    /// With a physician and a pharmacist whose RSA keys are generated.
     pub fn generated() -> (Self, [Holder; 2]) {
         Self::generated_in(Self::founded())
     }
@@ -113,25 +119,17 @@ impl World {
     /// The same in a cluster with another genesis.
     pub fn generated_in(founded: Self) -> (Self, [Holder; 2]) {
         let mut world = founded.equip();
-        let subject = |common: &str, number: &str| {
-            SubjectFields::new("JP", Some("Trial Clinic".to_owned()), common, number).unwrap()
-        };
-        let holders = [
-            Holder {
-                credential: CredentialId::new(bytes16(world.fresh())),
-                subject: subject("Hanako Iryo", "TRIAL-0001"),
-                role: "Medical Doctor",
-                card: Card::rsa(&world.card_ca, 1001, |_| {}),
-                serial: 2001,
-            },
-            Holder {
-                credential: CredentialId::new(bytes16(world.fresh())),
-                subject: subject("Taro Yakuzai", "TRIAL-0002"),
-                role: "Pharmacist",
-                card: Card::p384(&world.card_ca, 1002, |_| {}),
-                serial: 2002,
-            },
-        ];
+        let holders = world.holders();
+        for (holder, key) in holders.iter().zip(HOLDERS_KEYS) {
+            world.generate_as_if(holder.enrolment(), key);
+        }
+        (world, holders)
+    }
+
+    /// As [`Self::generated_in`] with Ed25519 keys, for tests of that suite and of logs below version 4.
+    pub fn generated_ed25519(founded: Self) -> (Self, [Holder; 2]) {
+        let mut world = founded.equip();
+        let holders = world.holders();
         let enrolments = holders.iter().map(|holder| holder.enrolment()).collect();
         let Applied::CeremonyStarted(ceremony) = world.must_order(OrderCommand::Enrol { enrolments }) else {
             panic!("no ceremony")
@@ -140,9 +138,34 @@ impl World {
         (world, holders)
     }
 
+    fn holders(&mut self) -> [Holder; 2] {
+        let subject = |common: &str, number: &str| {
+            SubjectFields::new("JP", Some("Trial Clinic".to_owned()), common, number).unwrap()
+        };
+        [
+            Holder {
+                credential: CredentialId::new(bytes16(self.fresh())),
+                subject: subject("Hanako Iryo", "TRIAL-0001"),
+                role: "Medical Doctor",
+                card: Card::rsa(&self.card_ca, 1001, |_| {}),
+                serial: 2001,
+            },
+            Holder {
+                credential: CredentialId::new(bytes16(self.fresh())),
+                subject: subject("Taro Yakuzai", "TRIAL-0002"),
+                role: "Pharmacist",
+                card: Card::p384(&self.card_ca, 1002, |_| {}),
+                serial: 2002,
+            },
+        ]
+    }
+
     /// With certificates installed.
     pub fn certified() -> (Self, [Holder; 2]) {
-        let (mut world, holders) = Self::generated();
+        Self::certified_from(Self::generated())
+    }
+
+    pub fn certified_from((mut world, holders): (Self, [Holder; 2])) -> (Self, [Holder; 2]) {
         for holder in &holders {
             let order = world.installation(holder, |_| {});
             world.must_order(order);
@@ -152,7 +175,17 @@ impl World {
 
     /// With cards bound: sessions can be opened.
     pub fn ready() -> (Self, [Holder; 2]) {
-        let (mut world, holders) = Self::certified();
+        Self::ready_from(Self::generated())
+    }
+
+    /// As [`Self::ready`] with Ed25519 keys, in a cluster with this genesis.
+    pub fn ready_ed25519(founded: Self) -> (Self, [Holder; 2]) {
+        Self::ready_from(Self::generated_ed25519(founded))
+    }
+
+    /// Certifies the generated keys, and binds the holders' cards.
+    pub fn ready_from(generated: (Self, [Holder; 2])) -> (Self, [Holder; 2]) {
+        let (mut world, holders) = Self::certified_from(generated);
         for holder in &holders {
             let order = world.binding(holder.credential, &holder.card, None);
             world.must_order(order);
@@ -189,9 +222,14 @@ impl World {
         self.apply_bytes(entry).verdict
     }
 
-    /// The programs of all nodes know this program's version of entries: from now on it is in use.
+    /// Moves the log of a stored cluster to the newest version.
     pub fn upgrade(&mut self) {
-        self.put(table::LOG_VERSION, &[], encode(&LOG_ENTRY_VERSION));
+        self.use_version(LOG_ENTRY_VERSION);
+    }
+
+    /// As if the nodes' reports had moved the log to this version.
+    pub fn use_version(&mut self, version: u16) {
+        self.put(table::LOG_VERSION, &[], encode(&version));
     }
 
     #[track_caller]
@@ -272,9 +310,24 @@ impl World {
         order
     }
 
+    /// Logs the consents of t sites, if the order replaces a store and needs them.
+    #[track_caller]
+    pub fn log_consents(&mut self, order: &Order) {
+        if order.body.command.replaces_store() && consent_rule(&self.store).unwrap().holds {
+            let cluster = self.store.cluster().unwrap();
+            let sites = cluster.node_ids().into_iter().map(|node| identity(cluster.cluster, node.get()));
+            let has_first_store =
+                |site: &NodeIdentity| cluster.node(site.node()).unwrap().identity == site.public_key();
+            for site in sites.filter(has_first_store).take(cluster.threshold.0.into()) {
+                self.must(Command::ReplacementConsented(site.sign(Consent { order: order.body.digest() })));
+            }
+        }
+    }
+
     #[track_caller]
     pub fn must_order(&mut self, order: OrderCommand) -> Applied {
         let order = self.order(order);
+        self.log_consents(&order);
         self.must(Command::Order(order))
     }
 
@@ -295,7 +348,7 @@ impl World {
         self.store = reload(&self.store);
     }
 
-    /// A node starts on its store.
+    /// A node starts on its store, with a program that knows the version in use.
     pub fn must_start(&mut self, number: u8) {
         let body = NodeStarted {
             store: StoreId::new([number; 16]),
@@ -304,7 +357,7 @@ impl World {
             audit_size: 1,
             raft_index: 1,
             earlier: Vec::new(),
-            log_version: 1,
+            log_version: log_version(&self.store).unwrap(),
         };
         self.must(Command::NodeStarted(identity(self.cluster(), number).sign(body)));
     }
@@ -353,7 +406,7 @@ impl World {
     pub fn installation(&self, holder: &Holder, edit: impl FnOnce(&mut rcgen::CertificateParams)) -> OrderCommand {
         let certificate = self.signing_ca.certify(
             holder.serial,
-            &self.group_key(holder.credential),
+            &self.public_key(holder.credential),
             &holder.subject,
             holder.role,
             edit,
@@ -361,9 +414,20 @@ impl World {
         OrderCommand::InstallCertificate { credential: holder.credential, certificate, intermediates: Vec::new() }
     }
 
+    /// Returns the identifier of a credential's key.
     #[track_caller]
     pub fn group_key(&self, id: CredentialId) -> [u8; 32] {
         self.credential(id).key.unwrap().group_key
+    }
+
+    /// Returns a credential's public key, as [`Ca::certify`] takes it.
+    #[track_caller]
+    pub fn public_key(&self, id: CredentialId) -> Vec<u8> {
+        let key = self.credential(id).key.unwrap();
+        match key.public_key() {
+            CertificateKey::Rsa { pkcs1, .. } => pkcs1,
+            _ => key.group_key.to_vec(),
+        }
     }
 
     /// [`Card::binding`] in this cluster.

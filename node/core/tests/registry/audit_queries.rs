@@ -9,7 +9,7 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{Blob, Challenge, Checkpoint, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
-use warifu_testkit::{Card, HOUR, Holder, Signer, World, name, node};
+use warifu_testkit::{Card, HOUR, Holder, Signer, World, make_legacy, name, node};
 
 use crate::support::Steps as _;
 
@@ -159,7 +159,10 @@ fn a_holder_cannot_crowd_out_an_auditor() {
 
 #[test]
 fn a_strict_clusters_administrator_counts_nothing() {
-    let mut world = World::founded_with(|body| body.officers[0].role = OfficerRole::Administrator);
+    let mut world = World::founded_with(|body| {
+        make_legacy(body);
+        body.officers[0].role = OfficerRole::Administrator;
+    });
     let administrator = by_officer(grant(&world, Asker::Officer(name("op-1"))), 0x01);
     let count = AuditCall::Count { from: world.now, to: world.now, bucket_millis: MINUTE };
     let call = signed(&administrator, world.now, count);
@@ -171,7 +174,6 @@ fn a_strict_clusters_administrator_counts_nothing() {
 #[test]
 fn a_released_report_is_told_of_a_gap_once_it_would_miss_a_key_or_a_handover() {
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     let bindings = |kinds: &[&str]| {
         let kinds = kinds.iter().map(|kind| format!("authenticator-{kind}")).collect();
         let filter = Filter { from: Some(UnixMillis(1)), to: Some(UnixMillis(2)), kinds, ..Filter::default() };
@@ -196,7 +198,6 @@ fn a_released_report_is_told_of_a_gap_once_it_would_miss_a_key_or_a_handover() {
     world.must(world.handover(holder.credential, &holder.card, Some(&key())));
     assert_eq!(qualified(&world), [true, false]);
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     world.next_key_as_if(holder.credential, [0xa1; 16].into(), 1);
     assert_eq!(qualified(&world), [true, true]);
 }
@@ -204,7 +205,6 @@ fn a_released_report_is_told_of_a_gap_once_it_would_miss_a_key_or_a_handover() {
 #[test]
 fn every_key_of_a_credential_is_known_with_its_own_origin_and_date_for_ever() {
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     let credential = holder.credential;
     let imported = Origin::Imported { order: [1; 16].into(), officers: vec![name("so-1"), name("so-2")] };
     let mut record = world.credential(credential);

@@ -8,7 +8,6 @@ use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
 use warifu_protocol::{Command, UnixMillis};
 use warifu_testkit::{DAY, World, identity, node};
 
-use crate::inbox::upgraded;
 use crate::roster::replacement;
 
 fn step(world: &World, site: u8, step: BackupStep) -> Command {
@@ -68,10 +67,11 @@ fn answer(world: &World, question: Question) -> Answer {
 
 #[test]
 fn a_point_counts_while_t_plus_f_present_stores_have_it() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     let point = open(&mut world, 1);
     for site in 1..=4 {
         assert_eq!(recoverable(&world), None);
+        world.must(checked(&world, site, APART));
         world.must(step(&world, site, BackupStep::Stored { point }));
     }
     open(&mut world, 1);
@@ -87,7 +87,7 @@ fn a_point_counts_while_t_plus_f_present_stores_have_it() {
 
 #[test]
 fn one_node_can_neither_supersede_every_point_nor_speak_for_another() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     let after = open(&mut world, 1);
     world.refuses("its second", "order-replayed", step(&world, 1, BackupStep::Open { after }));
     world.refuses("an outdated one", "order-replayed", step(&world, 2, BackupStep::Open { after: 0 }));
@@ -108,7 +108,7 @@ fn the_data_disk_is_never_green_and_counts_in_a_strict_cluster_only_for_trials()
         (Some(on_data_disk(Some(false))), Recoverable::No, Recoverable::No),
         (None, Recoverable::Unchecked, Recoverable::No),
     ] {
-        let mut world = with_point(upgraded(World::founded()));
+        let mut world = with_point(World::unconverted());
         if let Some(check) = check {
             world.must(checked(&world, 4, check));
         }
@@ -123,7 +123,8 @@ fn the_data_disk_is_never_green_and_counts_in_a_strict_cluster_only_for_trials()
 
 #[test]
 fn a_spare_site_on_its_data_disk_and_a_token_are_named_under_a_green_light() {
-    let mut world = with_point(upgraded(World::founded()));
+    let mut world = with_point(World::founded());
+    world.must(checked(&world, 4, APART));
     world.must(step(&world, 5, BackupStep::Stored { point: recoverable(&world).unwrap() }));
     world.must(checked(&world, 4, on_data_disk(None)));
     world.must(checked(&world, 5, SiteCheck { needs_token: true, ..APART }));
@@ -135,7 +136,7 @@ fn a_spare_site_on_its_data_disk_and_a_token_are_named_under_a_green_light() {
 
 #[test]
 fn only_a_new_check_of_the_same_store_undoes_a_failed_one() {
-    let mut world = with_point(upgraded(World::founded()));
+    let mut world = with_point(World::founded());
     let passed = checked(&world, 4, APART);
     world.must(passed.clone());
     world.refuses("the same result", "order-replayed", checked(&world, 4, APART));
@@ -152,14 +153,14 @@ fn only_a_new_check_of_the_same_store_undoes_a_failed_one() {
 
 #[test]
 fn with_a_journal_a_key_is_backed_up_only_in_a_point_that_counts() {
-    let (world, [holder, _]) = World::generated();
-    let mut world = upgraded(world);
+    let (mut world, [holder, _]) = World::generated();
     let backed_up = |world: &World| answer(world, Question::BackedUp(holder.credential));
     assert_eq!(backed_up(&world), Answer::BackedUp(None));
     world.must(checked(&world, 5, SiteCheck::default()));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
     assert_eq!(answer(&world, Question::Journalled([1; 32].into())), Answer::Journalled(Some(false)));
     let mut world = with_point(world);
+    world.must(checked(&world, 4, APART));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(true)));
     world.must(checked(&world, 4, on_data_disk(Some(false))));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
@@ -183,7 +184,7 @@ fn marked(world: &World) -> Vec<u64> {
 
 #[test]
 fn the_log_marks_the_first_complete_point_of_each_of_the_last_seven_days_in_japan() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     let mut expected = Vec::new();
     let midnight = UnixMillis((world.now.0 / DAY + 2) * DAY).minus(UnixMillis::JAPAN_MILLIS);
     world.now = midnight;
@@ -201,8 +202,7 @@ fn the_log_marks_the_first_complete_point_of_each_of_the_last_seven_days_in_japa
 
 #[test]
 fn a_log_of_version_4_marks_no_daily_point() {
-    let mut world = World::founded();
-    world.put(warifu_core::registry::table::LOG_VERSION, &[], warifu_core::registry::encode(&4_u16));
+    let mut world = World::legacy_at(4);
     complete_one(&mut world);
     assert!(marked(&world).is_empty());
 }

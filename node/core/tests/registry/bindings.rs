@@ -180,7 +180,6 @@ fn an_hpki_card_is_bound_to_its_own_subject_only() {
 #[test]
 fn the_binding_of_a_refused_application_is_void() {
     let (mut world, [physician, _]) = World::certified();
-    world.upgrade();
     let order = world.binding(physician.credential, &physician.card, None);
     bind!(&order, binding);
     world.must_order(OrderCommand::AnnotateAll { notes: vec![binding.void_note()] });

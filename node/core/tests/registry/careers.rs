@@ -221,7 +221,7 @@ fn a_revoked_or_expired_card_is_no_card() {
 
 #[test]
 fn the_index_follows_an_old_cards_first_login_and_the_end_of_a_ca() {
-    let (mut world, [her, _]) = World::ready();
+    let (mut world, [her, _]) = World::ready_ed25519(World::legacy());
     world.upgrade();
     let mut watch = Watch::of(&world, her.credential);
     assert_eq!(watch.owed(&world), [CardUnknown]);
@@ -300,7 +300,6 @@ fn a_recovery_keeps_what_she_had_at_the_point_and_what_later_orders_took() {
 #[test]
 fn a_new_surname_in_kanji_alone_needs_a_certificate_but_another_glyph_does_not() {
     let (mut world, [mut her, _]) = World::generated();
-    world.upgrade();
     let mut watch = Watch::of(&world, her.credential);
     for (certified, recorded, is_owed) in
         [("伊藤 花子", "伊東 花子", true), ("伊東 花子", "伊東 花子", false), ("髙橋 花子", "高橋 花子", false)]
@@ -315,16 +314,15 @@ fn a_new_surname_in_kanji_alone_needs_a_certificate_but_another_glyph_does_not()
 
 #[test]
 fn a_log_of_version_4_keeps_no_past_and_the_history_stands_in() {
-    let (mut world, [mut her, _]) = World::ready();
-    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    let (mut world, [mut her, _]) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let (credential, first) = (her.credential, world.credential(her.credential).certificate.unwrap().hash);
     her.serial += 10;
     world.must_order(world.installation(&her, |_| {}));
     rename(&mut world, credential, "Hanako Suzuki", her.subject.serial_number());
     record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
     record_names(&mut world, credential, "鈴木 花子", None);
-    assert!(world.store.0.keys().all(|key| key[0] != table::PAST), "a node of release 0.4.0 has another state");
-    assert!(career(&world, credential).keys.holder.kana.is_some(), "a node of release 0.4.0 keeps the reading");
+    assert!(world.store.0.keys().all(|key| key[0] != table::PAST));
+    assert!(career(&world, credential).keys.holder.kana.is_some());
     world.upgrade();
     world.must_order(OrderCommand::Destroy { credential });
     let career = career(&world, credential);

@@ -301,14 +301,9 @@ fn after_the_deadline_those_who_were_missing_are_left_out() {
 }
 
 #[test]
-fn a_node_that_speaks_last_in_a_step_leaves_the_others_their_time_for_the_next_from_version_3_on() {
-    for (is_upgraded, step) in
-        [(false, CeremonyStep::Round1), (true, CeremonyStep::Round1), (true, CeremonyStep::Round2)]
-    {
+fn a_node_that_speaks_last_in_a_step_leaves_the_others_their_time_for_the_next() {
+    for step in [CeremonyStep::Round1, CeremonyStep::Round2] {
         let mut stage = if step == CeremonyStep::Round1 { Stage::new() } else { Stage::at_round2() };
-        if is_upgraded {
-            stage.world.upgrade();
-        }
         let deadline = stage.record().deadline;
         stage.world.now = deadline.minus(1);
         for from in 1..=NODES {
@@ -317,11 +312,7 @@ fn a_node_that_speaks_last_in_a_step_leaves_the_others_their_time_for_the_next_f
             stage.world.must(command);
         }
         stage.world.now = deadline;
-        if is_upgraded {
-            stage.world.refuses("at once", "ceremony-not-overdue", stage.overdue(5));
-        } else {
-            stage.world.must(stage.overdue(5));
-        }
+        stage.world.refuses("at once", "ceremony-not-overdue", stage.overdue(5));
     }
 }
 

@@ -13,9 +13,9 @@ use crate::support::{Steps as _, install};
 fn only_the_holders_own_valid_signing_certificate_is_installed() {
     let (mut world, [physician, pharmacist]) = World::generated();
     let stranger = Ca::new(AnchorKind::HpkiSigning, "Trial HPKI Signing CA");
-    let key = world.group_key(physician.credential);
-    let other_key = world.group_key(pharmacist.credential);
-    let issue = |ca: &Ca, key: &[u8; 32], subject: &SubjectFields, edit: fn(&mut CertificateParams)| {
+    let key = world.public_key(physician.credential);
+    let other_key = world.public_key(pharmacist.credential);
+    let issue = |ca: &Ca, key: &[u8], subject: &SubjectFields, edit: fn(&mut CertificateParams)| {
         install(physician.credential, ca.certify(2001, key, subject, physician.role, edit))
     };
     let subject = &physician.subject;
@@ -53,11 +53,11 @@ fn only_the_holders_own_valid_signing_certificate_is_installed() {
 
 #[test]
 fn a_managers_certificate_is_installed_once_all_sites_read_it() {
-    let (mut world, [physician, _]) = World::generated();
+    let (mut world, [physician, _]) = World::generated_ed25519(World::legacy());
     let manager = world.installation(&physician, |params| {
         params.distinguished_name.push(rcgen::DnType::OrganizationalUnitName, "Director")
     });
-    world.refuses_order("a site of the first release would refuse it", "certificate-refused", manager.clone());
+    world.refuses_order("in a log of version 1", "certificate-refused", manager.clone());
     world.upgrade();
     world.must_order(manager);
     assert_eq!(world.credential(physician.credential).state, CredentialState::Certified);
@@ -67,7 +67,7 @@ fn a_managers_certificate_is_installed_once_all_sites_read_it() {
 fn a_certificate_is_not_installed_before_there_is_a_key() {
     let (mut world, [physician, _]) = World::generated();
     let certificate =
-        world.signing_ca.certify(2001, &world.group_key(physician.credential), &physician.subject, "Dentist", |_| {});
+        world.signing_ca.certify(2001, &world.public_key(physician.credential), &physician.subject, "Dentist", |_| {});
     let mut unborn = physician.enrolment();
     unborn.credential = CredentialId::new([0x55; 16]);
     unborn.holder = name("unborn");

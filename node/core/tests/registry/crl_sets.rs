@@ -60,7 +60,6 @@ fn must_bring(world: &mut World, lists: &[Vec<u8>]) -> CrlsTaken {
 #[test]
 fn every_one_of_many_lists_is_seen_and_a_login_without_one_is_told_which_is_missing() {
     let (mut world, [physician, pharmacist]) = World::certified();
-    world.upgrade();
     let lists = |world: &World, number| -> Vec<Vec<u8>> {
         (0..MANY)
             .map(|municipality| list(&world.card_ca, world, municipality, number, &[5000 + municipality]))
@@ -98,7 +97,6 @@ fn every_one_of_many_lists_is_seen_and_a_login_without_one_is_told_which_is_miss
 #[test]
 fn a_list_of_a_set_that_is_refused_keeps_no_other_out() {
     let mut world = World::equipped();
-    world.upgrade();
     let ca = &world.card_ca;
     let stranger = Ca::new(ca.kind, "Another CA");
     let large = ca.crl(2, world.now, &(1_000_000..1_020_000).collect::<Vec<u64>>());
@@ -128,12 +126,6 @@ fn a_set_goes_on_where_the_log_is_and_one_that_is_wrong_in_itself_makes_room() {
         (0..3).map(|of| list(&world.card_ca, world, of, number, &(1..9_000).collect::<Vec<u64>>())).collect::<Vec<_>>()
     };
     let lists = some(&world, 2);
-    let early = world.order(CrlSet::pack(lists.iter().map(Vec::as_slice)).announce(Vec::new()));
-    assert!(
-        warifu_protocol::LogEntry::new(world.now, Command::Order(early)).in_version(1).encode().is_err(),
-        "sites of the first release"
-    );
-    world.upgrade();
     let (order, steps) = commands(&mut world, &lists, |_| {});
     assert!(steps.len() > 3, "several pieces");
     world.refuses("before its order", "crl-chunk-unexpected", steps[1].clone());
@@ -186,7 +178,7 @@ fn a_set_goes_on_where_the_log_is_and_one_that_is_wrong_in_itself_makes_room() {
 
 #[test]
 fn lists_that_came_by_entries_of_the_first_version_are_found_beside_later_ones() {
-    let (mut world, [physician, pharmacist]) = World::ready();
+    let (mut world, [physician, pharmacist]) = World::ready_ed25519(World::legacy());
     assert_eq!(crl_tally(&world.store).unwrap(), None);
     let early = world.must_open(physician.credential, &physician.card);
     world.must_load_card_list(2, &[pharmacist.card.serial]);

@@ -96,7 +96,7 @@ fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
         for command in commands {
             world.must(command);
         }
-        world.refuses(case, code, last);
+        assert_eq!(world.apply(last).outcome.expect_err(case).code(), code, "{case}");
         world.now = world.now.plus(CRL_UPLOAD_MILLIS_MAX + 1);
     }
     let mut announced = OrderCommand::update_crl(&good, 9, None);
@@ -112,7 +112,6 @@ fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
 #[test]
 fn lists_that_are_refused_keep_no_place_from_others() {
     let mut world = World::equipped();
-    world.upgrade();
     world.must_load_card_list(9, &[]);
     let old = world.card_ca.crl(3, world.now, &[]);
     for _ in 0..=CRL_UPLOADS_MAX {
@@ -183,7 +182,6 @@ fn a_revoked_certificate_suspends_its_credential_until_another_is_installed() {
 fn officers_resume_a_credential_whose_hold_was_released_but_not_one_whose_hold_became_a_revocation() {
     for is_revoked in [false, true] {
         let (mut world, [physician, _]) = World::ready();
-        world.upgrade();
         let resume = OrderCommand::Resume { credential: physician.credential };
         let held = world.signing_ca.crl_with(2, world.now, &[physician.serial], |crl| {
             crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
@@ -325,8 +323,7 @@ fn a_list_of_which_nothing_comes_makes_room_for_another_and_one_that_is_on_its_w
 fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
     use rcgen::RevocationReason::{KeyCompromise, Superseded};
 
-    let (mut world, [physician, _]) = World::ready();
-    world.upgrade();
+    let (mut world, [physician, _]) = World::ready_from(World::generated_in(World::legacy_at(5)));
     let ask = |world: &World, ca: &Ca, certificate| {
         let issuer = warifu_pki::Certificate::parse(ca.der.as_slice()).unwrap().spki_hash();
         signer_revocations(&world.store, &[RevocationQuery { certificate, issuer }]).unwrap().unwrap()[0]
@@ -334,11 +331,11 @@ fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
     assert_eq!(ask(&world, &world.card_ca, physician.card.der), SignerRevocation::default());
     let certificate = Card::rsa(&world.signing_ca, 77, |_| {}).der;
     let (now, twice) = (Some(world.now), [Superseded, KeyCompromise]);
-    for (is_strict, reasons, since) in
+    for (is_upgraded, reasons, since) in
         [(false, [Superseded; 2], now), (false, [KeyCompromise; 2], None), (false, twice, now), (true, twice, None)]
     {
-        if is_strict {
-            world.convert();
+        if is_upgraded {
+            world.upgrade();
         }
         let number = world.fresh();
         let crl = world.signing_ca.crl_with(number, world.now, &[77, 77], |crl| {

@@ -1,6 +1,6 @@
 //! A dealing is opened only under the roster that its tool knew.
 
-use warifu_core::registry::{Registry as _, encode, table};
+use warifu_core::registry::Registry as _;
 use warifu_protocol::{
     Command, CredentialId, Enrolment, KeyMaking, KeyToDeal, LogEntry, ObjectVersion, OrderBody, OrderCommand, OrderId,
     Refusal, Sha256, SubjectFields,
@@ -21,8 +21,7 @@ fn dealing(world: &mut World, id: OrderId, holder: u8) -> Command {
 
 #[test]
 fn a_dealing_for_an_old_roster_is_refused_once_all_sites_know_that_rule() {
-    let mut world = World::founded();
-    world.upgrade();
+    let mut world = World::legacy_at(3);
     world.must_order(OrderCommand::SetMinorityThreshold { allowed: true });
     let (written, current) = (ObjectVersion(1), ObjectVersion(2));
     assert_eq!(world.store.cluster().unwrap().roster_version, current);
@@ -37,8 +36,8 @@ fn a_dealing_for_an_old_roster_is_refused_once_all_sites_know_that_rule() {
     let of_a_released_tool = dealing(&mut world, OrderId::new([3; 16]), 3);
     world.must(of_a_released_tool);
 
-    // Sites of the second release take it, and all sites must come to one state.
-    world.put(table::LOG_VERSION, &[], encode(&2_u16));
+    // A stored log of version 2 took it.
+    world.use_version(2);
     world.must(outdated);
 }
 

@@ -38,7 +38,7 @@ fn a_revocation_destroys_at_once_later_or_never_as_the_policy_says() {
             assert_eq!(after(&world), gone);
             assert_eq!(
                 world.store.history(credential).unwrap().last().unwrap().officers,
-                [name("op-1")],
+                [name("op-1"), name("op-2")],
                 "who revoked it destroyed it"
             );
             continue;

@@ -43,7 +43,6 @@ fn alternative_name(common_name: &str) -> CustomExtension {
 /// The physician has a card and kanji in her certificate. The pharmacist has only names that an officer recorded.
 fn named() -> (World, [Holder; 2]) {
     let (mut world, [physician, pharmacist]) = World::generated();
-    world.upgrade();
     let order = world.installation(&physician, |params| params.custom_extensions.push(alternative_name("髙橋　花子")));
     world.must_order(order);
     let order = world.binding(physician.credential, &physician.card, None);
@@ -84,8 +83,8 @@ fn a_holder_is_found_by_any_part_of_any_name_and_by_each_filter() {
         (text("高橋 太郎"), vec![]),
         (text("0001hanako"), vec![]),
         (Search { states: vec![CredentialState::Generated], ..any() }, vec![him]),
-        (Search { suite: Some("ed25519".to_owned()), ..any() }, vec![her, him]),
-        (Search { suite: Some("rsa".to_owned()), ..any() }, vec![]),
+        (Search { suite: Some("ed25519".to_owned()), ..any() }, vec![]),
+        (Search { suite: Some("rsa".to_owned()), ..any() }, vec![her, him]),
         (Search { without_card: true, ..any() }, vec![him]),
         (Search { ends_before: Some(end.plus(1)), ..any() }, vec![her]),
         (Search { ends_before: Some(end), ..any() }, vec![]),
@@ -270,7 +269,7 @@ fn number_is_found_as_a_licence_prints_it() {
 
 #[test]
 fn cards_are_listed_while_they_end_soon_and_have_no_successor() {
-    let (mut world, [her, him]) = World::ready();
+    let (mut world, [her, him]) = World::ready_ed25519(World::legacy());
     world.must_order(OrderCommand::Revoke { credential: him.credential });
     world.upgrade();
     let listed = |world: &World, before| match ask(world, &DirectoryQuery::EndingCards { before, after: None }) {

@@ -65,7 +65,7 @@ fn a_second_plan_stops_the_machines_of_both_earlier_clusters() {
 
 #[test]
 fn a_plan_of_the_officers_own_machines_stops_nobody() {
-    let world = World::founded();
+    let world = World::unconverted();
     let mut forged = world.roster_chain();
     // Two sites lie, which is one too few.
     let [first, second, ..] = founders(&world);

@@ -37,7 +37,6 @@ pub(crate) fn queue(world: &World) -> GenerationRecord {
 
 pub(crate) fn queued(numbers: &[u64]) -> World {
     let mut world = World::founded();
-    world.upgrade();
     enqueue(&mut world, numbers);
     world
 }
@@ -82,7 +81,6 @@ fn unfit_orders_are_refused() {
     world.refuses("an earlier roster", "object-version-moved", Command::Order(order));
 
     let mut world = World::founded_with(|body| body.threshold = Threshold(4));
-    world.upgrade();
     let order = world.generation_order(vec![holder(1)], 2048);
     world.refuses("4 of 5", "malformed", Command::Order(order));
 }
@@ -220,8 +218,8 @@ fn below_version_5_a_change_of_roster_or_approval_rule_abandons_the_queue() {
         policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
     });
     for change in [replacement(5, 1), stricter] {
-        let mut world = queued(&[1, 2]);
-        world.put(table::LOG_VERSION, &[], encode(&4_u16));
+        let mut world = World::legacy_at(4);
+        enqueue(&mut world, &[1, 2]);
         enqueue(&mut world, &[3]);
         world.begin_generation();
         reach(&mut world);
@@ -235,10 +233,10 @@ fn below_version_5_a_change_of_roster_or_approval_rule_abandons_the_queue() {
 
 #[test]
 fn roster_change_writes_nothing_new_where_no_key_was_ordered() {
-    let mut world = World::founded();
+    let mut world = World::legacy_at(3);
     reach(&mut world);
     world.must_order(replacement(5, 1));
-    assert_eq!(world.records_in(table::GENERATION), 0, "a node of version 3 would reach another state");
+    assert_eq!(world.records_in(table::GENERATION), 0, "a stored log would reach another root");
 }
 
 #[test]
@@ -259,7 +257,6 @@ fn stop_takes_a_key_out_of_the_queue() {
 #[test]
 fn proof_holds_for_its_key_alone_and_outlasts_the_roster() {
     let mut world = World::founded();
-    world.upgrade();
     reach(&mut world);
     world.must_order(roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".parse().unwrap()));
     let [proof, other] = [1, 2].map(|number| world.generate_as_if(holder(number), number as usize));

@@ -57,7 +57,6 @@ impl Cluster {
             body.nodes.truncate(3);
             (body.threshold, body.liars) = (Threshold(2), 0);
         });
-        world.upgrade();
         enqueue(&mut world, &[1]);
         let site = |number| Site {
             generations: RsaGenerations::new(

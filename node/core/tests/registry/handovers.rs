@@ -25,7 +25,6 @@ struct Renewal {
 impl Renewal {
     fn without_handover() -> Self {
         let (mut world, [holder, _]) = World::certified();
-        world.upgrade();
         let old = Card::p384(&world.card_ca, 11, |params| set_validity(params, NOW.minus(DAY), NOW.plus(30 * DAY)));
         let hpki = world.hpki_card(12, &holder.subject);
         world.must_bind(holder.credential, &old, None);
@@ -229,9 +228,8 @@ fn only_a_valid_my_number_card_of_an_active_holder_makes_one() {
 
 #[test]
 fn a_log_below_version_5_has_none() {
-    let (mut world, [holder, _]) = World::ready();
-    let entry = LogEntry::new(NOW, world.handover(holder.credential, &holder.card, None));
-    assert_eq!(entry.version, 5);
+    let (mut world, [holder, _]) = World::ready_from(World::generated_in(World::legacy_at(4)));
+    let entry = LogEntry::for_log(NOW, world.handover(holder.credential, &holder.card, None), 5);
     world.refuses_bytes("version", "log-version-unused", entry.encode().unwrap(), false);
 }
 

@@ -119,7 +119,7 @@ fn an_imported_credential_that_is_destroyed_says_imported_and_keeps_its_key_take
 
 #[test]
 fn what_may_not_be_imported_is_refused_and_leaves_nothing() {
-    let (mut world, holders) = World::generated();
+    let (mut world, holders) = World::generated_ed25519(World::founded());
     let other_holder = holders[0].enrolment();
     let generated = EncodedPoint::new(world.group_key(holders[0].credential));
     let point = |digits: &str| EncodedPoint::new(hex::decode(digits).unwrap().try_into().unwrap());

@@ -16,11 +16,6 @@ use warifu_testkit::{HOUR, World, identity, name};
 
 use crate::support::{Steps as _, install, policy};
 
-pub(crate) fn upgraded(mut world: World) -> World {
-    world.upgrade();
-    world
-}
-
 fn posting(world: &World, order: &Order, officer: &str) -> Posting {
     let batch = order.body.digest();
     Posting { order: order.clone(), batch, by: world.officers.signature(&Posting::message(batch, batch), officer) }
@@ -79,8 +74,7 @@ fn facility(world: &mut World, number: usize) -> Order {
 
 #[test]
 fn concurrent_approvals_both_count_and_the_applied_binding_leaves_no_certificate_behind() {
-    let (world, [doctor, _]) = World::certified();
-    let mut world = upgraded(world);
+    let (mut world, [doctor, _]) = World::certified();
     let binding = world.binding(doctor.credential, &doctor.card, None);
     let OrderCommand::BindAuthenticator { certificate, .. } = binding.clone() else { unreachable!() };
     let order = world.approved(binding, &[]);
@@ -106,7 +100,7 @@ fn concurrent_approvals_both_count_and_the_applied_binding_leaves_no_certificate
 
 #[test]
 fn only_officers_put_anything_there_and_every_signature_is_verified() {
-    let mut world = upgraded(World::founded_with(|body| body.officers[2].role = OfficerRole::Auditor));
+    let mut world = World::founded_with(|body| body.officers[2].role = OfficerRole::Auditor);
     let order = world.approved(policy(|policy| policy.session_signatures_max = 9), &["so-1"]);
     let valid = posting(&world, &order, "op-1");
     type Edit<'a> = &'a dyn Fn(&World, &mut Posting);
@@ -158,7 +152,7 @@ fn only_officers_put_anything_there_and_every_signature_is_verified() {
 
 #[test]
 fn an_officer_is_removed_with_the_consent_of_sites_and_can_neither_decline_that_nor_spoil_other_orders() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     let other = world.approved(OrderCommand::Resume { credential: [1; 16].into() }, &["op-3"]);
     world.must(post(&world, &other, "op-3"));
     let cluster = world.store.cluster().unwrap();
@@ -195,7 +189,7 @@ fn an_officer_is_removed_with_the_consent_of_sites_and_can_neither_decline_that_
 
 #[test]
 fn a_declined_order_stays_declined_and_does_not_hold_up_its_batch() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     let [unwanted, wanted, own] = [1, 2, 3].map(|number| facility(&mut world, number));
     let postings = [&unwanted, &wanted, &own].map(|order| posting(&world, order, "so-1"));
     world.must(Command::Inbox(InboxCommand::Post(postings.into())));
@@ -216,8 +210,7 @@ fn a_declined_order_stays_declined_and_does_not_hold_up_its_batch() {
 
 #[test]
 fn an_order_says_when_its_object_has_moved_on_and_why_it_is_blocked() {
-    let (world, [doctor, _]) = World::generated();
-    let mut world = upgraded(world);
+    let (mut world, [doctor, _]) = World::generated();
     let binding = world.binding(doctor.credential, &doctor.card, None);
     let mut body = world.order_body(binding);
     let written = body.object_version;
@@ -244,7 +237,7 @@ fn an_order_says_when_its_object_has_moved_on_and_why_it_is_blocked() {
 
 #[test]
 fn a_batch_is_listed_in_sequence_expires_and_leaves_nothing_behind() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     let orders: Vec<Order> = (0..300).map(|number| facility(&mut world, number)).collect();
     for part in orders.chunks(INBOX_COMMAND_ORDERS_MAX) {
         let postings = part.iter().map(|order| posting(&world, order, "op-1")).collect();
@@ -271,7 +264,7 @@ fn an_officer_who_fills_the_inbox_does_not_block_the_others() {
         (table::INBOX_USAGE, (INBOX_KEPT_ORDERS_MAX - 1, 0)),
         (table::INBOX_USAGE, (1, INBOX_KEPT_BYTES_MAX - 100)),
     ] {
-        let mut world = upgraded(World::founded());
+        let mut world = World::founded();
         world.put(counter, b"op-1", encode(&nearly_full));
         assert_eq!(inbox_used_percent(&world.store, &name("op-1")), Ok(99));
         let [last, surplus] = [1, 2].map(|number| facility(&mut world, number));
@@ -284,8 +277,7 @@ fn an_officer_who_fills_the_inbox_does_not_block_the_others() {
 #[test]
 fn ended_orders_leave_the_limit_of_open_ones_from_version_4_on() {
     for (version, percent) in [(3_u16, 100), (4, 99)] {
-        let mut world = upgraded(World::founded());
-        world.put(table::LOG_VERSION, &[], encode(&version));
+        let mut world = World::legacy_at(version);
         for counter in [table::INBOX_USAGE, table::INBOX_OPEN_USAGE] {
             world.put(counter, b"op-1", encode(&(INBOX_ORDERS_PER_OFFICER_MAX - 1, 0_u64)));
         }
@@ -298,7 +290,7 @@ fn ended_orders_leave_the_limit_of_open_ones_from_version_4_on() {
 
 #[test]
 fn key_generations_are_submitted_one_at_a_time() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::founded();
     for number in [1, 2] {
         let enrolments = vec![crate::support::enrolment(number, &format!("doctor-{number}"))];
         let order = world.order(OrderCommand::Enrol { enrolments });

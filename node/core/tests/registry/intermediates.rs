@@ -57,9 +57,7 @@ fn the_list_of_an_intermediate_ca_is_taken_with_its_certificate_and_lets_its_car
     let order = binding(&mut world, &holder, &card, Some(&holder.card), &ca);
     world.refuses_order("without its CA's list", "crl-missing", order.clone());
     let list = ca.crl(1, world.now, &[]);
-    let bare = world.list_commands(&list, 1);
-    world.must(bare[0].clone());
-    world.refuses("without its CA's certificate", "crl-refused", bare[1].clone());
+    assert_eq!(world.load_list(&list, 1).outcome.expect_err("without its CA's certificate").code(), "crl-refused");
     assert_eq!(load(&mut world, &list, 1, &ca.der), Ok(Applied::CrlActive));
     let vouched_by = |ca: &Ca| world.store.crls_of(ca.spki()).unwrap().pop().unwrap().1.vouched_by;
     assert_eq!((vouched_by(&ca), vouched_by(&world.card_ca)), (Some(world.card_ca.spki()), None));
@@ -139,7 +137,6 @@ fn what_a_revoked_intermediate_ca_issued_ends_at_once() {
 #[test]
 fn an_older_crl_undoes_no_revocation_when_an_intermediate_ca_returns() {
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     let ca = world.card_ca.under(551, "Trial JPKI Sub CA", |_| {});
     let card = Card::rsa(&ca, 552, |_| {});
     let [older, same_number] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
@@ -165,7 +162,6 @@ fn an_older_crl_undoes_no_revocation_when_an_intermediate_ca_returns() {
 #[test]
 fn a_ca_that_is_put_on_hold_after_a_recovery_returns_with_its_last_crl() {
     let (mut world, _) = World::ready();
-    world.upgrade();
     let ca = world.card_ca.under(571, "Trial JPKI Sub CA", |_| {});
     let [older, last] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
     load(&mut world, &last, 6, &ca.der).unwrap();
@@ -181,9 +177,8 @@ fn a_ca_that_is_put_on_hold_after_a_recovery_returns_with_its_last_crl() {
 }
 
 #[test]
-fn a_log_of_version_4_forgets_the_crl_numbers_of_a_revoked_ca_as_released_nodes_do() {
-    let (mut world, _) = World::ready();
-    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+fn a_log_of_version_4_forgets_the_crl_numbers_of_a_revoked_ca() {
+    let (mut world, _) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let ca = world.card_ca.under(561, "Trial JPKI Sub CA", |_| {});
     let [older, last] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
     load(&mut world, &last, 6, &ca.der).unwrap();
@@ -196,7 +191,6 @@ fn a_log_of_version_4_forgets_the_crl_numbers_of_a_revoked_ca_as_released_nodes_
 fn an_intermediate_ca_stays_revoked_if_its_own_crl_comes_in_the_same_set() {
     for is_root_first in [true, false] {
         let (mut world, _) = World::ready();
-        world.upgrade();
         let ca = world.signing_ca.under(581, "Trial HPKI Sub CA", |_| {});
         let (first, second) = (ca.crl(1, world.now, &[]), ca.crl(2, world.now, &[]));
         load(&mut world, &first, 1, &ca.der).unwrap();
@@ -211,7 +205,6 @@ fn an_intermediate_ca_stays_revoked_if_its_own_crl_comes_in_the_same_set() {
 #[test]
 fn a_revoked_intermediate_ca_keeps_no_other_crl_of_a_set_out() {
     let (mut world, _) = World::ready();
-    world.upgrade();
     let cas = [591, 592].map(|serial| world.signing_ca.under(serial, &format!("CA {serial}"), |_| {}));
     let [of_held, of_good] = cas.each_ref().map(|ca| ca.crl(1, world.now, &[]));
     world.must_load_signing_list(2, &[591]);
@@ -224,7 +217,6 @@ fn a_revoked_intermediate_ca_keeps_no_other_crl_of_a_set_out() {
 #[test]
 fn one_set_renews_the_stale_crls_of_a_root_and_its_intermediate_ca() {
     let (mut world, _) = World::ready();
-    world.upgrade();
     let ca = world.signing_ca.under(601, "Trial HPKI Sub CA", |_| {});
     world.now = world.now.plus(4 * DAY);
     let (of_root, of_ca) = (world.signing_ca.crl(2, world.now, &[]), ca.crl(1, world.now, &[]));
@@ -233,10 +225,8 @@ fn one_set_renews_the_stale_crls_of_a_root_and_its_intermediate_ca() {
 }
 
 #[test]
-fn a_log_of_version_4_checks_the_intermediate_cas_of_a_set_as_released_nodes_do() {
-    let (mut world, _) = World::ready();
-    world.upgrade();
-    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+fn a_log_of_version_4_checks_the_intermediate_cas_of_a_set_with_its_order() {
+    let (mut world, _) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let ca = world.signing_ca.under(611, "Trial HPKI Sub CA", |_| {});
     let (of_root, of_ca) = (world.signing_ca.crl(2, world.now, &[611]), ca.crl(1, world.now, &[]));
     assert_eq!(load_set(&mut world, &[&of_root, &of_ca], &[&ca]), Ok(vec![]));
@@ -249,7 +239,7 @@ fn a_holders_certificate_of_an_intermediate_ca_is_installed_while_its_ca_is_good
     let (mut world, [holder, _]) = World::generated();
     let ca = world.signing_ca.under(531, "Trial HPKI Sub CA", |_| {});
     let certificate =
-        ca.certify(holder.serial, &world.group_key(holder.credential), &holder.subject, holder.role, |_| {});
+        ca.certify(holder.serial, &world.public_key(holder.credential), &holder.subject, holder.role, |_| {});
     let order = OrderCommand::InstallCertificate {
         credential: holder.credential,
         certificate,
@@ -267,14 +257,14 @@ fn a_holders_certificate_of_an_intermediate_ca_is_installed_while_its_ca_is_good
 
 #[test]
 fn from_version_5_an_installation_or_a_crl_keeps_the_certificate_of_its_ca() {
-    let (mut world, [holder, _]) = World::generated();
+    let (mut world, [holder, _]) = World::generated_in(World::legacy_at(4));
     let [first, second] = [541, 542].map(|serial| world.signing_ca.under(serial, &format!("CA {serial}"), |_| {}));
-    let [certificate, of_second] = [&first, &second]
-        .map(|ca| ca.certify(holder.serial, &world.group_key(holder.credential), &holder.subject, holder.role, |_| {}));
+    let [certificate, of_second] = [&first, &second].map(|ca| {
+        ca.certify(holder.serial, &world.public_key(holder.credential), &holder.subject, holder.role, |_| {})
+    });
     let found =
         |world: &World| [&certificate, &of_second].map(|der| intermediates_of(&world.store, der).unwrap().unwrap());
     let [list, second_list] = [&first, &second].map(|ca| ca.crl(1, world.now, &[]));
-    world.put(table::LOG_VERSION, &[], encode(&4_u16));
     load(&mut world, &list, 1, &first.der).unwrap();
     assert_eq!(found(&world), [vec![], vec![]], "a released node stores nothing");
 

@@ -1,14 +1,13 @@
 //! Facts, searches and counts about the keys of credentials.
 
 use warifu_core::directory::{HolderIndex, answer, answer_all, changed_credentials, next_key_view};
-use warifu_core::registry::{self, Overlay, Registry as _};
+use warifu_core::registry::{self, Overlay};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Lookup, Search};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::key_directory::{
     KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysRow, NextKeyStage, OriginKind, RSA_2048_ENDS, runs_past_2030,
 };
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::wire::{OrderReply, View};
 use warifu_protocol::{Command, CredentialId, OrderCommand, Origin, SubjectFields};
 use warifu_testkit::{World, name};
 
@@ -150,19 +149,6 @@ fn the_view_for_a_next_csr_has_the_present_name() {
         (view.credential, view.epoch, view.subject, view.version),
         (NEXT, proof.epoch, subject, world.credential(credential).version)
     );
-}
-
-#[test]
-fn a_released_coordinator_gets_no_proof_or_event_that_it_cannot_read() {
-    let (mut world, credential) = with_rsa_key();
-    let proofs = View::OriginProofs(vec![world.switch_as_if(credential, NEXT, 1)]);
-    for view in [proofs, View::History(world.store.history(credential).unwrap())] {
-        let is_new = |version| {
-            let told = format!("{:?}", OrderReply::View(Some(view.clone())).in_version(version));
-            ["NextKey", "KeySwitched", "FormerKey"].iter().any(|name| told.contains(name))
-        };
-        assert_eq!([4, 5].map(is_new), [false, true]);
-    }
 }
 
 #[test]

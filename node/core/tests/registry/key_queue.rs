@@ -15,7 +15,7 @@ use warifu_testkit::{DAY, World, name, node_entry};
 
 use crate::generation::{abort, enqueue, holder, id, queue, queued};
 use crate::inbox::{decline, endorse, listed, post, submit_all};
-use crate::recovery::{Disaster, ready};
+use crate::recovery::Disaster;
 use crate::roster::{reach, replacement, roster, without};
 use crate::support::{Steps as _, policy};
 
@@ -99,7 +99,7 @@ fn generate_and_verify(world: &mut World, trial_key: usize) -> CredentialId {
 
 /// The first keys 71 and 72 are queued, and then the next key 73.
 fn with_both_kinds() -> World {
-    let (mut world, [renewing, _]) = ready();
+    let (mut world, [renewing, _]) = World::ready();
     enqueue(&mut world, &[71, 72]);
     let order = world.next_key_order(&[(renewing.credential, id(73))], 2048);
     world.must(Command::Order(order));
@@ -132,8 +132,8 @@ fn a_single_order_inherits_no_void_attempts() {
 
 #[test]
 fn below_version_5_no_order_passes() {
-    let mut world = queued(&[1]);
-    world.put(table::LOG_VERSION, &[], encode(&4_u16));
+    let mut world = World::legacy_at(4);
+    enqueue(&mut world, &[1]);
     enqueue_single(&mut world, 2);
     assert_eq!(drain(&mut world), [1, 2].map(id));
 }

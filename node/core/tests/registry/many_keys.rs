@@ -93,38 +93,37 @@ fn an_idle_node_reads_its_keys_rarely_and_still_notices_work() {
 
 #[test]
 fn a_repair_waits_once_for_a_silent_holder_and_for_nothing_else() {
-    for (version, is_large) in [(3_u16, false), (4, true)] {
-        let mut all = with_copies(72, |record| record.share_nodes.retain(|holding| holding.node != node(4)));
-        all.world.put(table::LOG_VERSION, &[], encode(&version));
-        all.site(2).is_up = false;
-        let asked = Rc::new(RefCell::new(Vec::new()));
-        let noted = Rc::clone(&asked);
-        all.mischief = Box::new(move |_, effect| {
-            if let CeremonyEffect::AskShares { of, keys, .. } = &effect {
-                noted.borrow_mut().push((of.get(), keys.len()));
-            }
-            Some(effect)
-        });
-        let (site, held) =
-            (&all.sites[&4], StepBudget { starts: 0, may_ask: false, leads: false, batch: 64, scans: Scans::ALL });
-        let step =
-            site.ceremonies.step(&site.gate, all.world.now, &all.world.store, &site.disk, &mut all.rng, held, &InTurn);
-        assert!(step.effects.is_empty(), "signing leaves no room");
-        for _ in 0..2 {
-            (0..60).for_each(|_| all.step(4));
-            all.world.now = all.world.now.plus(5_000);
+    let mut all = with_copies(72, |record| record.share_nodes.retain(|holding| holding.node != node(4)));
+    all.site(2).is_up = false;
+    let asked = Rc::new(RefCell::new(Vec::new()));
+    let noted = Rc::clone(&asked);
+    all.mischief = Box::new(move |_, effect| {
+        if let CeremonyEffect::AskShares { of, keys, .. } = &effect {
+            noted.borrow_mut().push((of.get(), keys.len()));
         }
-        let records = all.world.store.credentials(None, usize::MAX).unwrap();
-        assert!(records.iter().all(|(_, record)| record.share_nodes.len() == 5), "{asked:?}");
-        assert_eq!(asked.borrow().iter().filter(|(of, _)| *of == 2).count(), 1, "{asked:?}");
-        assert_eq!(asked.borrow().iter().any(|(_, keys)| *keys > 16), is_large, "{asked:?}");
+        Some(effect)
+    });
+    let (site, held) =
+        (&all.sites[&4], StepBudget { starts: 0, may_ask: false, leads: false, batch: 64, scans: Scans::ALL });
+    let step =
+        site.ceremonies.step(&site.gate, all.world.now, &all.world.store, &site.disk, &mut all.rng, held, &InTurn);
+    assert!(step.effects.is_empty(), "signing leaves no room");
+    for _ in 0..2 {
+        (0..60).for_each(|_| all.step(4));
+        all.world.now = all.world.now.plus(5_000);
     }
+    let records = all.world.store.credentials(None, usize::MAX).unwrap();
+    assert!(records.iter().all(|(_, record)| record.share_nodes.len() == 5), "{asked:?}");
+    assert_eq!(asked.borrow().iter().filter(|(of, _)| *of == 2).count(), 1, "{asked:?}");
+    assert!(asked.borrow().iter().any(|(_, keys)| *keys > 16), "{asked:?}");
 }
 
 #[test]
 fn a_replacement_reads_all_keys_only_to_refuse() {
     let Sites { mut world, keys, .. } = Sites::with_keys(1);
-    let entry = LogEntry::new(world.now, Command::Order(world.order(replacement(3, 1)))).encode().unwrap();
+    let order = world.order(replacement(3, 1));
+    world.log_consents(&order);
+    let entry = LogEntry::new(world.now, Command::Order(order)).encode().unwrap();
     let mut short = world.credential(keys[0]);
     short.share_nodes.truncate(3);
     let refused = Some(Refusal::SharesLost { credential: keys[0], remaining: 2, needed: 3 });

@@ -6,8 +6,6 @@ use warifu_protocol::{
 };
 use warifu_testkit::{World, name};
 
-use crate::inbox::upgraded;
-
 fn naming(world: &mut World, command: OrderCommand, holder: &Name, subject: &SubjectFields) -> Order {
     let body = world.order_body(command);
     let named = body.holder_to_name(holder, subject);
@@ -22,8 +20,7 @@ fn standing(world: &World, order: &Order) -> Result<StopStanding, String> {
 
 #[test]
 fn order_for_another_holder_or_subject_is_refused() {
-    let (world, [physician, pharmacist]) = World::certified();
-    let mut world = upgraded(world);
+    let (mut world, [physician, pharmacist]) = World::certified();
     let (own, other) = (world.credential(physician.credential), world.credential(pharmacist.credential));
     let bind = world.binding(physician.credential, &physician.card, None);
     let renamed = SubjectFields::new("JP", None, "Goro Madoguchi", "77").unwrap();
@@ -36,19 +33,8 @@ fn order_for_another_holder_or_subject_is_refused() {
 }
 
 #[test]
-fn leader_cannot_skip_the_comparison_by_an_old_entry_version() {
-    let (world, [physician, _]) = World::ready();
-    let (mut world, credential) = (upgraded(world), physician.credential);
-    let subject = world.credential(credential).subject;
-    let order = naming(&mut world, OrderCommand::Revoke { credential }, &name("somebody-else"), &subject);
-    let entry = warifu_protocol::LogEntry::new(world.now, Command::Order(order));
-    assert_eq!(entry.version, 1);
-    world.refuses_bytes("version 1", "credential-state", entry.encode().unwrap(), true);
-}
-
-#[test]
-fn older_log_applies_a_named_order_as_released_nodes_do() {
-    let (mut world, [physician, _]) = World::ready();
+fn older_log_applies_a_named_order_without_comparing() {
+    let (mut world, [physician, _]) = World::ready_ed25519(World::legacy());
     let (credential, subject) = (physician.credential, world.credential(physician.credential).subject);
     let order = naming(&mut world, OrderCommand::Suspend { credential }, &name("somebody-else"), &subject);
     world.must(Command::Order(order));
@@ -56,8 +42,7 @@ fn older_log_applies_a_named_order_as_released_nodes_do() {
 
 #[test]
 fn stop_gets_a_receipt_only_for_the_holders_newest_credential() {
-    let (world, [physician, pharmacist]) = World::ready();
-    let mut world = upgraded(world);
+    let (mut world, [physician, pharmacist]) = World::ready();
     let record = world.credential(physician.credential);
     let revoke = |world: &mut World, credential| {
         naming(world, OrderCommand::Revoke { credential }, &record.holder, &record.subject)
@@ -94,8 +79,8 @@ fn stop_gets_a_receipt_only_for_the_holders_newest_credential() {
 
 #[test]
 fn stop_does_not_lose_to_a_rename() {
-    let (world, [physician, _]) = World::ready();
-    let (mut world, credential) = (upgraded(world), physician.credential);
+    let (mut world, [physician, _]) = World::ready();
+    let credential = physician.credential;
     let record = world.credential(credential);
     let stop = naming(&mut world, OrderCommand::Suspend { credential }, &record.holder, &record.subject);
     assert!(stop.body.names(&NamedHolder { holder: record.holder, subject: None }));

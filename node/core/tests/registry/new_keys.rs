@@ -9,7 +9,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{HOUR, World, identity, name};
 
-use crate::inbox::{decline, entry, post, upgraded};
+use crate::inbox::{decline, entry, post};
 use crate::support::{Steps as _, enrolment};
 
 fn holder(number: u8) -> Enrolment {
@@ -22,7 +22,10 @@ pub(crate) fn new_keys(holders: &[u8], bits: u16, dealer: &str) -> OrderCommand 
 
 /// Holders 1 and 2 get keys from op-1.
 pub(crate) fn ordered() -> (World, Order) {
-    let mut world = upgraded(World::founded());
+    ordered_in(World::founded())
+}
+
+pub(crate) fn ordered_in(mut world: World) -> (World, Order) {
     let order = world.order(new_keys(&[1, 2], 2048, "op-1"));
     world.must(Command::Order(order.clone()));
     (world, order)
@@ -43,7 +46,7 @@ pub(crate) fn deal(world: &mut World, order: &Order, number: u8) -> Command {
 
 #[test]
 fn an_order_for_new_keys_needs_two_security_officers_a_dealer_and_free_holders() {
-    let mut world = upgraded(World::founded_with(|body| body.officers[2].role = OfficerRole::Auditor));
+    let mut world = World::founded_with(|body| body.officers[2].role = OfficerRole::Auditor);
     world.refuses_approvals("one officer", "approvals-missing", new_keys(&[1], 2048, "so-1"), &["so-1"]);
     world.must_order(OrderCommand::Enrol { enrolments: vec![enrolment(99, "doctor-9")] });
     let too_many: Vec<u8> = (0..=DEALING_KEYS_MAX as u8).collect();

@@ -22,11 +22,10 @@ use crate::support::{Steps as _, enrolment, install, policy};
 pub(crate) const NEXT: KeyHandle = KeyHandle::new([0x4b; 16]);
 const THIRD: KeyHandle = KeyHandle::new([0; 16]);
 
-/// Returns a cluster with a physician who signs with an Ed25519 key.
+/// Returns a cluster with a physician who signs with an RSA key.
 fn ready() -> (World, Holder) {
     let (mut world, [physician, _]) = World::ready();
     (1..=5).for_each(|number| world.must_start(number));
-    world.upgrade();
     (world, physician)
 }
 
@@ -107,7 +106,10 @@ fn a_switch_changes_the_key_and_keeps_cards_and_sessions() {
     world.switch_as_if(credential, THIRD, 1);
     world.must_order(OrderCommand::Destroy { credential });
     let past = keys(&world, credential).former;
-    assert_eq!(Vec::from_iter(past.iter().map(|key| (key.handle, key.bits))), [(credential, None), (NEXT, Some(2048))]);
+    assert_eq!(
+        Vec::from_iter(past.iter().map(|key| (key.handle, key.bits))),
+        [(credential, Some(2048)), (NEXT, Some(2048))]
+    );
     for key in past {
         assert_eq!(world.store.credential_with_key(key.key.as_bytes()).unwrap(), Some(credential));
     }
@@ -185,7 +187,6 @@ fn the_order_needs_the_approvals_of_a_new_key_and_of_a_destruction() {
 #[test]
 fn no_key_rule_forbids_a_next_key_and_its_proof_names_the_credential() {
     let (mut world, physician) = ready();
-    world.convert();
     world.must_order(OrderCommand::SetKeyRules { rules: KeyRules { imports: false, dealers: false, ed25519: false } });
     let proof = world.switch_as_if(physician.credential, NEXT, 0);
     let key = Sha256::new(world.group_key(physician.credential));

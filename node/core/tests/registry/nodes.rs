@@ -2,7 +2,7 @@
 
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::EARLIER_BOOTS_MAX;
-use warifu_protocol::{BootId, Checkpoint, Command, NodeSigned, NodeStarted, Sha256, StoreId};
+use warifu_protocol::{BootId, Checkpoint, Command, LOG_ENTRY_VERSION, NodeSigned, NodeStarted, Sha256, StoreId};
 use warifu_testkit::{World, identity, node, rebuilt_root};
 
 /// A start that comes after all others which the tests know of.
@@ -15,7 +15,7 @@ fn started(world: &World, number: u8, edit: impl FnOnce(&mut NodeStarted)) -> No
         earlier,
         audit_size: 10,
         raft_index: 20,
-        log_version: 1,
+        log_version: LOG_ENTRY_VERSION,
     };
     edit(&mut body);
     identity(world.cluster(), number).sign(body)

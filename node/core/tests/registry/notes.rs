@@ -9,7 +9,6 @@ fn a_note_stands_in_the_history_with_its_officer_and_changes_nothing_else() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let annotate = |text: &str| OrderCommand::Annotate { credential, note: text.parse().unwrap() };
-    world.upgrade();
 
     let before = world.credential(credential);
     let order = world.order(annotate("on leave until May"));

@@ -46,7 +46,7 @@ fn with_two_cards() -> (World, Holder, Card) {
 
 #[test]
 fn what_becomes_of_a_card_stands_in_the_history_as_it_is() {
-    let (mut world, [holder, _]) = World::ready();
+    let (mut world, [holder, _]) = World::ready_ed25519(World::legacy());
     let life = |world: &World| -> Vec<CredentialChange> {
         world.store.history(holder.credential).unwrap().into_iter().map(|event| event.change).collect()
     };

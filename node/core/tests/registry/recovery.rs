@@ -9,24 +9,19 @@ use warifu_core::recovery::{
 use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, Command, CredentialId, Enrolment, KeyRules, NodeEntry, Order, OrderCommand, Sha256, StopCommand,
-    TerminalId, UnixMillis, chain_hash,
+    ClusterId, Command, CredentialId, Enrolment, KeyRules, LOG_ENTRY_VERSION, NodeEntry, Order, OrderCommand, Sha256,
+    StopCommand, TerminalId, UnixMillis, chain_hash,
 };
 use warifu_testkit::{DAY, DESK, Holder, World, identity, name, node, node_entry_of, node_key, rebuilt_root};
 
 use crate::roster::replacement;
+use crate::support::Steps as _;
 
 /// A cluster after its last backup point. Sites 2 and 3 journal its orders, and site 1 hides them.
 pub(crate) struct Disaster {
     pub(crate) world: World,
     pub(crate) point: MemoryStore,
     pub(crate) journal: Vec<JournalEntry>,
-}
-
-pub(crate) fn ready() -> (World, [Holder; 2]) {
-    let (mut world, holders) = World::ready();
-    world.upgrade();
-    (world, holders)
 }
 
 pub(crate) fn lines(entries: &[JournalEntry]) -> Vec<Option<JournalLine>> {
@@ -85,14 +80,7 @@ impl Disaster {
             }
             identity(cluster, site).sign(offer)
         };
-        PlanBody {
-            at: self.world.now.plus(1),
-            is_drill: false,
-            accepts_journal_gaps: false,
-            offers: (1..=3).map(offer).collect(),
-            added: Vec::new(),
-            replaces: Vec::new(),
-        }
+        PlanBody::new(self.world.now.plus(1), (1..=3).map(offer).collect())
     }
 
     pub(crate) fn signed(&self, body: PlanBody) -> (Plan, PlanFile) {
@@ -134,7 +122,7 @@ impl Disaster {
 fn later_restrictions_hold_though_one_site_hides_them() {
     use CredentialState::{Certified, Destroyed, Revoked, Suspended};
     for case in 0..5 {
-        let (world, [Holder { credential, .. }, other]) = ready();
+        let (world, [Holder { credential, .. }, other]) = World::ready();
         let card = world.credential(credential).authenticators[0].card;
         let (command, state) = [
             (OrderCommand::Revoke { credential }, Revoked),
@@ -167,7 +155,7 @@ fn later_restrictions_hold_though_one_site_hides_them() {
 
 #[test]
 fn orders_that_never_held_or_were_undone_before_the_point_do_not_come_back() {
-    let (mut world, [Holder { credential, .. }, _]) = ready();
+    let (mut world, [Holder { credential, .. }, _]) = World::ready();
     let expired = world.order(OrderCommand::Suspend { credential });
     let [destruction, no_stop] =
         [OrderCommand::Destroy { credential }, OrderCommand::RetireTerminal { terminal: DESK }]
@@ -195,7 +183,7 @@ fn orders_that_never_held_or_were_undone_before_the_point_do_not_come_back() {
 
 #[test]
 fn nothing_of_the_lost_log_can_be_used_again() {
-    let (mut world, [holder, other]) = ready();
+    let (mut world, [holder, other]) = World::ready();
     let session = world.must_open(holder.credential, &holder.card);
     world.must_order(OrderCommand::Suspend { credential: other.credential });
     let queued = Enrolment { credential: CredentialId::new([7; 16]), holder: name("queued"), ..holder.enrolment() };
@@ -217,7 +205,7 @@ fn nothing_of_the_lost_log_can_be_used_again() {
     assert!(world.session(session).closed && world.store.generation().unwrap().queued == 0);
     assert_eq!(world.store.dealing_epoch().unwrap().0, 1 << 24);
     world.refuses("an order that no journal has", "object-version-moved", Command::Order(resumption));
-    world.refuses("a lost order", "inbox-refused", Command::Order(facility));
+    world.refuses("a lost order", "order-lost", Command::Order(facility));
     world.refuses_order("a retired terminal", "terminal-exists", enrol_terminal);
     world.refuses_order("a revoked credential", "credential-exists", OrderCommand::Enrol { enrolments: vec![queued] });
     let fresh = world.statement(holder.credential);
@@ -233,7 +221,7 @@ fn nothing_of_the_lost_log_can_be_used_again() {
 
 #[test]
 fn offers_that_do_not_fit_together_give_no_plan() {
-    let mut disaster = Disaster::after(ready().0);
+    let mut disaster = Disaster::after(World::ready_from(World::generated_in(World::unconverted())).0);
     let [fourth, fifth] = [4, 5].map(|site| disaster.world.order(replacement(site, 1)));
     disaster.note(&fifth, None);
     let changed = |change: &dyn Fn(&mut PlanBody)| {
@@ -262,7 +250,7 @@ fn offers_that_do_not_fit_together_give_no_plan() {
 
 #[test]
 fn a_plan_needs_its_own_approvals_every_consent_and_each_sites_journal() {
-    let mut disaster = Disaster::after(ready().0);
+    let mut disaster = Disaster::after(World::ready_from(World::generated_in(World::unconverted())).0);
     let (_, other) = disaster.signed(PlanBody { replaces: vec![Sha256::new([1; 32])], ..disaster.body(|_| {}) });
     let ((plan, file), genesis) = (disaster.signed(disaster.body(|_| {})), disaster.world.genesis.clone());
     for (approvals, consents, text) in [
@@ -310,7 +298,6 @@ fn a_journal_covers_a_point_unless_a_later_line_is_missing() {
 #[test]
 fn a_card_or_facility_that_came_and_went_after_the_point_stays_stopped() {
     let (mut world, [Holder { credential, card, .. }, _]) = World::certified();
-    world.upgrade();
     let (binding, facility) = (world.binding(credential, &card, None), name("late"));
     let mut disaster = Disaster::after(world);
     disaster.order(binding.clone());
@@ -329,7 +316,7 @@ fn a_card_or_facility_that_came_and_went_after_the_point_stays_stopped() {
 
 #[test]
 fn a_crl_that_was_superseded_after_the_point_is_refused_and_one_site_cannot_block_the_newest() {
-    let mut disaster = Disaster::after(ready().0);
+    let mut disaster = Disaster::after(World::ready().0);
     let [older, newest] = [2, 3].map(|number| disaster.world.card_ca.crl(number, disaster.world.now, &[]));
     disaster.world.must_load_list(&newest, 3);
     let mut numbers = CrlNumbers::default();
@@ -346,8 +333,7 @@ fn a_crl_that_was_superseded_after_the_point_is_refused_and_one_site_cannot_bloc
 
 #[test]
 fn a_point_from_before_the_conversion_recovers_a_strict_cluster() {
-    let (mut world, [Holder { credential, .. }, _]) = World::ready();
-    world.put(registry::table::LOG_VERSION, &[], registry::encode(&4_u16));
+    let (world, [Holder { credential, .. }, _]) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let mut disaster = Disaster::after(world);
     disaster.world.upgrade();
     disaster.order(OrderCommand::Revoke { credential });
@@ -357,7 +343,7 @@ fn a_point_from_before_the_conversion_recovers_a_strict_cluster() {
 
     let mut world = disaster.recover();
     let cluster = world.store.cluster().unwrap();
-    assert_eq!((cluster.key_rules(), registry::log_version(&world.store).unwrap()), (rules, 5));
+    assert_eq!((cluster.key_rules(), registry::log_version(&world.store).unwrap()), (rules, LOG_ENTRY_VERSION));
     assert_eq!(*world.roster_chain().cluster(), cluster);
     assert_eq!(world.credential(credential).state, CredentialState::Revoked);
     world.refuses_order("officers alone", "consents-missing", replacement(5, 1));
@@ -374,8 +360,8 @@ fn a_strict_plan_takes_no_offer_with_an_unconsented_replacement() {
 
 /// Returns a converted cluster whose sites still held one operator's revocation at the point.
 fn with_overtaken_revocation() -> (Disaster, Order, CredentialId) {
-    let (mut world, [Holder { credential, .. }, _]) = ready();
-    let revocation = world.order(OrderCommand::Revoke { credential });
+    let (mut world, [Holder { credential, .. }, _]) = World::ready_from(World::generated_in(World::unconverted()));
+    let revocation = world.approved(OrderCommand::Revoke { credential }, &["op-1"]);
     world.convert();
     let chain = world.roster_chain();
     let mut disaster = Disaster::after(world);
@@ -411,7 +397,7 @@ fn pointers(value: &Value, own: &str) -> Vec<String> {
 
 #[test]
 fn whatever_one_site_signs_as_its_offer_the_plan_is_refused_or_keeps_the_revocation() {
-    let (world, [Holder { credential, .. }, other]) = ready();
+    let (world, [Holder { credential, .. }, other]) = World::ready();
     let mut disaster = Disaster::after(world);
     disaster.order(OrderCommand::Revoke { credential });
     disaster.order(OrderCommand::EnrolFacility { facility: name("late") });

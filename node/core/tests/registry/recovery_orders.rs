@@ -10,17 +10,17 @@ use warifu_core::registry::{self, Carried, MemoryStore, Registry as _};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    Command, CredentialId, KeyRules, LogEntry, NodeEntry, Order, OrderCommand, Period, RecoveryFate, Refusal,
-    RetentionOrder, RetentionRule, StopCommand, UnixMillis,
+    Command, CredentialId, KeyRules, LOG_ENTRY_VERSION, LogEntry, NodeEntry, Order, OrderCommand, Period, RecoveryFate,
+    Refusal, RetentionOrder, RetentionRule, StopCommand, UnixMillis,
 };
 use warifu_testkit::{
-    Card, DAY, Holder, World, apply_to, assert_each_variant, golden, identity, name, node, node_entry_of, node_key,
+    Card, DAY, Holder, World, apply_to, assert_each_variant, golden, name, node, node_entry_of, node_key,
     trial_key_pair,
 };
 
 use crate::inbox::{endorse, post};
 use crate::new_keys::new_keys;
-use crate::recovery::{Disaster, lines, read, ready};
+use crate::recovery::{Disaster, lines, read};
 use crate::support::{enrolment, install};
 
 /// A log index after every point of these tests.
@@ -39,9 +39,7 @@ fn every_kind() -> Vec<OrderCommand> {
 }
 
 fn legacy_and_strict() -> [Disaster; 2] {
-    let mut legacy = World::founded();
-    legacy.upgrade();
-    [legacy, World::strict(KeyRules::default())].map(Disaster::after)
+    [World::unconverted(), World::strict(KeyRules::default())].map(Disaster::after)
 }
 
 /// Returns a strict cluster with one certified RSA key.
@@ -57,7 +55,7 @@ pub(crate) fn with_rsa_key() -> (World, CredentialId) {
 }
 
 fn with_legacy_key() -> (World, CredentialId) {
-    let (world, [holder, _]) = ready();
+    let (world, [holder, _]) = World::ready_from(World::generated_in(World::legacy_at(4)));
     (world, holder.credential)
 }
 
@@ -127,7 +125,7 @@ fn signings(world: &mut World, command: OrderCommand) -> Vec<Order> {
 fn log_and_plan_agree_on_who_may_give_each_kind_of_order() {
     const OF_AUTHORITY: [&str; 6] =
         ["approval", "consent", "officer-", "signature-invalid", "revocation-incomplete", "key-rule"];
-    for mut disaster in legacy_and_strict() {
+    for mut disaster in [World::legacy_at(5), World::strict(KeyRules::default())].map(Disaster::after) {
         let orders =
             Vec::from_iter(every_kind().into_iter().flat_map(|command| signings(&mut disaster.world, command)));
         let mut verdicts = Vec::new();
@@ -178,7 +176,7 @@ fn no_kind_of_order_that_a_recovery_undid_is_called_applied() {
             orders.into_iter().partition(|order| JournalEntry::records(&order.body.command));
         lost.iter().for_each(|order| disaster.note(order, LATER));
         let world = disaster.recover();
-        let expected = Refusal::order_lost(world.store.cluster().unwrap().is_strict());
+        let expected = Refusal::OrderLost;
         for order in lost {
             assert_eq!(fact(&world.store, &order), "lost");
             for command in
@@ -196,7 +194,7 @@ fn no_kind_of_order_that_a_recovery_undid_is_called_applied() {
 
 #[test]
 fn an_order_whose_work_was_unfinished_at_the_point_is_lost() {
-    let (mut world, [holder, _]) = ready();
+    let (mut world, [holder, _]) = World::ready();
     let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
     let orders = [
         world.generation_order(vec![enrolment(71, "queued")], 2048),
@@ -221,7 +219,7 @@ fn an_order_whose_work_was_unfinished_at_the_point_is_lost() {
 
 #[test]
 fn one_site_cannot_have_an_order_that_holds_called_lost() {
-    let (mut world, [holder, Holder { credential, .. }]) = ready();
+    let (mut world, [holder, Holder { credential, .. }]) = World::ready();
     let earlier = world.order(OrderCommand::EnrolFacility { facility: name("early") });
     world.must(Command::Order(earlier.clone()));
     let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
@@ -246,7 +244,7 @@ fn one_site_cannot_have_an_order_that_holds_called_lost() {
     assert_eq!(orders.each_ref().map(|order| fact(&store, order)), ["applied", "applied", "applied", "lost"]);
     // The log would never take this stop, so it gets no receipt.
     let checked = registry::check_stop(&store, disaster.world.now, &StopCommand::Order(orders[3].clone()));
-    assert_eq!(checked.unwrap(), Err(Refusal::order_lost(false)));
+    assert_eq!(checked.unwrap(), Err(Refusal::OrderLost));
 }
 
 #[test]
@@ -365,28 +363,22 @@ fn a_carried_order_has_its_journalled_time_between_the_point_and_the_plan() {
         let (store, carried) =
             derive(&disaster, &disaster.signed(disaster.body(|offer| offer.journal = journal.clone())));
         let event = store.history(credential).unwrap().pop().unwrap();
-        let entry = Box::new(LogEntry::for_log(point.plus(expected), Command::Order(order.clone()), 4));
+        let entry = Box::new(LogEntry::new(point.plus(expected), Command::Order(order.clone())));
         assert!(event.at == entry.at && is_carried(event.index), "{event:?}");
         assert_eq!(carried, [Carried::Applied { index: event.index, entry }]);
     }
 }
 
 #[test]
-fn with_a_site_of_version_4_a_legacy_plan_follows_that_version_and_says_so() {
-    for (mut disaster, expected) in legacy_and_strict().into_iter().zip(["applied", "lost"]) {
+fn only_a_stored_plan_of_a_legacy_cluster_follows_version_4() {
+    for (mut disaster, stored) in legacy_and_strict().into_iter().zip(["applied", "lost"]) {
         let order = disaster.order(OrderCommand::EnrolFacility { facility: name("late") });
-        let signed = disaster.signed(disaster.body(|offer| offer.journal.others.clear()));
-        assert_eq!(fact(&derive(&disaster, &signed).0, &order), expected);
-        assert_eq!(
-            signed.0.describe().concat().contains("Site 1 has offered with version 0.4.0"),
-            expected == "applied"
-        );
-        // The site may upgrade between its offer and its consent.
-        signed.0.check_journal(node(1), &Journals::default().into_extract(), false).unwrap();
+        let fact_after = |body| fact(&derive(&disaster, &disaster.signed(body)).0, &order);
+        assert_eq!(fact_after(of_version_4(&disaster)), stored);
+        assert_eq!(fact_after(disaster.body(|offer| offer.journal.others.clear())), "lost");
     }
 }
 
-/// Otherwise the sites of the two versions would derive different states.
 #[test]
 fn a_plan_that_follows_version_4_takes_stops_and_unfinished_orders_as_that_version_does() {
     for is_added in [true, false] {
@@ -397,7 +389,7 @@ fn a_plan_that_follows_version_4_takes_stops_and_unfinished_orders_as_that_versi
         if !is_added {
             disaster.note(&order, None);
         }
-        let mut body = disaster.body(|offer| offer.journal.others.clear());
+        let mut body = of_version_4(&disaster);
         body.added.extend(is_added.then_some(order));
         let signed = disaster.signed(body);
         let (store, _) = derive(&disaster, &signed);
@@ -408,19 +400,28 @@ fn a_plan_that_follows_version_4_takes_stops_and_unfinished_orders_as_that_versi
 }
 
 #[test]
-fn an_offer_of_version_4_is_refused_once_the_log_has_left_that_version() {
-    for (version, expected) in
-        [(4_u16, Ok(true)), (5, Err(RecoveryError::Outdated { site: node(1), witness: node(2) }))]
-    {
-        let mut world = World::founded();
-        world.put(registry::table::LOG_VERSION, &[], registry::encode(&version));
+fn a_new_plan_begins_its_log_at_the_newest_version_and_a_stored_one_at_its_points() {
+    for (world, stored) in [(World::legacy_at(4), 4), (World::strict_at_5(), 5)] {
         let disaster = Disaster::after(world);
-        let mut body = disaster.body(|offer| offer.journal.others.clear());
-        let mut honest = body.offers[1].body.clone();
-        honest.journal.complete(Extract::of_point(&disaster.point).unwrap());
-        body.offers[1] = identity(disaster.world.cluster(), 2).sign(honest);
-        assert_eq!(Plan::of(&disaster.world.genesis, body).map(|plan| plan.follows_version_4), expected);
+        let version_after = |body| registry::log_version(&derive(&disaster, &disaster.signed(body)).0).unwrap();
+        assert_eq!(version_after(disaster.body(|_| {})), LOG_ENTRY_VERSION);
+        assert_eq!(version_after(of_version_4(&disaster)), stored);
     }
+}
+
+#[test]
+fn no_site_consents_to_a_plan_of_another_version() {
+    let disaster = Disaster::after(World::founded());
+    let checked = |log_version| {
+        let plan = Plan::of(&disaster.world.genesis, PlanBody { log_version, ..disaster.body(|_| {}) })?;
+        plan.check_journal(node(1), &Journals::default().into_extract(), false)
+    };
+    assert_eq!(checked(Some(LOG_ENTRY_VERSION)), Ok(()));
+    for earlier in [None, Some(5)] {
+        assert_eq!(checked(earlier), Err(RecoveryError::PlanOutdated));
+    }
+    let version = LOG_ENTRY_VERSION + 1;
+    assert_eq!(checked(Some(version)), Err(RecoveryError::PlanTooNew { version }));
 }
 
 /// Returns what a site reads after a recovery, if it has only the plan's own journal.
@@ -496,14 +497,14 @@ fn a_point_before_a_recovery_needs_the_whole_journal_of_the_recovered_store() {
     assert!(!Journals::default().reaches(start + 7));
 }
 
-/// Returns a plan in which site 1 offers as version 4 does.
+/// Returns a stored plan in which site 1 has offered as version 4 did.
 fn of_version_4(disaster: &Disaster) -> PlanBody {
-    disaster.body(|offer| offer.journal.others.clear())
+    PlanBody { log_version: None, ..disaster.body(|offer| offer.journal.others.clear()) }
 }
 
 #[test]
 fn a_plan_of_version_4_calls_no_order_lost() {
-    let (mut world, [holder, other]) = ready();
+    let (mut world, [holder, other]) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
     let binding = world.order(binding);
     world.must(Command::Order(binding.clone()));
@@ -525,10 +526,11 @@ fn a_plan_of_version_4_calls_no_order_lost() {
 fn a_plan_of_version_4_keeps_a_doubtful_order_out_of_history_and_journal() {
     let (disaster, order, credential) = with_removed_officer(with_legacy_key());
     let claim = Restriction { order: order.clone(), index: LATER, summary: String::new() };
-    let body = disaster.body(|offer| {
+    let mut body = disaster.body(|offer| {
         offer.journal.others.clear();
         offer.journal.restrictions.push(claim.clone());
     });
+    body.log_version = None;
     let (store, _) = derive(&disaster, &disaster.signed(body.clone()));
     assert_eq!(state_of(&store, credential), CredentialState::Suspended);
     assert_ne!(store.history(credential).unwrap().pop().unwrap().order, Some(order.body.id));
@@ -540,6 +542,7 @@ fn a_plan_of_version_4_takes_a_retention_rule_from_fewer_than_t_journals() {
     let mut disaster = Disaster::after(with_legacy_key().0);
     disaster.order(NO_CARDS);
     let mut body = second_plan(&disaster, of_version_4(&disaster)).0.body;
+    body.log_version = None;
     let mut without = body.offers[0].body.clone();
     without.journal.restrictions.clear();
     without.journal.others.clear();

@@ -14,7 +14,6 @@ fn subject(common_name: &str) -> SubjectFields {
 #[test]
 fn a_holder_signs_under_the_old_name_until_a_certificate_under_the_new_one_is_installed() {
     let (mut world, [physician, _]) = World::ready();
-    world.upgrade();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);
     let before = world.credential(credential);
@@ -35,7 +34,7 @@ fn a_holder_signs_under_the_old_name_until_a_certificate_under_the_new_one_is_in
     );
     assert_eq!((event.order, event.officers), (Some(id), vec![name("op-1"), name("op-2")]));
 
-    let key = world.group_key(credential);
+    let key = world.public_key(credential);
     let installation = |world: &World, serial, subject: &SubjectFields| {
         install(credential, world.signing_ca.certify(serial, &key, subject, physician.role, |_| {}))
     };
@@ -50,7 +49,6 @@ fn a_holder_signs_under_the_old_name_until_a_certificate_under_the_new_one_is_in
 #[test]
 fn a_new_name_takes_two_operators_and_a_key_that_lives() {
     let (mut world, [physician, pharmacist]) = World::ready();
-    world.upgrade();
     let rename = |credential| OrderCommand::Rename { credential, subject: subject("Hanako Yakuzai") };
     let order = rename(physician.credential);
     world.refuses_approvals("one operator", "approvals-missing", order.clone(), &["op-1"]);

@@ -2,21 +2,33 @@
 
 use warifu_core::registry::consent_rule;
 use warifu_protocol::{
-    Command, Consent, ConsentDemand, InboxCommand, InboxState, LogEntry, NodeSigned, Order, PinError, Refusal,
+    Command, Consent, ConsentDemand, GenesisBody, InboxCommand, InboxState, NodeSigned, Order, PinError, Refusal,
     RosterChain, SiteDeclining, Threshold, chain_hash,
 };
-use warifu_testkit::{World, identity, node};
+use warifu_testkit::{World, identity, make_legacy, node};
 
-use crate::inbox::{entry, post, upgraded};
+use crate::inbox::{entry, post};
 use crate::roster::{reach, replacement};
 
 /// Clusters of 2 of 3 and 3 of 5, with their thresholds.
 fn clusters() -> [(World, u8); 2] {
+    clusters_with(|_| {})
+}
+
+/// The same as stored legacy clusters at version 5, where the rule holds only once sites have demanded it.
+fn legacy_clusters() -> [(World, u8); 2] {
+    let mut all = clusters_with(make_legacy);
+    all.iter_mut().for_each(|(world, _)| world.use_version(5));
+    all
+}
+
+fn clusters_with(edit: fn(&mut GenesisBody)) -> [(World, u8); 2] {
     let small = World::founded_with(|body| {
+        edit(body);
         body.nodes.truncate(3);
         (body.threshold, body.liars) = (Threshold(2), 0);
     });
-    [(upgraded(small), 2), (upgraded(World::founded()), 3)]
+    [(small, 2), (World::founded_with(edit), 3)]
 }
 
 fn demand(world: &World, site: u8) -> Command {
@@ -35,7 +47,7 @@ pub(crate) fn consent_all(world: &mut World, order: &Order, sites: impl IntoIter
 
 #[test]
 fn rule_holds_once_t_sites_demand_it() {
-    for (mut world, threshold) in clusters() {
+    for (mut world, threshold) in legacy_clusters() {
         let mut forged = identity(world.cluster(), 1).sign(ConsentDemand {});
         forged.node = node(2);
         world.refuses("in another's name", "signature-invalid", Command::ConsentDemanded(forged));
@@ -44,13 +56,15 @@ fn rule_holds_once_t_sites_demand_it() {
             world.must(demand(&world, site));
             world.refuses("again", "order-replayed", demand(&world, site));
         }
-        assert!(consent_rule(&world.store).unwrap().holds);
+        world.refuses_order("officers alone", "consents-missing", replacement(1, 1));
+        world.must_order(replacement(1, 1));
+        assert!(consent_rule(&world.store).unwrap().holds, "a site that demanded it is gone, and it still holds");
     }
 }
 
 #[test]
 fn demand_of_a_replaced_store_does_not_count() {
-    for (mut world, threshold) in clusters() {
+    for (mut world, threshold) in legacy_clusters() {
         world.must(demand(&world, 1));
         world.must_order(replacement(1, 1));
         for site in 2..=threshold {
@@ -63,17 +77,12 @@ fn demand_of_a_replaced_store_does_not_count() {
 
 #[test]
 fn replacement_needs_t_consents_to_that_very_order() {
-    for (mut world, threshold) in clusters() {
-        for site in 1..=threshold {
-            world.must(demand(&world, site));
-        }
+    for (mut world, threshold) in clusters().into_iter().chain([(World::unconverted(), 3)]) {
         let (order, other) = (world.order(replacement(3, 1)), world.order(replacement(3, 2)));
         consent_all(&mut world, &other, 1..=threshold);
         consent_all(&mut world, &order, 1..threshold);
         let refusal = world.refuses("one short", "consents-missing", Command::Order(order.clone()));
         assert_eq!(refusal, Refusal::ConsentsMissing { needed: threshold, present: threshold - 1 });
-        let oldest_version = LogEntry::new(world.now, Command::Order(order.clone())).encode().unwrap();
-        world.refuses_bytes("in an entry of version 1", "consents-missing", oldest_version, true);
         let forged = NodeSigned { node: node(threshold), ..consent(&order, 1) };
         world.refuses("in another's name", "signature-invalid", Command::ReplacementConsented(forged));
         world.refuses("twice", "order-replayed", Command::ReplacementConsented(consent(&order, 1)));
@@ -81,16 +90,12 @@ fn replacement_needs_t_consents_to_that_very_order() {
         consent_all(&mut world, &order, [threshold]);
         world.must(Command::Order(order));
         assert_eq!(world.roster_chain().check_pin(chain_hash(world.cluster(), &[])), Ok(()));
-        assert!(consent_rule(&world.store).unwrap().holds, "a site that demanded it is gone, and it still holds");
     }
 }
 
 #[test]
 fn replacement_waits_in_the_inbox_where_a_site_objects_until_it_consents() {
     for (mut world, threshold) in clusters() {
-        for site in 1..=threshold {
-            world.must(demand(&world, site));
-        }
         let order = world.order(replacement(3, 1));
         world.must(post(&world, &order, "op-1"));
         let declining = SiteDeclining { order: order.body.digest(), reason: "node 3 runs".parse().unwrap() };
@@ -108,7 +113,7 @@ fn replacement_waits_in_the_inbox_where_a_site_objects_until_it_consents() {
 
 #[test]
 fn pin_refuses_a_later_replacement_without_consents() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::legacy_at(5);
     let genesis_pin = world.roster_chain().hash();
     world.must_order(replacement(5, 1));
     reach(&mut world);

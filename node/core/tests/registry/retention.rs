@@ -20,7 +20,6 @@ const fn erase_log(through: Period) -> OrderCommand {
 #[test]
 fn the_rule_needs_the_consent_of_sites_and_must_be_in_range() {
     let mut world = World::founded();
-    world.upgrade();
     assert_eq!(retention(&world.store).unwrap(), Retention::default());
     for (log_years, card_years) in [(0, 0), (101, 10), (5, 6)] {
         world.refuses_order("out of range", "policy-refused", set(log_years, card_years));
@@ -36,7 +35,6 @@ fn the_rule_needs_the_consent_of_sites_and_must_be_in_range() {
 #[test]
 fn an_order_erases_only_what_the_rule_no_longer_requires() {
     let mut world = World::founded();
-    world.upgrade();
     world.must_order(set(7, 5));
     let now = world.now;
     let a_month_early = |years| Period::older_than(years, now.plus(32 * DAY));
@@ -54,7 +52,6 @@ fn an_order_erases_only_what_the_rule_no_longer_requires() {
 #[test]
 fn a_rule_that_forbids_cards_lets_all_be_erased_but_not_those_that_are_kept_later() {
     let mut world = World::founded();
-    world.upgrade();
     world.must_order(set(10, 0));
     world.must_order(erase_cards("9999-12".parse().unwrap()));
     world.must_order(set(10, 10));
@@ -65,7 +62,7 @@ fn a_rule_that_forbids_cards_lets_all_be_erased_but_not_those_that_are_kept_late
 
 #[test]
 fn a_login_names_the_crl_that_was_active_for_its_card() {
-    let (mut world, [physician, _]) = World::ready();
+    let (mut world, [physician, _]) = World::ready_ed25519(World::legacy());
     let mut named = Vec::new();
     for number in [50, 51] {
         let before = world.entries.len();

@@ -6,9 +6,9 @@ use std::slice::from_ref;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{Holding, MembershipPlans, Registry, membership_applied};
 use warifu_protocol::{
-    AnchorKind, BootId, CeremonyAbort, Command, CommandClass, Consent, CredentialId, NodeEntry, NodeId, NodeStarted,
-    ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile, SpkiHash, StoreId,
-    verify_roster_chain,
+    AnchorKind, BootId, CeremonyAbort, Command, CommandClass, Consent, CredentialId, LOG_ENTRY_VERSION, NodeEntry,
+    NodeId, NodeStarted, ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile,
+    SpkiHash, StoreId, verify_roster_chain,
 };
 use warifu_testkit::{Ca, HOUR, Signer, World, identity, name, node, node_entry};
 
@@ -56,7 +56,15 @@ fn sixth(world: &World) -> NodeIdentity {
 
 fn start(store: u8, boot: u8) -> NodeStarted {
     let (store, boot) = (StoreId::new([store; 16]), BootId::new([boot; 16]));
-    NodeStarted { store, incarnation: 1, boot, audit_size: 1, raft_index: 1, earlier: Vec::new(), log_version: 1 }
+    NodeStarted {
+        store,
+        incarnation: 1,
+        boot,
+        audit_size: 1,
+        raft_index: 1,
+        earlier: Vec::new(),
+        log_version: LOG_ENTRY_VERSION,
+    }
 }
 
 #[test]
@@ -314,7 +322,7 @@ fn a_key_is_generated_by_those_who_are_there_when_too_few_are_left_of_those_it_b
 
 #[test]
 fn a_refresh_ends_when_too_few_of_the_holders_are_left() {
-    let (mut world, [physician, _]) = World::generated_in(growing());
+    let (mut world, [physician, _]) = World::generated_ed25519(growing());
     world.must_order(OrderCommand::Refresh { credentials: vec![physician.credential] });
     comes(&mut world, 6);
     leaves(&mut world, 5);
@@ -333,7 +341,7 @@ fn gives_up(world: &mut World, number: u8) {
 #[test]
 fn a_refresh_never_waits_for_a_node_whose_shares_went_with_its_store() {
     let refreshing = || {
-        let (mut world, [physician, _]) = World::generated();
+        let (mut world, [physician, _]) = World::generated_ed25519(World::founded());
         world.must_order(OrderCommand::Refresh { credentials: vec![physician.credential] });
         (world, physician.credential)
     };
@@ -405,11 +413,10 @@ fn a_repair_ends_at_once_when_its_receiver_is_gone_and_goes_on_without_a_helper_
 
 #[test]
 fn a_site_that_comes_after_another_left_is_given_shares_in_an_epoch_of_which_that_one_has_none() {
-    let (mut world, [physician, _]) = World::generated_in(growing());
+    let (mut world, [physician, _]) = World::generated_ed25519(growing());
     leaves(&mut world, 5);
     comes(&mut world, 6);
     let sixth = sixth_starts(&mut world);
-    world.upgrade();
     let body = RepairStart { boot: BootId::new([1; 16]), credentials: vec![physician.credential] };
     world.refuses(
         "in the epoch of the one that left",
@@ -463,7 +470,7 @@ fn whoever_has_the_genesis_and_the_orders_comes_to_the_same_cluster() {
         (followed.revision(), orders[2..].to_vec())
     );
 
-    let text = serde_json::to_string(&RosterFile { orders: orders.clone(), consents: Vec::new() }).unwrap();
+    let text = serde_json::to_string(&RosterFile::of(&world.roster_chain())).unwrap();
     assert_eq!(RosterFile::follow(&text, &world.genesis), Ok(followed));
     assert!(RosterFile::follow("{\"orders\":[{}]}", &world.genesis).is_err());
     let facility = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });

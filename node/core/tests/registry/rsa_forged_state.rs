@@ -145,10 +145,9 @@ fn no_share_is_given_or_replaced_for_another_key_or_sharing() {
 
 #[test]
 fn a_repaired_share_opens_only_under_its_senders_terms() {
-    for (version, roster_ahead, is_repaired) in [(4_u16, 0, true), (4, 1, false), (3, 1, true)] {
+    for (roster_ahead, is_repaired) in [(0, true), (1, false)] {
         let mut all = lacking();
         all.site(4).disk.0.clear();
-        all.world.put(table::LOG_VERSION, &[], encode(&version));
         let (view, mut cluster) = (all.world.store.clone(), all.world.store.cluster().unwrap());
         cluster.roster_version.0 += roster_ahead;
         all.world.put(table::CLUSTER, &[], encode(&cluster));
@@ -163,7 +162,7 @@ fn a_repaired_share_opens_only_under_its_senders_terms() {
                 }
             }
         }
-        assert_eq!(stored, is_repaired, "version {version}, roster ahead by {roster_ahead}");
+        assert_eq!(stored, is_repaired, "roster ahead by {roster_ahead}");
     }
 }
 

@@ -4,8 +4,8 @@ use warifu_core::describe;
 use warifu_core::registry::{Registry as _, RsaRefreshStep, VoidCause, encode, table};
 use warifu_core::site::ShredWatch;
 use warifu_protocol::{
-    Blob, ClusterRecord, Command, CredentialId, Epoch, LogEntry, OrderCommand, RefreshStart, RsaRefresh,
-    RsaRefreshFault, RsaRefreshMessage as Message, Sha256,
+    Blob, ClusterRecord, Command, CredentialId, Epoch, OrderCommand, RefreshStart, RsaRefresh, RsaRefreshFault,
+    RsaRefreshMessage as Message, Sha256,
 };
 use warifu_testkit::{HOUR, World, identity, node};
 
@@ -58,19 +58,13 @@ fn keys_follow_the_roster_and_sign_after_every_entry() {
 }
 
 #[test]
-fn a_key_that_rests_on_t_sites_is_refreshed_once_all_sites_know_how() {
+fn a_key_that_rests_on_t_sites_is_refreshed() {
     let mut all = Sites::with_keys(1);
     for (new, old) in [(6, 1), (7, 2)] {
         all.add(new);
         all.start_new(new);
         all.remove(old);
     }
-    all.world.put(table::LOG_VERSION, &[], encode(&2_u16));
-    all.run_for(15_000);
-    assert_eq!(all.world.store.dealing_epoch().unwrap(), DEALT);
-    let order = OrderCommand::Refresh { credentials: all.keys.clone() };
-    all.world.refuses_order("in version 2", "credential-state", order);
-    all.world.upgrade();
     all.run_to(|step| step == RsaRefreshStep::Keys);
     assert_eq!(all.open().unwrap().dealers, nodes(&[3, 4, 5]));
     all.must_refresh(DEALT);
@@ -246,10 +240,6 @@ fn a_roster_that_rsa_keys_do_not_fit_is_refused_while_there_are_any() {
     let refusal = all.world.refuses("5 of 11", "roster-refused", order.clone());
     assert!(refusal.to_string().contains("330 shares"), "{refusal}");
 
-    let before = all.world.store.clone();
-    let released = LogEntry::new(all.world.now, order.clone()).in_version(2).encode().unwrap();
-    assert!(all.world.apply_bytes(released).verdict.outcome.is_ok(), "an entry of version 2 keeps its effect");
-    all.world.store = before;
     all.order(OrderCommand::Destroy { credential: all.keys[0] });
     all.world.must(order);
 }

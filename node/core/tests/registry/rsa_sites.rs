@@ -163,7 +163,6 @@ impl Sites {
     pub(crate) fn with_keys(count: usize) -> Self {
         let mut world = World::founded_with(|body| body.minority_threshold = true);
         (1..=5).for_each(|number| world.must_start(number));
-        world.upgrade();
         world.put(table::DEALING_EPOCH, &[], encode(&DEALT));
         let start = |number| (number, Site::start(identity(world.cluster(), number), Disk::default()));
         let sites = (1..=5).map(start).collect();
@@ -218,8 +217,14 @@ impl Sites {
     pub(crate) fn approved(&mut self, command: OrderCommand) -> Command {
         let needs_consent = command.class().needs_consent();
         let mut order = self.world.approved(command, &["so-1", "so-2"]);
-        let consent = |site: &Site| site.identity.sign(Consent { order: order.body.digest() });
+        let digest = order.body.digest();
+        let consent = |site: &Site| site.identity.sign(Consent { order: digest });
         order.consents = self.sites.values().filter(|_| needs_consent).map(consent).collect();
+        if order.body.command.replaces_store() {
+            for given in Vec::from_iter(self.sites.values().map(consent)) {
+                self.world.must(Command::ReplacementConsented(given));
+            }
+        }
         Command::Order(order)
     }
 

@@ -241,7 +241,6 @@ fn a_login_ends_the_holders_session_at_the_same_terminal_and_no_other() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let ward = TerminalId::new([0xda; 16]);
     enrol_terminal(&mut world, ward);
-    world.upgrade();
     let open_at = |world: &mut World, terminal: TerminalId, credential, card: &Card| {
         let statement = Statement { terminal, ..world.statement(credential) };
         let (session, opening) = (statement.session(), world.opening(statement, card));
@@ -273,7 +272,6 @@ fn a_login_ends_the_holders_session_at_the_same_terminal_and_no_other() {
 #[test]
 fn the_bound_on_open_sessions_is_one_of_terminals() {
     let (mut world, [physician, _]) = World::ready();
-    world.upgrade();
     let terminals: Vec<_> = (0..=SESSIONS_OPEN_MAX).map(|number| TerminalId::new([number as u8; 16])).collect();
     for terminal in &terminals {
         enrol_terminal(&mut world, *terminal);
@@ -302,7 +300,6 @@ fn the_bound_on_open_sessions_is_one_of_terminals() {
 #[test]
 fn a_session_is_closed_by_the_card_that_opened_it_and_by_no_other() {
     let (mut world, [physician, pharmacist]) = World::ready();
-    world.upgrade();
     let session = world.must_open(physician.credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
     let closing = |session: SessionId, card: &Card, message: &[u8]| {
@@ -386,7 +383,7 @@ fn a_p256_session_key_and_terminal_will_do() {
 
 #[test]
 fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() {
-    let (mut world, [physician, pharmacist]) = World::ready();
+    let (mut world, [physician, pharmacist]) = World::ready_ed25519(World::legacy());
     let record = world.credential(physician.credential);
     let (by_name, by_card) =
         (CredentialSelector::Holder(record.holder), CredentialSelector::Card(record.authenticators[0].serial_digest));
@@ -396,11 +393,7 @@ fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() 
         named.workplaces.into_iter().map(|place| (place.facility.to_string(), place.last_login)).collect::<Vec<_>>()
     };
     world.must_open(physician.credential, &physician.card);
-    assert_eq!(
-        workplaces(&world),
-        [],
-        "entries of the first release leave nothing behind that its programs do not know"
-    );
+    assert_eq!(workplaces(&world), [], "a log of version 1 remembers no login");
     world.upgrade();
     let first = world.now;
     world.must_open(physician.credential, &physician.card);

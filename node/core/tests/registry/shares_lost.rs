@@ -86,7 +86,7 @@ fn a_lost_share_counts_as_missing_and_is_repaired() {
 
 #[test]
 fn shares_that_are_lost_again_and_again_do_not_crowd_out_a_credentials_life() {
-    let (mut world, [physician, _]) = World::generated();
+    let (mut world, [physician, _]) = World::generated_ed25519(World::founded());
     let id = physician.credential;
     (1..=5).for_each(|number| world.must_start(number));
     let before = world.store.history(id).unwrap();
@@ -133,7 +133,7 @@ fn a_share_that_a_backup_brought_back_counts_again_and_only_if_it_was_missing() 
 
 #[test]
 fn a_word_about_shares_counts_once_and_never_after_a_later_one() {
-    let (mut world, [physician, pharmacist]) = World::generated();
+    let (mut world, [physician, pharmacist]) = World::generated_ed25519(World::founded());
     let [one, other] = [physician, pharmacist].map(|holder| [(holder.credential, Epoch(1))]);
     (1..=5).for_each(|number| world.must_start(number));
     let record = world.store.node(node(2)).unwrap().expect("it has started");

@@ -128,7 +128,7 @@ fn a_closed_session_needs_no_hold() {
 
 #[test]
 fn the_end_of_a_session_by_its_card_is_held_once_the_log_can_take_it() {
-    let (mut world, [physician, pharmacist]) = World::ready();
+    let (mut world, [physician, pharmacist]) = World::ready_ed25519(World::legacy());
     let session = world.must_open(physician.credential, &physician.card);
     let closing = |card: &Card| {
         let (card_certificate, card_signature) = (card.der.clone(), card.sign(&card_closing_message(session)));

@@ -2,14 +2,14 @@
 
 use warifu_core::registry::{Registry as _, consent_rule, log_version};
 use warifu_protocol::cluster::revisions;
-use warifu_protocol::genesis::{FORMAT_LEGACY, FORMAT_STRICT, GenesisError};
+use warifu_protocol::genesis::{FORMAT, FORMAT_LEGACY, FORMAT_STRICT, GenesisError};
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, Blob, BootId, Command, Conversion, Genesis, GenesisBody, KeyRules, LogEntry, NodeStarted,
-    OrderCommand, Refusal, RosterChain, RosterFile, Sha256, StoreId, Threshold, verify_roster_chain,
+    AnchorEntry, AnchorKind, Blob, BootId, Command, Conversion, Genesis, GenesisBody, KeyRules, LOG_ENTRY_VERSION,
+    LogEntry, NodeStarted, OrderCommand, Refusal, RosterChain, RosterFile, Sha256, StoreId, Threshold,
+    verify_roster_chain,
 };
-use warifu_testkit::{Ca, Officers, World, identity, name};
+use warifu_testkit::{Ca, Officers, World, identity, make_legacy, name};
 
-use crate::inbox::upgraded;
 use crate::replacements::consent_all;
 use crate::roster::{reach, replacement, roster};
 use crate::support::{Steps as _, policy};
@@ -22,8 +22,8 @@ fn founded((threshold, nodes): (u8, u8), is_strict: bool) -> World {
         body.nodes.truncate(nodes.into());
         body.threshold = Threshold(threshold);
         body.liars = threshold - 2;
-        if is_strict {
-            body.make_strict(KeyRules::default());
+        if !is_strict {
+            make_legacy(body);
         }
     })
 }
@@ -56,13 +56,14 @@ fn applicants_ca() -> AnchorEntry {
 #[test]
 fn a_genesis_is_wholly_strict_or_not_at_all() {
     let officers = Officers::default();
-    let legacy = officers.genesis_body();
+    let mut legacy = officers.genesis_body();
+    make_legacy(&mut legacy);
     let strict = officers.found(|body| body.make_strict(KeyRules::default()));
     assert_eq!(Genesis::from_toml(&strict.document().to_toml()).as_ref(), Ok(&strict));
     for (body, error) in [
         (GenesisBody { format: FORMAT_STRICT, ..legacy.clone() }, GenesisError::PartlyStrict),
         (GenesisBody { format: FORMAT_LEGACY, ..strict.body().clone() }, GenesisError::PartlyStrict),
-        (GenesisBody { format: 3, ..legacy }, GenesisError::UnknownFormat { format: 3 }),
+        (GenesisBody { format: FORMAT, ..legacy }, GenesisError::PartlyStrict),
     ] {
         assert_eq!(body.check(), Err(error));
     }
@@ -74,7 +75,7 @@ fn a_genesis_is_wholly_strict_or_not_at_all() {
 
 #[test]
 fn a_legacy_cluster_takes_neither_applicants_cas_nor_key_rules() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::unconverted();
     let mut body = world.genesis.body().clone();
     body.anchors.push(applicants_ca());
     assert_eq!(body.check(), Err(GenesisError::ApplicantCaInLegacy));
@@ -89,7 +90,7 @@ fn whichever_site_is_late_a_replacement_needs_t_consents() {
             let mut world = founded(size, true);
             let present = Vec::from_iter((1..=nodes).filter(|site| *site != late));
             for site in &present {
-                world.must(start(&world, *site, 5));
+                world.must(start(&world, *site, LOG_ENTRY_VERSION));
                 for victim in 1..=nodes {
                     world.refuses_order("officers alone", "consents-missing", replacement(victim, 1));
                 }
@@ -109,23 +110,11 @@ fn whichever_site_is_late_a_replacement_needs_t_consents() {
 fn no_node_lowers_a_strict_logs_version() {
     for (mut world, _) in strict_clusters() {
         assert!(consent_rule(&world.store).unwrap().holds);
-        for version in 1..5 {
+        for version in 1..LOG_ENTRY_VERSION {
             world.refuses("an old program", "program-outdated", start(&world, 1, version));
         }
-        world.must(start(&world, 1, 5));
-        assert_eq!(log_version(&world.store).unwrap(), 5);
-    }
-}
-
-#[test]
-fn no_leader_stamps_a_strict_entry_below_version_4() {
-    for (mut world, _) in strict_clusters() {
-        let order = Command::Order(world.order(OrderCommand::EnrolFacility { facility: name("clinic") }));
-        for version in 1..4 {
-            let entry = LogEntry::new(world.now, order.clone()).in_version(version).encode().unwrap();
-            world.refuses_bytes("an old stamp", "malformed", entry, false);
-        }
-        world.must(order);
+        world.must(start(&world, 1, LOG_ENTRY_VERSION));
+        assert_eq!(log_version(&world.store).unwrap(), LOG_ENTRY_VERSION);
     }
 }
 
@@ -143,15 +132,6 @@ fn a_strict_chain_verifies_only_with_its_consents_which_one_file_carries() {
         let error = RosterChain::verify(&world.genesis, file.orders, &file.consents).unwrap_err();
         assert_eq!(error.refusal, Refusal::ConsentsMissing { needed: threshold, present: threshold - 1 });
     }
-}
-
-#[test]
-fn a_legacy_roster_file_keeps_its_released_form() {
-    let mut world = upgraded(World::founded());
-    let order = world.order(replacement(3, 1));
-    consent_all(&mut world, &order, 1..=3);
-    world.must(Command::Order(order));
-    assert_eq!(serde_json::json!(RosterFile::of(&world.roster_chain())).get("consents"), None);
 }
 
 #[test]
@@ -182,7 +162,7 @@ fn a_strict_cluster_is_not_converted_again() {
 
 #[test]
 fn a_conversion_names_each_unconsented_replacement() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::legacy_at(5);
     for (site, consenting) in [(5, 2), (4, 3)] {
         let order = world.order(replacement(site, consenting));
         consent_all(&mut world, &order, 1..=consenting);
@@ -202,7 +182,7 @@ fn a_conversion_names_each_unconsented_replacement() {
 
 #[test]
 fn a_conversion_for_another_chain_is_not_applied() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::unconverted();
     let outdated = OrderCommand::MakeStrict(world.conversion());
     world.must_order(policy(|_| {}));
     world.refuses_order("the policy has changed", "roster-refused", outdated);
@@ -210,7 +190,7 @@ fn a_conversion_for_another_chain_is_not_applied() {
 
 #[test]
 fn a_conversion_grafted_onto_another_chain_does_not_verify() {
-    let mut world = World::founded();
+    let mut world = World::unconverted();
     let grafted = Conversion { chain: Sha256::new([1; 32]), ..world.conversion() };
     let orders = vec![world.order(OrderCommand::MakeStrict(grafted))];
     assert!(verify_roster_chain(&world.genesis, &orders).is_err());
@@ -220,7 +200,7 @@ fn a_conversion_grafted_onto_another_chain_does_not_verify() {
 
 #[test]
 fn a_conversion_pins_only_applicants_cas() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::unconverted();
     let with =
         |world: &World, ca| OrderCommand::MakeStrict(Conversion { applicant_cas: vec![ca], ..world.conversion() });
     let of_cards = AnchorEntry { kind: AnchorKind::JpkiUserAuthentication, ..applicants_ca() };
@@ -234,7 +214,7 @@ fn a_conversion_pins_only_applicants_cas() {
 
 #[test]
 fn a_conversion_demotes_only_operators_and_leaves_two() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::unconverted();
     for named in [&["so-1"][..], &["nobody"], &["op-3", "op-3"], &["op-2", "op-3"]] {
         let conversion = Conversion { administrators: named.iter().copied().map(name).collect(), ..world.conversion() };
         world.refuses_order(named[0], "roster-refused", OrderCommand::MakeStrict(conversion));
@@ -243,7 +223,7 @@ fn a_conversion_demotes_only_operators_and_leaves_two() {
 
 #[test]
 fn no_order_that_was_kept_back_undoes_a_conversion() {
-    let mut world = World::founded();
+    let mut world = World::unconverted();
     let anchors = OrderCommand::UpdateAnchors { anchors: world.genesis.body().anchors.clone() };
     let commands = [policy(|_| {}), anchors, roster(&world, |_| {})];
     let kept_back = commands.clone().map(|command| world.order(command));

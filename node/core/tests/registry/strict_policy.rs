@@ -11,11 +11,11 @@ use warifu_protocol::{
     AnchorKind, ApprovalRule, BootId, Command, CommandClass, Conversion, InboxState, KeyMaking, KeyRule, KeyRules,
     KeyToDeal, OfficerRole, OrderCommand, Refusal, Sha256, StopCommand, StopKind, StopObject, StoreId,
 };
-use warifu_testkit::{Ca, Card, Holder, World, identity, name, unapproved};
+use warifu_testkit::{Ca, Card, Holder, World, identity, make_legacy, name, unapproved};
 
 use crate::imports::import;
-use crate::inbox::{decline, entry, post, upgraded};
-use crate::new_keys::{deal, new_keys, ordered};
+use crate::inbox::{decline, entry, post};
+use crate::new_keys::{deal, new_keys, ordered_in};
 use crate::support::{Steps as _, enrolment, install, policy};
 
 fn dealing(number: u8, made: KeyMaking) -> OrderCommand {
@@ -40,8 +40,8 @@ fn all_but(rule: KeyRule) -> KeyRules {
 }
 
 /// Converts a cluster, with op-3 as the key that loads CRLs.
-fn with_administrator(world: World) -> World {
-    let mut world = upgraded(world);
+fn with_administrator() -> World {
+    let mut world = World::unconverted();
     let conversion = Conversion { administrators: vec![name("op-3")], ..world.conversion() };
     world.must_order(OrderCommand::MakeStrict(conversion));
     world
@@ -103,7 +103,7 @@ fn a_new_key_rule_ends_the_ceremonies_that_it_forbids() {
 
 #[test]
 fn a_conversion_blocks_a_dealers_order_in_the_inbox() {
-    let (mut world, order) = ordered();
+    let (mut world, order) = ordered_in(World::unconverted());
     let begun = deal(&mut world, &order, 1);
     world.must(begun);
     world.convert();
@@ -118,7 +118,7 @@ fn a_conversion_blocks_a_dealers_order_in_the_inbox() {
 
 #[test]
 fn a_waiting_order_takes_no_approval_once_it_is_forbidden() {
-    let mut world = upgraded(World::founded());
+    let mut world = World::unconverted();
     let order = world.order(new_keys(&[1], 2048, "op-1"));
     world.must(post(&world, &unapproved(order.body.clone()), "op-1"));
     world.convert();
@@ -127,14 +127,17 @@ fn a_waiting_order_takes_no_approval_once_it_is_forbidden() {
 
 #[test]
 fn an_administrator_approves_crls_and_no_other_class() {
-    let mut world = with_administrator(World::founded());
+    let mut world = with_administrator();
     let cluster = world.store.cluster().unwrap();
     let order = world.approved(OrderCommand::update_crl(&world.card_ca.crl(1, world.now, &[]), 1, None), &["op-3"]);
     for class in CommandClass::ALL.into_iter().filter(|class| *class != CommandClass::UpdateCrl) {
         assert!(matches!(cluster.check_approvals(&order, class), Err(Refusal::OfficerRole { .. })), "{class:?}");
     }
-    let mut legacy = World::founded_with(|body| body.officers[2].role = OfficerRole::Administrator);
-    legacy.refuses_approvals("as released", "officer-role", order.body.command.clone(), &["op-3"]);
+    let mut legacy = World::founded_with(|body| {
+        make_legacy(body);
+        body.officers[2].role = OfficerRole::Administrator;
+    });
+    legacy.refuses_approvals("in a legacy cluster", "officer-role", order.body.command.clone(), &["op-3"]);
     assert!(cluster.is_complete(&order));
     world.must(Command::Order(order));
     world.must_load_signing_list(1, &[]);
@@ -142,14 +145,14 @@ fn an_administrator_approves_crls_and_no_other_class() {
 
 #[test]
 fn an_administrator_posts_nothing() {
-    let mut world = with_administrator(World::founded());
+    let mut world = with_administrator();
     let order = world.order(OrderCommand::EnrolFacility { facility: name("clinic") });
     world.refuses("an administrator", "inbox-refused", post(&world, &order, "op-3"));
 }
 
 #[test]
 fn an_administrator_is_no_dealer() {
-    let mut world = with_administrator(World::founded());
+    let mut world = with_administrator();
     world.must_order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL });
     world.refuses_order("an administrator", "dealing-refused", new_keys(&[1], 2048, "op-3"));
 }
@@ -157,6 +160,7 @@ fn an_administrator_is_no_dealer() {
 #[test]
 fn a_conversion_takes_the_administrators_old_classes_away() {
     let mut world = World::founded_with(|body| {
+        make_legacy(body);
         body.officers[2].role = OfficerRole::Administrator;
         body.policy.approvals.insert(CommandClass::Revoke, ApprovalRule { role: OfficerRole::Administrator, count: 1 });
     });
@@ -167,7 +171,7 @@ fn a_conversion_takes_the_administrators_old_classes_away() {
 
 #[test]
 fn a_conversion_that_takes_the_spare_operator_warns() {
-    let world = World::founded();
+    let world = World::unconverted();
     for (administrators, warns) in [(Vec::new(), false), (vec![name("op-3")], true)] {
         let conversion = OrderCommand::MakeStrict(Conversion { administrators, ..world.conversion() });
         let shortages = shortages_after(&world.store.cluster().unwrap(), &conversion);
@@ -177,8 +181,7 @@ fn a_conversion_that_takes_the_spare_operator_warns() {
 
 #[test]
 fn an_applicants_ca_needs_no_crl_and_issues_nothing_at_the_nodes() {
-    let (mut world, [holder, _]) = World::certified();
-    world.upgrade();
+    let (mut world, [holder, _]) = World::certified_from(World::generated_in(World::unconverted()));
     let jpki = Ca::new(AnchorKind::ApplicantJpki, "JPKI applicants");
     let hpki = Ca::new(AnchorKind::ApplicantHpki, "HPKI applicants");
     let applicant_cas = vec![jpki.anchor(), hpki.anchor()];
@@ -189,14 +192,13 @@ fn an_applicants_ca_needs_no_crl_and_issues_nothing_at_the_nodes() {
         assert!(matches!(outcome, Err(Refusal::CrlRefused { .. })), "{outcome:?}");
     }
     world.refuses_binding("a card", "card-refused", holder.credential, &Card::p384(&jpki, 7, |_| {}), None);
-    let certificate = hpki.certify(8, &world.group_key(holder.credential), &holder.subject, holder.role, |_| {});
+    let certificate = hpki.certify(8, &world.public_key(holder.credential), &holder.subject, holder.role, |_| {});
     world.refuses_order("a certificate", "certificate-refused", install(holder.credential, certificate));
 }
 
 #[test]
 fn the_crl_of_a_ca_that_stays_only_for_applicants_is_out_of_use() {
     let mut world = World::equipped();
-    world.convert();
     let mut anchors = world.genesis.body().anchors.clone();
     anchors[2].kind = AnchorKind::ApplicantHpki;
     world.must_order(OrderCommand::UpdateAnchors { anchors });
@@ -206,10 +208,9 @@ fn the_crl_of_a_ca_that_stays_only_for_applicants_is_out_of_use() {
 #[test]
 fn one_operator_suspends_and_only_two_revoke() {
     let omitting = World::founded_with(|body| {
-        body.make_strict(KeyRules::ALLOW_ALL);
         body.policy.approvals.clear();
     });
-    for founded in [omitting, World::founded()] {
+    for founded in [omitting, World::unconverted()] {
         let (mut world, [holder, _]) = World::generated_in(founded);
         let credential = holder.credential;
         world.must_install(&holder, 7, |_| {});
@@ -231,7 +232,7 @@ fn one_operator_suspends_and_only_two_revoke() {
 
 #[test]
 fn a_revocation_that_a_conversion_overtakes_stays_held_and_deposes_no_leader() {
-    let (mut world, [Holder { credential, .. }, _]) = World::ready();
+    let (mut world, [Holder { credential, .. }, _]) = World::ready_from(World::generated_in(World::unconverted()));
     let object = StopObject::Credential(credential);
     let gate = Gate::new(BootId::new([1; 16]));
     gate.confirm(gate.boot(), Confirmed { index: 1, by: Vec::new() });
@@ -244,7 +245,11 @@ fn a_revocation_that_a_conversion_overtakes_stays_held_and_deposes_no_leader() {
         issuer.settle(&holds.open(), (&world.store, 1), now).unwrap();
         holds.due(now, true)
     };
-    holds.hold(StopCommand::Order(world.order(OrderCommand::Revoke { credential })), true, MonotonicMillis(0));
+    holds.hold(
+        StopCommand::Order(world.approved(OrderCommand::Revoke { credential }, &["op-1"])),
+        true,
+        MonotonicMillis(0),
+    );
     assert!(tick(&world, 1).replace_leader);
 
     world.convert();

@@ -55,7 +55,7 @@ impl Steps for World {
 
     #[track_caller]
     fn must_install(&mut self, holder: &Holder, serial: u64, edit: impl FnOnce(&mut CertificateParams)) {
-        let key = self.group_key(holder.credential);
+        let key = self.public_key(holder.credential);
         let certificate = self.signing_ca.certify(serial, &key, &holder.subject, holder.role, edit);
         self.must_order(install(holder.credential, certificate));
     }
@@ -118,9 +118,9 @@ impl Steps for World {
     }
 }
 
-/// Two generated keys, in ascending order.
+/// Two Ed25519 keys, in ascending order.
 pub(crate) fn two_keys() -> (World, [CredentialId; 2]) {
-    let (world, holders) = World::generated();
+    let (world, holders) = World::generated_ed25519(World::founded());
     let mut ids = holders.map(|holder| holder.credential);
     ids.sort_unstable();
     (world, ids)

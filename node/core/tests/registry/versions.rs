@@ -1,11 +1,12 @@
 //! Two versions in one cluster: either all nodes apply an entry or none does.
 
-use warifu_core::registry::{ApplyError, Overlay, ProgramOutdated, Registry as _, apply, log_version};
+use warifu_core::registry::{ApplyError, Overlay, ProgramOutdated, Registry as _, apply, awaited_nodes, log_version};
+use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     BootId, Command, CredentialChange, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, LogEntry, NodeStarted, OrderCommand,
     Refusal, StoreId, SubjectFields,
 };
-use warifu_testkit::{NODES, World, identity};
+use warifu_testkit::{NODES, NOW, World, identity, name, node};
 
 use crate::roster::without;
 
@@ -73,24 +74,21 @@ fn a_node_that_leaves_no_longer_holds_the_version_back_and_one_that_has_never_st
     for number in 1..NODES {
         world.must(started(&world, number, 1, NEXT));
     }
-    assert_eq!(log_version(&world.store).unwrap(), LOG_ENTRY_VERSION_FIRST, "node {NODES} has never started");
+    assert_eq!(log_version(&world.store).unwrap(), LOG_ENTRY_VERSION, "node {NODES} has never started");
     world.must(started(&world, NODES, 1, LOG_ENTRY_VERSION));
     assert_eq!(log_version(&world.store).unwrap(), LOG_ENTRY_VERSION);
     world.must_order(without(&world, NODES));
     assert_eq!(log_version(&world.store).unwrap(), NEXT);
 }
 
-/// The first release cannot decode what came with version 2, and refuses such an entry without looking at its time. The
-/// programs of both versions must come to the same state root.
+/// The first release refused such an entry without looking at its time, and a replay must come to the same state root.
 #[test]
-fn what_came_later_is_in_an_entry_of_the_first_version_what_the_first_release_makes_of_it() {
-    let (mut world, [physician, _]) = World::generated();
+fn a_later_command_in_an_entry_of_the_first_version_is_malformed() {
+    let (mut world, [physician, _]) = World::generated_ed25519(World::legacy());
     let subject = SubjectFields::new("JP", None, "Hanako Yakuzai", "TRIAL-0001").unwrap();
     let rename = OrderCommand::Rename { credential: physician.credential, subject };
-    for is_upgraded in [false, true] {
-        if is_upgraded {
-            world.upgrade();
-        }
+    for version in [1, 5] {
+        world.use_version(version);
         let command = Command::Order(world.order(rename.clone()));
         let entry = LogEntry { version: LOG_ENTRY_VERSION_FIRST, at: world.now.plus(5_000), command };
         assert!(entry.encode().is_err(), "no program writes it");
@@ -101,4 +99,51 @@ fn what_came_later_is_in_an_entry_of_the_first_version_what_the_first_release_ma
     world.must_order(rename);
     let history = world.store.history(physician.credential).unwrap();
     assert!(matches!(history.last().unwrap().change, CredentialChange::Renamed { .. }));
+}
+
+#[test]
+fn each_format_of_the_genesis_begins_its_log_at_its_own_version() {
+    let worlds = [World::legacy(), World::strict_at_5(), World::founded()];
+    assert_eq!(worlds.map(|world| log_version(&world.store).unwrap()), [1, 5, 6]);
+}
+
+#[test]
+fn a_log_below_version_5_jumps_to_6_once_t_nodes_have_reported_it() {
+    for version in 1..5 {
+        let mut world = World::legacy_at(version);
+        // Neither a second start nor a report of version 5 counts, and node 5 is dead.
+        for (number, boot, knows) in [(1, 1, 6), (1, 2, 6), (2, 1, 6), (4, 1, 5)] {
+            world.must(started(&world, number, boot, knows));
+            assert_eq!(log_version(&world.store).unwrap(), version);
+        }
+        world.must(started(&world, 3, 1, 6));
+        assert_eq!(log_version(&world.store).unwrap(), 6);
+        assert_eq!(awaited_nodes(&world.store).unwrap(), []);
+        world.refuses("the program that lacks the jump", "program-outdated", started(&world, 4, 2, 5));
+        world.must(started(&world, 5, 1, 6));
+    }
+}
+
+#[test]
+fn a_log_of_version_5_waits_for_every_node() {
+    for mut world in [World::strict_at_5(), World::legacy_at(5)] {
+        for number in 1..=NODES {
+            assert_eq!(log_version(&world.store).unwrap(), 5);
+            assert_eq!(awaited_nodes(&world.store).unwrap(), Vec::from_iter((number..=NODES).map(node)));
+            world.must(started(&world, number, 1, 6));
+        }
+        assert_eq!(log_version(&world.store).unwrap(), 6);
+    }
+}
+
+#[test]
+fn no_leader_selects_an_old_rule_by_an_entrys_stamp() {
+    for (mut world, oldest) in [(World::founded(), 5), (World::unconverted(), 5), (World::strict_at_5(), 4)] {
+        let order = Command::Order(world.order(OrderCommand::EnrolFacility { facility: name("clinic") }));
+        let stamped = |version| LogEntry::for_log(NOW, order.clone(), version).encode().unwrap();
+        for version in 1..oldest {
+            world.refuses_bytes("an old stamp", "malformed", stamped(version), false);
+        }
+        assert_eq!(world.apply_bytes(stamped(oldest)).verdict.outcome, Ok(Applied::Done));
+    }
 }
