@@ -11,6 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use warifu_protocol::{Genesis, KeyRules};
 use warifu_testkit::{Wait, must_signal};
 
 use crate::support::independent::jdk_verdicts;
@@ -117,9 +118,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     let own = directory.path().join("own.xml");
     fs::write(&own, OWN_DOCUMENT).unwrap();
     let [place_name, out, document] = [&place, &signed, &own].map(|path| path.to_str().unwrap());
-    let output = quickstart(&["--strict", "--json", "--dir", place_name, "--out", out, "--document", document])
-        .output()
-        .unwrap();
+    let output = quickstart(&["--json", "--dir", place_name, "--out", out, "--document", document]).output().unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(output.status.success(), "{told} {report:#}");
@@ -186,7 +185,8 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
         |element: &str| dispensing.split_once(&format!("<{element} Value=\"")).unwrap().1.split_once('"').unwrap().0;
     assert!(result("generate the doctor's key at the sites").starts_with("RSA-2048, never whole"), "{steps:?}");
     assert!(result("import the pharmacist's key").starts_with("RSA-2048"), "{steps:?}");
-    assert!(result("generate a FROST key and sign its CSR").starts_with("Ed25519"), "{steps:?}");
+    let founded = Genesis::from_toml(&fs::read_to_string(place.join("genesis.toml")).unwrap()).unwrap();
+    assert_eq!(founded.body().key_rules, Some(KeyRules::default()));
     assert!(result("officers accept, each asked once").contains("never whole"), "{steps:?}");
     assert!(!told.contains("warning"), "{told}");
     assert!(result("the dentist logs in and signs").starts_with("valid, by Dentist"), "{steps:?}");
@@ -241,7 +241,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let directory = warifu_testkit::cluster_directory().unwrap();
     // With what a shell would take for something else.
     let place = directory.path().join("the cluster's $HOME");
-    // Three of four sites cannot generate RSA keys, so this run takes the dealer's path.
+    // Three of four sites cannot generate RSA keys, so this run imports them.
     let mut parent = Guarded(Some(
         quickstart(&["--strict", "--nodes", "4", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap(),
     ));
@@ -301,7 +301,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let output = parent.output();
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(1) && told.contains("exited unexpectedly"), "the outage is told: {told}");
-    assert!(told.contains("this trial allows dealers"), "{told}");
+    assert!(told.contains("this trial imports its keys"), "{told}");
     assert_eq!(daemons(&place), 0);
 }
 
@@ -381,7 +381,5 @@ fn an_interrupt_ends_every_process_and_fails() {
     assert_eq!(output.status.code(), Some(1));
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(told.contains("interrupted: all processes were stopped"), "{told}");
-    assert!(told.contains("warning: legacy cluster"), "{told}");
-    assert!(fs::read_to_string(directory.path().join("genesis.toml")).unwrap().contains("format = 1\n"));
     assert_eq!(daemons(directory.path()), 0);
 }

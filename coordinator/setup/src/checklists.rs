@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write as _};
 
-use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::OfficerClient;
 use warifu_protocol::{Name, NodeId, OfficerRole};
 
 use crate::connections::CONNECTION_FILE;
 use crate::file::{Machine, Setup};
 use crate::person::{Duty, Person};
-use crate::run::PIN_FILE;
 
 const INSTALL: &str = "sudo apt install ./warifu.deb";
 const NEW_TLS_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes";
@@ -32,26 +30,7 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
     };
     let machine = person.machine().map_or("your own machine", |machine| machine.address.host());
     let install = (format!("Install the organiser's package on {machine}."), vec![INSTALL.to_owned()]);
-    let rule = setup.replacements_need_consent.then(|| consent_rule(setup, &person.duty)).flatten();
-    render(setup, &title, [install].into_iter().chain(steps).chain(rule.map(|text| (text, Vec::new()))))
-}
-
-/// Returns a person's part in a legacy cluster's rule that replacements need consent.
-fn consent_rule(setup: &Setup, duty: &Duty<'_>) -> Option<String> {
-    let is_at_desk = match duty {
-        Duty::Officer(_) => true,
-        Duty::Client(client) => client.role == ClientRole::Ca,
-        Duty::Site(..) | Duty::Coordinator(_) => false,
-    };
-    is_at_desk.then(|| {
-        format!(
-            "Check that `{PIN_FILE}`, which comes with the signed genesis, holds the cluster id that the officers \
-             noted. Set `WARIFU_ROSTER_PIN` to it wherever you run `warifu`, and `roster_pin` in a registrar's settings. \
-             Enrol no key until the status says \"replacing a store needs the consent of {} sites\", which needs ALL \
-             sites to have started. Stop if a store was replaced before that.",
-            setup.threshold
-        )
-    })
+    render(setup, &title, [install].into_iter().chain(steps))
 }
 
 /// Returns the checklist of the person who runs the set-up.
@@ -164,8 +143,7 @@ fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics }: &Machin
         (
             format!(
                 "Generate the HTTPS key, once: a repetition replaces it. Have your own CA issue `https.crt` for \
-                 `https.csr`, and send that CA's certificate as `https-ca.pem` {}.",
-                if setup.strict { SEND } else { "to the clients" }
+                 `https.csr`, and send that CA's certificate as `https-ca.pem` {SEND}."
             ),
             vec![format!(
                 "{user} openssl req -new {NEW_TLS_KEY} -keyout {keys}/https.key -subj /CN={name} -addext \
@@ -204,16 +182,14 @@ fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics }: &Machin
 
 fn officer(setup: &Setup, name: &Name, role: OfficerRole, entry: &str) -> Vec<Step> {
     let role = role.to_string().replace(' ', "-");
-    let option = if setup.strict { " --with-client" } else { "" };
-    let certificate =
-        if setup.strict { format!(" and `{}`", OfficerClient(name).certificate_name()) } else { String::new() };
+    let certificate = OfficerClient(name).certificate_name();
     let mut steps = vec![
         (
             format!(
                 "Generate your key, once; add `--pkcs11-module` to keep it on a token. Keep `{name}.key` and its \
-                 passphrase to yourself. Send `{entry}`{certificate} {SEND}."
+                 passphrase to yourself. Send `{entry}` and `{certificate}` {SEND}."
             ),
-            vec![format!("warifu officer new-key --id {name} --role {role} --out {name}.key{option} > {entry}")],
+            vec![format!("warifu officer new-key --id {name} --role {role} --out {name}.key --with-client > {entry}")],
         ),
         (
             "When `genesis.toml` reaches you, review and sign it, and pass it on. Note the cluster id: the sites' \
@@ -222,7 +198,7 @@ fn officer(setup: &Setup, name: &Name, role: OfficerRole, entry: &str) -> Vec<St
             vec![format!("warifu genesis sign --genesis genesis.toml --officer-key {name}.key")],
         ),
     ];
-    if setup.strict {
+    if !setup.is_legacy {
         let text = format!(
             "When the organiser sends this directory again, put its files beside your keys. The console and every \
              command then need only `--connection {CONNECTION_FILE}`. Before you approve anything, point at the \
@@ -234,7 +210,7 @@ fn officer(setup: &Setup, name: &Name, role: OfficerRole, entry: &str) -> Vec<St
 }
 
 fn client(setup: &Setup, name: &Name, entry: &str) -> Vec<Step> {
-    let ca = if setup.strict { "" } else { ", with `https-ca.pem` from a coordinator's administrator" };
+    let ca = if setup.is_legacy { ", with `https-ca.pem` from a coordinator's administrator" } else { "" };
     vec![
         (
             format!(

@@ -16,7 +16,6 @@ pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
     } else {
         ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node", "journal = \"/var/backups/warifu-journal\"")
     };
-    let consent = if setup.replacements_need_consent { "replacements_need_consent = true\n" } else { "" };
     // Old shares stay readable in backups until a rotation.
     let kek = match setup.policy.refresh_after_millis.div_ceil(86_400_000) {
         0 => String::new(),
@@ -33,7 +32,7 @@ genesis = "{etc}genesis.toml"
 keys = "{keys}"
 data = "{data}"
 {journal}
-{consent}
+
 [listen]
 quic = "{quic}"
 http = "{http}"

@@ -2,7 +2,7 @@
 
 use warifu_coordinator::config::{ClientEntry, ClientRole};
 use warifu_desk::genesis::OfficerClient;
-use warifu_protocol::{Name, OfficerRole, Sha256};
+use warifu_protocol::{Name, OfficerRole};
 
 use crate::file::Setup;
 use crate::person::{Duty, GENESIS_FILE, HTTPS_CA_FILE, Person};
@@ -10,7 +10,7 @@ use crate::person::{Duty, GENESIS_FILE, HTTPS_CA_FILE, Person};
 pub(crate) const CONNECTION_FILE: &str = "connection.toml";
 
 /// Returns a person's connection file. It names the coordinators only to somebody who has a client certificate.
-pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>) -> String {
+pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
     let name = &person.name;
     let is_officer = matches!(person.duty, Duty::Officer(_));
     let mut lines = vec![
@@ -19,7 +19,6 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>)
             .to_owned(),
         format!("genesis = \"{GENESIS_FILE}\""),
     ];
-    lines.extend(pin.map(|pin| format!("roster_pin = \"{pin}\"")));
     lines.extend(is_officer.then(|| format!("officer_key = \"{name}.key\"")));
     if let Some(role) = setup.client_role(person) {
         let certificate = if is_officer { OfficerClient(name).certificate_name() } else { person.entry_name() };
@@ -53,7 +52,7 @@ impl Setup {
         match person.duty {
             Duty::Client(client) => Some(client.role),
             // An auditor's console reads the inbox too.
-            Duty::Officer(_) if self.strict => Some(ClientRole::Ca),
+            Duty::Officer(_) if !self.is_legacy => Some(ClientRole::Ca),
             Duty::Officer(_) | Duty::Site(..) | Duty::Coordinator(_) => None,
         }
     }

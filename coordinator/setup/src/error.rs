@@ -31,7 +31,7 @@ pub enum SetupError {
          and run again; every officer must then sign the new one. Otherwise undo the change, and make it by order: see \
          runbooks/{}.md",
         file.display(),
-        if *field == "strict" { "legacy-cluster" } else { "change-roster" }
+        if *field == "strict" { "upgrade" } else { "change-roster" }
     )]
     GenesisDiffers { file: PathBuf, field: &'static str },
     #[error(transparent)]

@@ -9,7 +9,7 @@ use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::AnchorArgument;
-use warifu_protocol::{AnchorEntry, AnchorKind, KeyRules, Name, NodeId, OfficerRole, Policy};
+use warifu_protocol::{AnchorEntry, AnchorKind, GenesisDocument, KeyRules, Name, NodeId, OfficerRole, Policy};
 
 use crate::address::Address;
 use crate::error::SetupError;
@@ -17,24 +17,19 @@ use crate::error::SetupError;
 /// A commented set-up file for five sites.
 pub const EXAMPLE: &str = include_str!("../../../deploy/config/setup.toml");
 
-/// Returns a set-up file for five sites and two coordinators on the loopback interface.
-#[must_use]
-pub fn trial_example(strict: bool) -> String {
-    let is_only_for_strict = |line: &str| line.starts_with("strict") || line.starts_with("crl-loader");
-    include_str!("trial.toml").split_inclusive('\n').filter(|line| strict || !is_only_for_strict(line)).collect()
-}
+/// A set-up file for five sites and two coordinators on the loopback interface.
+pub const TRIAL_EXAMPLE: &str = include_str!("trial.toml");
 
 /// The kind of a set-up.
 #[derive(Clone, Debug)]
 pub enum Mode {
     /// Each person generates their keys on their own machine. The paths are those of the Debian package.
     Real,
-    /// All files stay in one directory, with relative paths. These CAs replace those of the set-up file; a legacy
-    /// cluster leaves out those of applicants.
+    /// All files stay in one directory, with relative paths. These CAs replace those of the set-up file.
     Trial(Vec<AnchorEntry>),
 }
 
-/// A checked set-up file.
+/// A set-up file. [`crate::run()`] checks it against the rules of a genesis, or against the genesis that exists.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Setup {
@@ -43,13 +38,15 @@ pub struct Setup {
     pub(crate) liars: Option<u8>,
     #[serde(default)]
     pub(crate) minority_threshold: bool,
-    /// True for a strict cluster. A released file lacks the field, and founds a legacy cluster.
+    /// Waives the check that the sites can generate RSA keys.
     #[serde(default)]
-    pub strict: bool,
+    pub(crate) allow_no_key_generation: bool,
+    /// May only be true, since every new cluster is strict.
+    pub(crate) strict: Option<bool>,
     pub(crate) key_rules: Option<KeyRules>,
-    /// Gives every site of a legacy cluster the setting of this name, and everybody else the roster pin.
-    #[serde(default)]
-    pub replacements_need_consent: bool,
+    /// Has no effect. The stored files of legacy clusters have it.
+    #[serde(default, rename = "replacements_need_consent")]
+    _replacements_need_consent: bool,
     /// The registrar's HTTPS endpoint, for the desks' connection files.
     pub(crate) registrar: Option<Address>,
     #[serde(deserialize_with = "sites")]
@@ -67,6 +64,9 @@ pub struct Setup {
     pub(crate) text: String,
     #[serde(skip)]
     pub(crate) is_trial: bool,
+    /// True if the output directory has a legacy genesis. Its officers share a desk's client certificate.
+    #[serde(skip)]
+    pub(crate) is_legacy: bool,
     /// The CAs to pin, in the order of `cas` unless this is a trial.
     #[serde(skip)]
     pub(crate) anchors: Vec<AnchorEntry>,
@@ -108,34 +108,36 @@ impl Setup {
         Self::parse(file, files::read_text(file, "set-up file", SETUP_BYTES_MAX)?, mode)
     }
 
-    /// As [`Self::read`], with `strict = true` added to a file that does not mention it.
-    pub fn read_as_strict(file: &Path, mode: Mode) -> Result<Self, SetupError> {
-        let mut text = files::read_text(file, "set-up file", SETUP_BYTES_MAX)?;
-        if text.parse::<toml::Table>().is_ok_and(|table| !table.contains_key("strict")) {
-            text.insert_str(0, "strict = true\n");
-        }
-        let setup = Self::parse(file, text, mode)?;
-        if !setup.strict {
-            return Err(setup.refuse("strict", "it is false, but a strict cluster was asked for", "set it to true"));
-        }
-        Ok(setup)
-    }
-
     /// As [`Self::read`], for the text of `file`.
     pub fn parse(file: &Path, text: String, mode: Mode) -> Result<Self, SetupError> {
         let document = toml::Deserializer::parse(&text).map_err(|error| syntax_error(file, &text, &error))?;
         let setup: Self = serde_path_to_error::deserialize(document).map_err(|error| field_error(file, &error))?;
         let mut setup = Self { file: file.to_owned(), text, is_trial: matches!(mode, Mode::Trial(_)), ..setup };
-        // A strict cluster has the rule without any setting or pin.
-        setup.replacements_need_consent &= !setup.strict;
         setup.anchors = match mode {
-            Mode::Trial(anchors) => {
-                anchors.into_iter().filter(|anchor| setup.strict || !anchor.kind.is_for_applicants()).collect()
-            }
+            Mode::Trial(anchors) => anchors,
             Mode::Real => setup.cas.iter().map(|(name, ca)| setup.read_ca(name, ca)).collect::<Result<_, _>>()?,
         };
         setup.check()?;
         Ok(setup)
+    }
+
+    /// Returns this set-up for a directory that has this genesis, or none yet.
+    pub(crate) fn for_genesis(&self, genesis: Option<&GenesisDocument>) -> Self {
+        let is_legacy = genesis.is_some_and(|document| !document.genesis.is_strict());
+        let mut setup = Self { is_legacy, ..self.clone() };
+        if is_legacy && self.is_trial {
+            setup.anchors.retain(|anchor| !anchor.kind.is_for_applicants());
+        }
+        setup
+    }
+
+    /// Returns f, the number of Byzantine nodes to tolerate. Its default is 1 with five sites or more, otherwise 0.
+    pub(crate) fn liars(&self) -> u8 {
+        self.liars.unwrap_or_else(|| u8::from(self.sites.len() >= 5))
+    }
+
+    pub(crate) fn key_rules(&self) -> KeyRules {
+        self.key_rules.unwrap_or_default()
     }
 
     /// Returns the coordinators' base URLs.

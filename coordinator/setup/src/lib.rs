@@ -23,7 +23,7 @@ pub use address::Address;
 pub use configs::{CoordinatorConfig, CoordinatorFiles};
 pub use entries::client_key;
 pub use error::SetupError;
-pub use file::{Client, EXAMPLE, Machine, Mode, Setup, trial_example};
+pub use file::{Client, EXAMPLE, Machine, Mode, Setup, TRIAL_EXAMPLE};
 pub use person::{Duty, GENESIS_FILE, Person};
 pub use run::{Report, SETUP_FILE, Stage, run};
 pub use warifu_coordinator::config::{ClientEntry, ClientRole};

@@ -49,13 +49,13 @@ impl Setup {
     /// Returns the entry with an officer's client certificate, relative to the output directory, if one is expected.
     #[must_use]
     pub fn certificate_entry(&self, person: &Person<'_>) -> Option<PathBuf> {
-        let is_expected = self.strict && matches!(person.duty, Duty::Officer(_));
+        let is_expected = !self.is_legacy && matches!(person.duty, Duty::Officer(_));
         is_expected.then(|| Path::new(ENTRIES).join(OfficerClient(&person.name).certificate_name()))
     }
 
     /// Returns the entry with the coordinators' HTTPS CA, if the set-up hands it out.
     pub(crate) fn https_ca_entry(&self) -> Option<PathBuf> {
-        (self.strict && !self.is_trial).then(|| Path::new(ENTRIES).join(HTTPS_CA_FILE))
+        (!self.is_legacy && !self.is_trial).then(|| Path::new(ENTRIES).join(HTTPS_CA_FILE))
     }
 
     /// Lists the names of all files that the organiser collects.

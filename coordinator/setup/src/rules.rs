@@ -6,15 +6,13 @@ use warifu_client::clock::now;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_core::{coordinator_reserve, officer_reserve};
-use warifu_desk::genesis::FoundingError;
-use warifu_protocol::description::legacy_notice;
+use warifu_desk::genesis::{LEGACY_GENESIS, no_key_generation};
 use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, OfficerRole, PolicyError};
 use warifu_threshold::rsa::{Members, SiteSet};
 
 use crate::entries::Entries;
 use crate::error::SetupError;
 use crate::file::Setup;
-use crate::founding;
 use crate::person::Duty;
 
 /// The names that the output directory uses for other purposes, and names whose entry would replace another file.
@@ -39,26 +37,42 @@ const ANY_POLICY: &str = "2.5.29.32.0";
 
 impl Setup {
     pub(crate) fn check(&self) -> Result<(), SetupError> {
-        self.check_strictness()?;
+        if self.strict == Some(false) {
+            return Err(self.refuse("strict", "a legacy cluster can no longer be founded", "remove this line"));
+        }
         self.check_names()?;
         self.check_addresses()?;
         self.check_cas()?;
-        // The rules of a genesis do not depend on the keys, so they can be checked before anybody has generated one.
-        match founding::draft(self, Entries::placeholders(self)) {
-            Err(FoundingError::Draft { source }) => return Err(self.explain(&source)),
-            outcome => outcome?,
-        };
         self.check_clients()
+    }
+
+    /// Refuses sites that cannot generate RSA keys, unless the file waives that or lets officers deal the keys.
+    pub(crate) fn check_key_generation(&self) -> Result<(), SetupError> {
+        let is_dealt = self.key_rules().dealers && self.no_rsa_keys().is_none();
+        match self.no_key_generation() {
+            Some(problem) if !self.allow_no_key_generation && !is_dealt => {
+                let remedy = "choose 2 of 3, 3 of 5 or 4 of 7 sites, or set `allow_no_key_generation = true`";
+                Err(self.refuse("threshold", problem, remedy))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn no_key_generation(&self) -> Option<String> {
+        no_key_generation(self.threshold, &Vec::from_iter(self.sites.keys().copied()))
+    }
+
+    /// Says why these sites cannot even hold RSA keys that were made elsewhere.
+    fn no_rsa_keys(&self) -> Option<String> {
+        let sites = self.sites.keys().fold(SiteSet::EMPTY, |set, id| set.with(id.get()));
+        let error = Members::new(self.threshold, sites).err()?;
+        Some(format!("this cluster cannot have RSA keys, which the national service requires, because {error}"))
     }
 
     /// Returns a sentence for each choice that is allowed but probably unintended.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let sites = self.sites.keys().fold(SiteSet::EMPTY, |set, id| set.with(id.get()));
-        let no_rsa = Members::new(self.threshold, sites).err();
-        let mut warnings = Vec::from_iter(no_rsa.map(|error| {
-            format!("this cluster cannot have RSA keys, which the national service requires, because {error}")
-        }));
-        warnings.extend((!self.strict).then(|| self.legacy_warning()));
+        let mut warnings = Vec::from_iter(self.no_rsa_keys().or_else(|| self.no_key_generation()));
+        warnings.extend(self.is_legacy.then(|| LEGACY_GENESIS.to_owned()));
         if self.policy.refresh_after_millis == 0 && !self.is_trial {
             warnings.push(
                 "shares are never refreshed by age, so break-ins at different sites add up over the years; put \
@@ -69,11 +83,11 @@ impl Setup {
         if self.is_trial {
             return warnings;
         }
-        if self.strict {
+        if !self.is_legacy {
             warnings.extend(self.strict_warnings());
         }
         warnings.extend(officer_reserve::warnings(
-            &self.policy.effective(self.strict),
+            &self.policy.effective(!self.is_legacy),
             &Entries::placeholders(self).officers,
         ));
         warnings.extend(coordinator_reserve::warning(self.coordinators.len()));
@@ -99,21 +113,8 @@ impl Setup {
         warnings
     }
 
-    fn legacy_warning(&self) -> String {
-        let mut sentences = vec![legacy_notice(self.replacements_need_consent).en];
-        if self.replacements_need_consent {
-            let sites = self.sites.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            sentences.push(format!(
-                "Replacing a store needs consent only once ALL sites ({sites}) have started; until then, two security \
-                 officers can take over the stores"
-            ));
-        }
-        sentences.push("For a new cluster, put `strict = true` at the top of the set-up file".to_owned());
-        sentences.join(". ")
-    }
-
     fn strict_warnings(&self) -> impl Iterator<Item = String> {
-        let rules = self.key_rules.unwrap_or_default();
+        let rules = self.key_rules();
         let doubts = [
             (rules.dealers, "`key_rules.dealers` allows new keys that were whole on an officer's machine"),
             (rules.ed25519, "`key_rules.ed25519` allows keys that the national service refuses"),
@@ -129,23 +130,6 @@ impl Setup {
             ),
         ];
         doubts.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned())
-    }
-
-    /// Refuses the fields that a legacy cluster would ignore.
-    fn check_strictness(&self) -> Result<(), SetupError> {
-        if self.strict {
-            return Ok(());
-        }
-        let remedy = "put `strict = true` at the top of the set-up file";
-        if self.key_rules.is_some() {
-            return Err(self.refuse("key_rules", "only a strict cluster has rules on keys", remedy));
-        }
-        match self.cas.iter().find(|(_, ca)| ca.kind.is_for_applicants()) {
-            Some((name, _)) => {
-                Err(self.refuse(format!("cas.{name}.kind"), "only a strict cluster pins the CAs of applicants", remedy))
-            }
-            None => Ok(()),
-        }
     }
 
     fn check_names(&self) -> Result<(), SetupError> {
@@ -216,14 +200,11 @@ impl Setup {
             };
             return Err(self.refuse(format!("clients.{name}.facilities"), problem, remedy));
         }
-        if self.people().iter().all(|person| self.client_role(person) != Some(ClientRole::Ca)) {
-            return Err(self.refuse("clients", "no client can submit orders", "add `ca-desk = { role = \"ca\" }`"));
-        }
         Ok(())
     }
 
     /// Translates a broken rule of the genesis into a field and a remedy.
-    fn explain(&self, error: &GenesisError) -> SetupError {
+    pub(crate) fn explain(&self, error: &GenesisError) -> SetupError {
         let (t, n) = (self.threshold, self.sites.len());
         let choose = || match (n / 2 + 1, n - 1) {
             (least, most) if least == most => format!("set it to {least}"),
@@ -250,7 +231,7 @@ impl Setup {
             }
             GenesisError::Policy(PolicyError::ApprovalsUnreachable { role, present, .. }) => {
                 // The error names the first rule that cannot be met, which need not be the most demanding.
-                let policy = self.policy.effective(self.strict);
+                let policy = self.policy.effective(true);
                 let rules = CommandClass::ALL.into_iter().flat_map(|class| policy.rules_for(class));
                 let counts = rules.filter(|rule| rule.role == *role).map(|rule| usize::from(rule.count));
                 let needed = counts.max().unwrap_or_default();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_protocol::{ClusterId, Name, Sha256, chain_hash};
+use warifu_protocol::{ClusterId, Name};
 
 use crate::configs::{self, CoordinatorConfig, CoordinatorFiles};
 use crate::connections::{self, CONNECTION_FILE};
@@ -18,8 +18,6 @@ use crate::{checklists, founding};
 
 /// The copy of the set-up file in a trial's directory.
 pub const SETUP_FILE: &str = "setup.toml";
-/// The roster pin of a new legacy cluster, in the output directory and in those of officers and clients.
-pub(crate) const PIN_FILE: &str = "roster-pin.txt";
 const CHECKLIST_FILE: &str = "checklist.md";
 
 /// The progress of a set-up.
@@ -38,14 +36,11 @@ pub enum Stage {
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub stage: Stage,
-    /// True for a strict cluster.
+    /// True unless the directory has a legacy genesis.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub strict: bool,
     /// The cluster id, once there is a genesis.
     pub cluster: Option<ClusterId>,
-    /// The roster pin of a legacy cluster, once the genesis is signed and if replacements need consent.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub roster_pin: Option<Sha256>,
     /// The entries that have not come back. Certificates do not hold up the genesis.
     pub missing_entries: Vec<PathBuf>,
     /// The officers who have not signed the genesis.
@@ -61,15 +56,25 @@ pub struct Report {
 /// [`SetupError`]. Only [`SetupError::File`] can occur after something was written.
 pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
     let output = Output::open(directory, setup.is_trial)?;
-    let entries = Entries::read(setup, directory)?;
     let genesis_file = directory.join(GENESIS_FILE);
-    let (is_drafted, has_all_members) = (genesis_file.exists(), entries.has_all_members(setup));
-    let genesis = match (is_drafted, has_all_members) {
-        (true, _) => Some(founding::read(&genesis_file, setup, &entries)?),
-        (false, true) => Some(founding::draft(setup, entries.clone())?),
-        (false, false) => None,
+    let stored = founding::read(&genesis_file)?;
+    let setup = &setup.for_genesis(stored.as_ref());
+    let entries = Entries::read(setup, directory)?;
+    let (is_drafted, has_all_members) = (stored.is_some(), entries.has_all_members(setup));
+    let genesis = if let Some(document) = stored {
+        founding::check(&genesis_file, &document, setup, &entries)?;
+        Some(document)
+    } else if has_all_members {
+        Some(founding::draft(setup, entries.clone())?)
+    } else {
+        // The rules of a genesis do not depend on the keys, so they can be checked before anybody has generated one.
+        founding::draft(setup, Entries::placeholders(setup))?;
+        None
     };
     let missing_signatures = genesis.as_ref().map(founding::unsigned).unwrap_or_default();
+    if !is_drafted || !missing_signatures.is_empty() {
+        setup.check_key_generation()?;
+    }
     let stage = match (has_all_members, missing_signatures.is_empty()) {
         (false, _) => Stage::AwaitingEntries,
         (true, false) => Stage::AwaitingSignatures,
@@ -85,22 +90,16 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
         )
     }));
 
-    let cluster = genesis.map(|document| document.genesis.cluster());
-    let is_pinned = setup.replacements_need_consent && stage == Stage::Signed;
-    let roster_pin = cluster.filter(|_| is_pinned).map(|cluster| chain_hash(cluster, &[]));
-
     output::make_directory(&directory.join(ENTRIES))?;
-    let mut changes =
-        output.write(texts(setup, &entries, text.as_deref().filter(|_| stage == Stage::Signed), roster_pin))?;
+    let mut changes = output.write(texts(setup, &entries, text.as_deref().filter(|_| stage == Stage::Signed)))?;
     if let Some(text) = text.filter(|_| !is_drafted) {
         files::write_new(&genesis_file, text.as_bytes(), MODE_PUBLIC)?;
         changes.written.push(GENESIS_FILE.into());
     }
     Ok(Report {
         stage,
-        strict: setup.strict,
-        cluster,
-        roster_pin,
+        strict: !setup.is_legacy,
+        cluster: genesis.map(|document| document.genesis.cluster()),
         missing_entries: entries.missing,
         missing_signatures,
         written: changes.written,
@@ -109,12 +108,7 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
 }
 
 /// Returns the generated files by their paths in the output directory.
-fn texts(
-    setup: &Setup,
-    entries: &Entries,
-    signed_genesis: Option<&str>,
-    pin: Option<Sha256>,
-) -> BTreeMap<PathBuf, String> {
+fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTreeMap<PathBuf, String> {
     let mut texts = BTreeMap::from([
         ("prometheus/warifu-node.json".into(), configs::targets("site", &setup.sites)),
         ("prometheus/warifu-coordinator.json".into(), configs::targets("coordinator", &setup.coordinators)),
@@ -128,8 +122,6 @@ fn texts(
     if setup.registrar.is_some() {
         texts.insert("registrar-clients.toml".into(), connections::registrar_clients(setup, &entries.clients));
     }
-    let pin_text = pin.map(|pin| format!("{pin}\n"));
-    texts.extend(pin_text.clone().map(|pin| (PIN_FILE.into(), pin)));
     for person in setup.people() {
         let mut add = |file: &str, text| texts.insert(Path::new(person.name.as_str()).join(file), text);
         match person.duty {
@@ -144,14 +136,14 @@ fn texts(
                 };
                 add("coordinator.toml", config.to_string())
             }
-            Duty::Officer(_) | Duty::Client(_) => pin_text.clone().and_then(|pin| add(PIN_FILE, pin)),
+            Duty::Officer(_) | Duty::Client(_) => None,
         };
         if !setup.is_trial {
             add(CHECKLIST_FILE, checklists::of_person(setup, &person));
         }
         if let Some(genesis) = signed_genesis {
             add(GENESIS_FILE, genesis.to_owned());
-            add(CONNECTION_FILE, connections::of_person(setup, &person, pin));
+            add(CONNECTION_FILE, connections::of_person(setup, &person));
         }
         if let Some(ca) = entries.https_ca.as_ref().filter(|_| setup.client_role(&person).is_some()) {
             add(HTTPS_CA_FILE, ca.clone());

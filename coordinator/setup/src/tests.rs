@@ -12,8 +12,9 @@ use warifu_node::config::NodeConfig;
 use warifu_protocol::{AnchorKind, Blob, GenesisDocument, GenesisSignature, NodeEntry, OfficerEntry, UnixMillis};
 use warifu_testkit::{Ca, Signer, coordinator_entry, name, node_entry};
 
-use crate::{Duty, EXAMPLE, Mode, Report, Setup, Stage, client_key, run, trial_example};
+use crate::{Duty, EXAMPLE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE, client_key, run};
 
+mod stored;
 mod strict;
 
 /// The organiser's directory, with the sample set-up file and its CAs. The output goes to `out` in it.
@@ -135,14 +136,6 @@ fn snapshot(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
     all
 }
 
-/// Returns the sample without the fields of a strict cluster.
-fn legacy_file() -> String {
-    EXAMPLE
-        .replace("strict = true", "replacements_need_consent = true")
-        .replace(between("[cas.applicants]", "# The settings"), "")
-        .replace("[clients]", "[clients]\nca-desk = { role = \"ca\" }")
-}
-
 /// Returns the lines of the sample from `start` up to `end`.
 fn between(start: &str, end: &str) -> &'static str {
     let rest = &EXAMPLE[EXAMPLE.find(start).expect(start)..];
@@ -172,27 +165,6 @@ fn the_first_run_gives_configurations_targets_and_checklists() {
     assert!(organiser.read("out/coordinator-2/checklist.md").contains("Back up `/etc/warifu`"));
     assert!(organiser.read("out/so-2/checklist.md").contains("--id so-2 --role security-officer"));
     assert!(organiser.run().expect("a repetition").written.is_empty());
-}
-
-#[test]
-fn the_consent_rule_gives_a_setting_a_pin_and_a_step_and_its_absence_a_warning() {
-    for has_rule in [true, false] {
-        let organiser = Organiser::signed(&legacy_file());
-        organiser.edit("setup.toml", "need_consent = true", &format!("need_consent = {has_rule}"));
-        let report = organiser.run().expect("a run");
-        let node = NodeConfig::from_toml(&organiser.read("out/site-4/node.toml")).expect("a node accepts it");
-        assert_eq!(node.node.replacements_need_consent, has_rule);
-        assert_eq!(report.warnings.concat().contains("two security officers can collect every key"), !has_rule);
-        assert_eq!(report.warnings.concat().contains("only once ALL sites (1, 2, 3, 4, 5) have started"), has_rule);
-        assert!(report.warnings.concat().contains("legacy cluster") && report.missing_entries.is_empty());
-        assert!(organiser.read("out/genesis.toml").contains("format = 1\n"));
-        for person in ["so-1", "ca-desk"] {
-            assert_eq!(organiser.read(&format!("out/{person}/connection.toml")).contains("roster_pin"), has_rule);
-            let pin = fs::read_to_string(organiser.path(format!("out/{person}/roster-pin.txt"))).ok();
-            assert_eq!(pin, report.cluster.filter(|_| has_rule).map(|cluster| format!("{cluster}\n")));
-            assert_eq!(organiser.read(&format!("out/{person}/checklist.md")).contains("Enrol no key until"), has_rule);
-        }
-    }
 }
 
 #[test]
@@ -253,7 +225,8 @@ fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_writt
         ("op-3 =", "\"..\" =", "officers...", "choose another name"),
         ("op-3 =", "entries =", "officers.entries", "reserved"),
         ("op-3 =", "\"$(id)\" =", "officers.$(id)", "a name must be"),
-        ("strict = true", "strict = 'yes'", "strict", "expected a boolean"),
+        ("#liars = 1", "strict = 'yes'", "strict", "expected a boolean"),
+        ("#liars = 1", "strict = false", "strict", "can no longer be founded; remove this line"),
         ("dealers = false", "dealer = false", "key_rules.dealer", "correct its name"),
         ("jpki-sign-ca.pem", "hpki-sign-ca.pem", "cas.applicants.certificate", "`cas.hpki` has the same certificate"),
         ("role = \"platform\"", "role = \"ca\"", "clients.clinic.facilities", "only a platform has facilities"),
@@ -291,14 +264,7 @@ fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_writt
 
 #[test]
 fn doubtful_choices_get_a_warning() {
-    let site = |id: u8| format!("{id} = {{ address = 's{id}:7400', metrics = 's{id}:7500' }}");
-    let sites = (6..=11).map(site).collect::<Vec<_>>().join("\n");
     for (old, new, words) in [
-        (
-            between("threshold = 3", "1 = {"),
-            &*format!("threshold = 6\nstrict = true\n[sites]\n{sites}\n"),
-            "cannot have RSA keys",
-        ),
         ("jpki-auth-ca.pem", "old.pem", "the certificate of `cas.jpki` expired at "),
         ("jpki-auth-ca.pem", "other.pem", "`cas.jpki.policies` has none of the certificate's own policies"),
         ("so-3 = \"security-officer\"", "", "security officer has no reserve"),
@@ -450,7 +416,7 @@ fn a_trial_is_refused_in_the_directory_of_a_real_set_up() {
     organiser.run().expect("a run");
     let anchors =
         [AnchorKind::HpkiSigning, AnchorKind::JpkiUserAuthentication].map(|kind| Ca::new(kind, "CA").anchor());
-    let trial = Setup::parse(Path::new("trial.toml"), trial_example(true), Mode::Trial(anchors.into()));
+    let trial = Setup::parse(Path::new("trial.toml"), TRIAL_EXAMPLE.to_owned(), Mode::Trial(anchors.into()));
     let error = run(&trial.expect("the trial's file is valid"), &organiser.path("out")).expect_err("refused");
     assert!(error.to_string().contains("holds a real set-up"), "{error}");
 }

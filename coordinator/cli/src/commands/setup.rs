@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use warifu_setup::{EXAMPLE, GENESIS_FILE, Mode, Report, Setup, Stage, trial_example};
+use warifu_setup::{EXAMPLE, GENESIS_FILE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE};
 use warifu_trial::cluster::{LocalClusterError, Sample, set_up, sign_sample};
 
 use crate::console::{Console, put};
@@ -18,7 +18,7 @@ use crate::error::CommandError;
     Examples:\n  \
     warifu setup --example > setup.toml\n  \
     warifu setup setup.toml --out cluster\n  \
-    warifu setup --trial --strict --out trial")]
+    warifu setup --trial --out trial")]
 pub(crate) struct SetupArgs {
     /// Set-up file [default with --trial: five sites on 127.0.0.1]
     #[arg(required_unless_present_any = ["trial", "example"])]
@@ -29,9 +29,9 @@ pub(crate) struct SetupArgs {
     /// Also generate all keys and sign the genesis on this machine, with trial CAs (NOT for production)
     #[arg(long)]
     trial: bool,
-    /// Make the trial a strict cluster, as `strict = true` in a set-up file does
-    #[arg(long, requires = "trial")]
-    strict: bool,
+    /// Has no effect, since every new cluster is strict
+    #[arg(long = "strict", hide = true)]
+    _strict: bool,
     /// Print a sample set-up file
     #[arg(long, conflicts_with_all = ["file", "out", "json"])]
     example: bool,
@@ -73,7 +73,7 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
             let sample = sample.map_err(trial_error)?;
             console.data(&sample, || describe_sample(&sample));
         }
-        (None, _, None) if args.trial => put(trial_example(args.strict).as_bytes()),
+        (None, _, None) if args.trial => put(TRIAL_EXAMPLE.as_bytes()),
         (None, _, None) => put(EXAMPLE.as_bytes()),
         (None, Some(file), Some(out)) if !args.trial => {
             let report = warifu_setup::run(&Setup::read(&file, Mode::Real)?, &out)?;
@@ -81,7 +81,7 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
         }
         (None, file, Some(out)) => {
             Console::spin(Some("generating keys"));
-            let report = set_up(file.as_deref(), &out, args.strict);
+            let report = set_up(file.as_deref(), &out);
             Console::spin(None);
             let report = report.map_err(trial_error)?;
             let next = format!(
@@ -108,11 +108,6 @@ fn print(report: &Report, out: &Path, next: &str, console: Console) {
     console.data(report, || {
         let mut lines = vec![format!("{} file(s) written in {}", report.written.len(), out.display())];
         lines.extend(report.cluster.map(|cluster| format!("cluster {cluster}")));
-        lines.extend(
-            report
-                .roster_pin
-                .map(|pin| format!("roster pin {pin}: replacing a store needs consent once ALL sites have started")),
-        );
         lines.extend(
             report
                 .strict

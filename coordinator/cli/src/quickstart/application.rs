@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::TerminalKey;
 use warifu_desk::Silent;
-use warifu_desk::applications::{Anchors, ApplicationError, Registrar, Sitting};
+use warifu_desk::applications::{ApplicationError, Registrar, Sitting};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::await_generated;
 use warifu_protocol::{AuthenticatorKind, CredentialId, Enrolment, OfficerRole};
@@ -47,9 +47,7 @@ pub(super) fn start_registrar(cluster: &LocalCluster, program: &Path) -> Result<
     let files = TrialRegistrar::create(cluster, program, &register)?;
     let serving = start(Config::load(&files.config_file)?)?;
     let client = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
-    // A strict cluster pins the applicants' CA itself.
-    let is_legacy = !cluster.genesis().body().is_strict();
-    let desk = Registrar { client, anchors: is_legacy.then(|| Anchors::load(&files.anchors_file)).transpose()? };
+    let desk = Registrar { client, anchors: None };
     Ok(Registry { files, desk, _serving: serving })
 }
 
@@ -101,7 +99,7 @@ pub(super) async fn accept(
     let inbox = Inbox::open(&cluster.desk(TIMEOUT)).await.map_err(ApplicationError::from)?;
     let officers = [OfficerRole::SecurityOfficer, OfficerRole::Operator].map(|role| cluster.officers.of_role(role, 2));
     for (turn, key) in officers.into_iter().flatten().enumerate() {
-        if turn == FIRST_OPERATOR && registry.files.at_sites {
+        if turn == FIRST_OPERATOR {
             await_key(&inbox, &dossier).await?;
         }
         let (inbox, registrar) = (inbox.clone(), registry.desk.clone());

@@ -9,11 +9,9 @@ use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::interrupt::interrupted;
+use warifu_desk::genesis::no_key_generation;
 use warifu_document::sample;
-use warifu_protocol::description::legacy_notice;
-use warifu_protocol::{KeyRules, NodeId, Policy};
-use warifu_threshold::rsa::generate::Parameters;
-use warifu_threshold::rsa::{KeySize, Members, SiteSet};
+use warifu_protocol::NodeId;
 use warifu_trial::cluster::{LocalClusterOptions, TrialGateway};
 
 use super::agent::start_agent;
@@ -31,13 +29,13 @@ use crate::invitations::invite_on_enter;
     and restarts nodes under load to show that signing continues. It ends with the evidence for the prescription and \
     a report for an assessor.\n\n\
     Examples:\n  \
-    warifu quickstart --strict\n  \
-    warifu quickstart --strict --nodes 3 --document prescription.xml --out signed.xml\n  \
-    warifu quickstart --strict --keep --dir /tmp/warifu")]
+    warifu quickstart\n  \
+    warifu quickstart --nodes 3 --document prescription.xml --out signed.xml\n  \
+    warifu quickstart --keep --dir /tmp/warifu")]
 pub(crate) struct QuickstartArgs {
-    /// Found a strict cluster, as a real one should be [default: a legacy cluster]
-    #[arg(long)]
-    pub(crate) strict: bool,
+    /// Has no effect, since every new cluster is strict
+    #[arg(long = "strict", hide = true)]
+    _strict: bool,
     /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 5)]
     pub(crate) nodes: u8,
@@ -82,24 +80,15 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
         None => (temporary_directory()?, true),
     };
     let options = LocalClusterOptions {
-        directory: directory.clone(),
-        nodes: args.nodes,
-        threshold,
-        policy: Policy::default(),
-        key_rules: args.strict.then(|| key_rules(args.nodes, threshold)),
-        pins_root: args.strict,
-        program: program.clone(),
+        pins_root: true,
+        ..LocalClusterOptions::new(directory.clone(), program.clone(), args.nodes, threshold)
     };
-    match options.key_rules {
-        None => console.warn(format!("{}. For a trial, add --strict", legacy_notice(false).en)),
-        Some(rules) if rules.dealers => console.warn(format!(
-            "{threshold} of {} sites cannot generate RSA keys, so this trial allows dealers; the default sizes can",
-            args.nodes
-        )),
-        Some(_) => {}
+    let obstacle = no_key_generation(threshold, &Vec::from_iter((1..=args.nodes).filter_map(NodeId::new)));
+    if let Some(obstacle) = &obstacle {
+        console.warn(format!("{obstacle}; this trial imports its keys, and leaves out the dentist's application"));
     }
     let mut recorder = Recorder::new(console);
-    let plan = Plan { options, document, out: args.out.clone() };
+    let plan = Plan { options, can_generate: obstacle.is_none(), document, out: args.out.clone() };
     let outcome = tokio::select! {
         outcome = run_scenario(plan, &mut recorder) => outcome,
         () = interrupted() => Err(QuickstartError::Interrupted),
@@ -168,14 +157,6 @@ fn threshold(nodes: u8, wanted: Option<u8>) -> Result<u8, QuickstartError> {
     }
 }
 
-/// Returns the default rules, with Ed25519 for the FROST step. The dentist needs a dealer if the sites cannot
-/// generate her key.
-fn key_rules(nodes: u8, threshold: u8) -> KeyRules {
-    let members = Members::new(threshold, (1..=nodes).fold(SiteSet::EMPTY, SiteSet::with));
-    let can_generate = members.is_ok_and(|members| Parameters::new(members, KeySize::Rsa2048).is_ok());
-    KeyRules { ed25519: true, dealers: !can_generate, ..KeyRules::default() }
-}
-
 fn temporary_directory() -> Result<PathBuf, QuickstartError> {
     let path = env::temp_dir().join(format!("warifu-quickstart-{}", hex::encode(rand::random::<[u8; 6]>())));
     files::make_directory(&path)?;
@@ -209,13 +190,6 @@ mod tests {
             [(0, None), (2, None), (16, None), (5, Some(2)), (5, Some(5)), (5, Some(0)), (5, Some(255)), (4, Some(2))]
         {
             assert!(matches!(threshold(nodes, wanted), Err(QuickstartError::Size { .. })), "{nodes} {wanted:?}");
-        }
-    }
-
-    #[test]
-    fn dealers_are_allowed_only_where_the_sites_cannot_generate() {
-        for (nodes, threshold, dealers) in [(3, 2, false), (5, 3, false), (4, 3, true), (5, 4, true), (9, 5, true)] {
-            assert_eq!(key_rules(nodes, threshold), KeyRules { imports: true, dealers, ed25519: true });
         }
     }
 

@@ -11,7 +11,6 @@ use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, Embedding, sample, to_utf8};
 use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, RequestHash, SubjectFields};
-use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 
@@ -25,6 +24,8 @@ use super::report::Recorder;
 /// The inputs of the scenario.
 pub(super) struct Plan {
     pub(super) options: LocalClusterOptions,
+    /// True if the sites can generate RSA keys.
+    pub(super) can_generate: bool,
     /// The prescription to sign and its path, or `None` for the sample.
     pub(super) document: Option<(PathBuf, String)>,
     /// The path of the signed prescription, or `None` for the cluster's directory.
@@ -64,8 +65,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
     };
     let mut cluster = recorder
         .step("make keys, trial CAs and genesis", found, |cluster: &LocalCluster| {
-            let kind = if cluster.genesis().body().is_strict() { "strict " } else { "" };
-            format!("{t} of {n}, {kind}cluster {}…", &cluster.genesis().cluster().to_string()[..12])
+            format!("{t} of {n}, strict cluster {}…", &cluster.genesis().cluster().to_string()[..12])
         })
         .await?;
     recorder
@@ -89,7 +89,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
             "2 CRLs, 2 facilities, 2 terminals".to_owned()
         })
         .await?;
-    let (doctor, pharmacist) = enrol(&cluster, recorder).await?;
+    let (doctor, pharmacist) = enrol(&cluster, plan.can_generate, recorder).await?;
     recorder
         .step(
             "sign CSRs, certify and install",
@@ -144,7 +144,9 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
     recorder.report.dispensing = Some(path);
 
     let registry = application::start_registrar(&cluster, &plan.options.program)?;
-    admit_dentist(&cluster, &registry, &doctor.terminal_file, recorder).await?;
+    if plan.can_generate {
+        admit_dentist(&cluster, &registry, &doctor.terminal_file, recorder).await?;
+    }
 
     let survived = recorder
         .step("kill the leader and more under load, restart", outage::run(&mut cluster, writing), |outage| {
@@ -177,12 +179,7 @@ async fn admit_dentist(
         .await?;
     recorder
         .step("officers accept, each asked once", application::accept(cluster, registry, dossier), |standing| {
-            let origin = if registry.files.at_sites {
-                "never whole: made by the nodes"
-            } else {
-                "once whole: dealt by an officer"
-            };
-            format!("RSA-2048 key, certificate, card: {}\n{origin}", standing.stage.texts().1)
+            format!("RSA-2048 key, certificate, card: {}\nnever whole: made by the nodes", standing.stage.texts().1)
         })
         .await?;
     let first_prescription = async {
@@ -246,9 +243,10 @@ async fn prepare(
     Ok(())
 }
 
-/// Shows three origins of a key, and returns the doctor's credential and the pharmacist's.
+/// Shows two origins of a key, and returns the doctor's credential and the pharmacist's.
 async fn enrol(
     cluster: &LocalCluster,
+    can_generate: bool,
     recorder: &mut Recorder,
 ) -> Result<(CredentialId, CredentialId), QuickstartError> {
     let holder = |id: &str, name: &str, number: &str| NewHolder {
@@ -256,7 +254,7 @@ async fn enrol(
         subject: SubjectFields::new("JP", None, name, number).expect("the holders' subjects are subjects"),
     };
     let (n, doctor) = (cluster.genesis().body().nodes.len(), holder("trial-doctor", "TRIAL Ishi", "TRIAL-0001"));
-    let doctor = if cluster.desk(READY_DEADLINE).check_at_sites(KeySize::Rsa2048).is_ok() {
+    let doctor = if can_generate {
         let result = |_: &_| format!("RSA-2048, never whole: made by {n} nodes\nproof of origin verified");
         let progress = KeyProgress::start();
         recorder.step("generate the doctor's key at the sites", cluster.generate(&doctor, &progress), result).await?
@@ -270,11 +268,6 @@ async fn enrol(
             "RSA-2048, split into shares".to_owned()
         })
         .await?;
-    let frost = async {
-        let made = cluster.enrol(&[holder("trial-frost", "TRIAL Frost", "TRIAL-0004")]).await?;
-        cluster.certify(made[0], &["Medical Doctor"]).await
-    };
-    recorder.step("generate a FROST key and sign its CSR", frost, |()| format!("Ed25519, made by {n} nodes")).await?;
     Ok((doctor, pharmacist))
 }
 

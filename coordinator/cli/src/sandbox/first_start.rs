@@ -8,7 +8,7 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::KeyKind;
 use warifu_document::{prescription_of_data, sample};
-use warifu_protocol::{DocumentKind, KeyRules, OrderCommand, Policy, UnixMillis};
+use warifu_protocol::{DocumentKind, OrderCommand, UnixMillis};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 use warifu_trial::pki::TimestampAuthority;
 
@@ -28,15 +28,7 @@ pub(super) async fn create(
     addresses: Addresses,
 ) -> Result<LocalCluster, SandboxError> {
     directory.begin()?;
-    let options = LocalClusterOptions {
-        directory: directory.join(CLUSTER),
-        nodes: 3,
-        threshold: 2,
-        policy: Policy::default(),
-        key_rules: Some(KeyRules::default()),
-        pins_root: false,
-        program: program.to_owned(),
-    };
+    let options = LocalClusterOptions::new(directory.join(CLUSTER), program.to_owned(), 3, 2);
     let mut cluster = block_in_place(|| LocalCluster::found(&options).map_err(SandboxError::from))?;
     cluster.share_the_machine()?;
     cluster.keep_journals()?;

@@ -45,6 +45,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_protocol::genesis::FORMAT_LEGACY;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{CredentialId, KeyRules, Policy, SubjectFields, Threshold};
 use warifu_testkit::{cluster_directory, trial_key};
@@ -77,13 +78,27 @@ struct Running {
 }
 
 async fn running() -> anyhow::Result<Running> {
-    running_with(Some(KeyRules::ALLOW_ALL)).await
+    running_under(Policy::default()).await
 }
 
-/// Starts a strict cluster with these rules on keys, or a legacy cluster.
 async fn running_with(key_rules: Option<KeyRules>) -> anyhow::Result<Running> {
+    if key_rules.is_some() { running().await } else { running_legacy().await }
+}
+
+/// Starts a cluster that has not been converted yet, and so takes no key.
+async fn running_legacy() -> anyhow::Result<Running> {
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
-    Running::start(LocalCluster::found(&LocalClusterOptions { key_rules, ..options })?, directory).await
+    Running::start(found_legacy(&options)?, directory).await
+}
+
+/// Founds a cluster, and gives it the genesis of a legacy one, which no command writes.
+fn found_legacy(options: &LocalClusterOptions) -> anyhow::Result<LocalCluster> {
+    let mut cluster = LocalCluster::found(options)?;
+    cluster.amend_genesis(|genesis| {
+        (genesis.format, genesis.key_rules, genesis.policy) = (FORMAT_LEGACY, None, options.policy.clone());
+        genesis.anchors.retain(|anchor| !anchor.kind.is_for_applicants());
+    })?;
+    Ok(cluster)
 }
 
 /// As [`running`], with HPKI's root pinned instead of the signing CA.
@@ -103,19 +118,12 @@ async fn running_under(policy: Policy) -> anyhow::Result<Running> {
 }
 
 impl Running {
-    /// Returns a new directory and the options to found a strict cluster in it, which allows the cheap kinds of key.
+    /// Returns a new directory and the options to found a cluster in it, which allows the cheap kinds of key.
     fn options(nodes: u8, threshold: u8) -> anyhow::Result<(tempfile::TempDir, LocalClusterOptions)> {
         let directory = cluster_directory()?;
-        let options = LocalClusterOptions {
-            directory: directory.path().join("cluster"),
-            nodes,
-            threshold,
-            policy: Policy::default(),
-            key_rules: Some(KeyRules::ALLOW_ALL),
-            pins_root: false,
-            program: PathBuf::from(env!("CARGO_BIN_EXE_warifu")),
-        };
-        Ok((directory, options))
+        let program = PathBuf::from(env!("CARGO_BIN_EXE_warifu"));
+        let options = LocalClusterOptions::new(directory.path().join("cluster"), program, nodes, threshold);
+        Ok((directory, options.allowing(KeyRules::ALLOW_ALL)))
     }
 
     /// Starts a founded cluster and uploads CRLs and enrols terminals.

@@ -10,6 +10,8 @@ use warifu_agent::AgentConfig;
 use warifu_testkit::ensure_eq;
 use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
 
+use super::token::must_run;
+
 const WARIFU: &str = env!("CARGO_BIN_EXE_warifu");
 
 /// Runs `warifu setup`, which must exit with `code`. Returns its output, or its errors if it fails.
@@ -43,7 +45,7 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
     ensure!(error.contains("holds no trial set-up"), "{error}");
 
     fs::write(here.join("setup.toml"), file(2))?;
-    let first: Value = setup(here, "--trial --strict setup.toml --out trial --json", 0)?.parse()?;
+    let first: Value = setup(here, "--trial setup.toml --out trial --json", 0)?.parse()?;
     ensure!(first["stage"] == "signed" && first["strict"] == true, "{first}");
     let keys = || -> anyhow::Result<Vec<Vec<u8>>> {
         let files =
@@ -51,24 +53,23 @@ fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
         files.iter().map(|file| fs::read(trial.join(file)).context(*file)).collect()
     };
     let before = keys()?;
-    let again: Value = setup(here, "--trial --out trial --json", 0)?.parse()?;
+    let again: Value = setup(here, "--trial --strict --out trial --json", 0)?.parse()?;
     ensure_eq!(again["cluster"], first["cluster"]);
     ensure_eq!(again["written"], serde_json::json!([]));
     ensure!(keys()? == before);
     let error = setup(here, "sign-sample trial --wait 0", 3)?;
     ensure!(error.contains("start its daemons"), "{error}");
 
-    // Scripts for version 0.4.0 do this.
-    fs::create_dir(trial.join("site-2/journal"))?;
-    let start = |member: &str, command: &str, config: &str, more: &[&str]| {
+    let start = |member: &str, command: &str, config: &str| {
         let (config, log) = (trial.join(member).join(config), trial.join(member).join("log"));
-        let mut arguments = vec![Path::new(command), Path::new("--config"), &config, Path::new(EXIT_WITH_STDIN)];
-        arguments.extend(more.iter().map(Path::new));
+        let arguments = [Path::new(command), Path::new("--config"), &config, Path::new(EXIT_WITH_STDIN)];
         anyhow::Ok(Process::start(member.to_owned(), Path::new(WARIFU), &arguments, &log)?)
     };
-    let mut daemons = vec![start("up", COORDINATOR_COMMAND, "coordinator.toml", &[])?];
+    let mut daemons = vec![start("up", COORDINATOR_COMMAND, "coordinator.toml")?];
     for site in ["site-1", "site-2", "site-3"] {
-        daemons.push(start(site, NODE_COMMAND, "node.toml", &["--found"])?);
+        let found = [NODE_COMMAND, "found", "--config", "node.toml"];
+        must_run(Command::new(WARIFU).current_dir(trial.join(site)).args(found))?;
+        daemons.push(start(site, NODE_COMMAND, "node.toml")?);
     }
     let sample: Value = setup(here, "sign-sample trial --json", 0)?.parse()?;
     ensure!(sample["suite"] == "rsa-2048", "{sample}");

@@ -1,12 +1,13 @@
-//! What the set-up of a strict cluster adds, and what it no longer asks of anybody.
+//! Every new cluster is strict, and can generate its keys.
 
+use warifu_protocol::genesis::FORMAT;
 use warifu_protocol::{KeyRules, OfficerRole};
 
 use super::*;
 use crate::entries::Entries;
 use crate::{ClientRole, founding};
 
-fn trial_mode() -> Mode {
+pub(super) fn trial_mode() -> Mode {
     let kinds = [AnchorKind::HpkiSigning, AnchorKind::JpkiUserAuthentication, AnchorKind::ApplicantJpki];
     Mode::Trial(kinds.map(|kind| Ca::new(kind, &format!("{kind:?}")).anchor()).into())
 }
@@ -15,23 +16,21 @@ fn trial_mode() -> Mode {
 fn every_shipped_set_up_file_founds_a_strict_cluster_with_a_key_for_crls() {
     let containers = include_str!("../../../../deploy/compose/setup.toml");
     assert!(include_str!("../../../../deploy/helm/trial").contains("/../compose/setup.toml"), "the chart's file");
-    for (text, is_strict) in
-        [(EXAMPLE, true), (containers, true), (&*trial_example(true), true), (&*trial_example(false), false)]
-    {
+    for text in [EXAMPLE, containers, TRIAL_EXAMPLE] {
         let text = text.replace(between("[cas.hpki]", "[key_rules]"), "");
         let setup = Setup::parse(Path::new("setup.toml"), text, trial_mode()).expect("a valid file");
         let genesis = founding::draft(&setup, Entries::placeholders(&setup)).expect("a genesis").genesis;
-        assert_eq!(genesis.key_rules, is_strict.then(KeyRules::default));
-        assert_eq!(genesis.anchors.iter().any(|anchor| anchor.kind.is_for_applicants()), is_strict);
-        assert_eq!(genesis.officers.iter().any(|officer| officer.role == OfficerRole::Administrator), is_strict);
+        assert_eq!((genesis.format, genesis.key_rules), (FORMAT, Some(KeyRules::default())));
+        assert!(genesis.anchors.iter().any(|anchor| anchor.kind.is_for_applicants()));
+        assert!(genesis.officers.iter().any(|officer| officer.role == OfficerRole::Administrator));
     }
 }
 
 #[test]
 fn nobody_in_a_strict_set_up_handles_a_pin_an_anchor_or_a_roster() {
-    let organiser = Organiser::signed(&format!("replacements_need_consent = true\n{EXAMPLE}"));
+    let organiser = Organiser::signed(&format!("strict = true\nreplacements_need_consent = true\n{EXAMPLE}"));
     let report = organiser.run().expect("a run");
-    assert_eq!((report.strict, report.roster_pin, report.warnings), (true, None, Vec::new()));
+    assert_eq!((report.strict, report.warnings), (true, Vec::new()));
     for (path, content) in snapshot(&organiser.path("out")) {
         let text = String::from_utf8(content.unwrap_or_default()).expect("text").to_lowercase();
         assert!(!path.ends_with("roster-pin.txt") && !text.contains("need_consent"), "{path:?}");
@@ -68,41 +67,45 @@ fn a_registrar_without_a_ca_of_applicants_gets_a_warning() {
     assert!(organiser.run().expect("a run").warnings.concat().contains("no CA of applicants is pinned"));
 }
 
+/// Returns the sample for t of n sites.
+fn sized(threshold: u8, sites: u8) -> String {
+    let site = |id| format!("{id} = {{ address = 's{id}:7400', metrics = 's{id}:7500' }}\n");
+    EXAMPLE
+        .replace(between("1 = {", "\n# Clients"), &(1..=sites).map(site).collect::<String>())
+        .replace("threshold = 3", &format!("threshold = {threshold}"))
+        .replace("#minority", "minority")
+}
+
 #[test]
-fn a_legacy_set_up_refuses_what_only_a_strict_one_has() {
-    let organiser = Organiser::new();
-    for (text, words) in [
-        (legacy_file() + "[key_rules]\nimports = false", "field `key_rules`: only a strict cluster"),
-        (
-            legacy_file() + between("[cas.applicants]", "[key_rules]"),
-            "field `cas.applicants.kind`: only a strict cluster",
-        ),
-        (legacy_file().replace("role = \"ca\"", "role = \"auditor\""), "field `clients`: no client can submit orders"),
-    ] {
-        organiser.write("setup.toml", text);
+fn sites_that_cannot_generate_keys_are_refused_unless_the_file_says_so() {
+    const LIMITS: &str = "n >= 2t - 1 and at most 64 shares";
+    for (threshold, sites) in [(2, 3), (3, 5), (4, 7), (3, 11)] {
+        let organiser = Organiser::new();
+        organiser.write("setup.toml", sized(threshold, sites));
+        assert_eq!(organiser.run().expect("these sites can generate").warnings, [""; 0]);
+    }
+    // A key of 6 of 11 sites has too many shares even for a dealer.
+    for (threshold, sites, can_deal) in [(3, 4, true), (4, 5, true), (5, 9, true), (3, 12, true), (6, 11, false)] {
+        let (organiser, file) = (Organiser::new(), sized(threshold, sites));
+        organiser.write("setup.toml", &file);
         let error = organiser.refusal();
-        assert!(error.contains(words), "{error}");
+        assert!(error.contains(LIMITS) && error.contains("`allow_no_key_generation = true`"), "{error}");
+
+        organiser.write("setup.toml", file.replace("dealers = false", "dealers = true"));
+        assert_eq!(organiser.run().is_ok(), can_deal, "{threshold} of {sites}");
+        organiser.write("setup.toml", file.replace("#allow_no", "allow_no"));
+        let warnings = organiser.run().expect("the check is waived").warnings;
+        assert!(warnings[0].contains(if can_deal { LIMITS } else { "cannot have RSA keys" }), "{warnings:?}");
     }
 }
 
 #[test]
-fn a_set_up_file_cannot_call_a_legacy_genesis_strict_or_the_reverse() {
-    let legacy = legacy_file();
-    let strict = format!("strict = true\n{legacy}");
-    for (first, second) in [(&legacy, &strict), (&strict, &legacy)] {
-        let organiser = Organiser::signed(first);
-        organiser.write("setup.toml", second);
-        let error = organiser.refusal();
-        assert!(error.contains("in `strict`") && error.contains("legacy-cluster.md"), "{error}");
-    }
-}
-
-#[test]
-fn asking_for_a_strict_trial_never_gives_a_legacy_one() {
-    let organiser = Organiser::new();
-    for (line, is_accepted) in [("", true), ("strict = true", true), ("strict = false", false)] {
-        organiser.write("setup.toml", format!("{line}\n{}", trial_example(false)));
-        let setup = Setup::read_as_strict(&organiser.path("setup.toml"), trial_mode());
-        assert_eq!(setup.ok().map(|setup| setup.strict), is_accepted.then_some(true), "{line}");
-    }
+fn sites_that_cannot_generate_keys_need_the_waiver_until_every_officer_has_signed() {
+    let organiser = Organiser::with_entries(&sized(3, 4).replace("#allow_no", "allow_no"));
+    organiser.run().expect("the second run");
+    organiser.write("setup.toml", sized(3, 4));
+    organiser.sign(&OFFICERS[1..]);
+    assert!(organiser.refusal().contains("3 of 4 sites cannot generate"));
+    organiser.sign(&OFFICERS[..1]);
+    assert_eq!(organiser.run().expect("the cluster may be running").stage, Stage::Signed);
 }

@@ -36,12 +36,26 @@ pub struct LocalClusterOptions {
     pub threshold: u8,
     /// The policy; its defaults are those of a real cluster.
     pub policy: Policy,
-    /// The rules on keys of a strict cluster, or `None` for a legacy cluster.
+    /// The rules on keys, or `None` for the default ones.
     pub key_rules: Option<KeyRules>,
-    /// Whether the genesis pins HPKI's root instead of the signing CA below it. Agents up to 0.4.0 cannot sign then.
+    /// Whether the genesis pins HPKI's root instead of the signing CA below it.
     pub pins_root: bool,
     /// The `warifu` binary, built with the feature `embedded`.
     pub program: PathBuf,
+}
+
+impl LocalClusterOptions {
+    /// Returns the options for a cluster with the default policy and rules on keys, which pins the signing CA.
+    #[must_use]
+    pub fn new(directory: PathBuf, program: PathBuf, nodes: u8, threshold: u8) -> Self {
+        Self { directory, nodes, threshold, policy: Policy::default(), key_rules: None, pins_root: false, program }
+    }
+
+    /// Returns these options with other rules on keys.
+    #[must_use]
+    pub fn allowing(self, key_rules: KeyRules) -> Self {
+        Self { key_rules: Some(key_rules), ..self }
+    }
 }
 
 /// A cluster on this machine with all that its operators have.
@@ -143,8 +157,8 @@ impl LocalCluster {
         let Some(CoordinatorProcess { directory, launcher, process: None, .. }) = self.coordinators.get(place) else {
             return Ok(());
         };
-        let process =
-            self.daemon(&format!("coordinator {}", place + 1), COORDINATOR_COMMAND, directory, &[], &[], launcher)?;
+        let (name, words) = (format!("coordinator {}", place + 1), [COORDINATOR_COMMAND, EXIT_WITH_STDIN]);
+        let process = self.spawn(name, &words, directory, LOG_FILE, &[], launcher)?;
         if let Some(coordinator) = self.coordinators.get_mut(place) {
             coordinator.process = Some(process);
         }
@@ -182,22 +196,27 @@ impl LocalCluster {
         }
     }
 
-    /// Starts a node that is not running.
+    /// Starts a node that is not running, after founding its store if this is its first start.
     ///
     /// # Errors
-    /// [`LocalClusterError::Spawn`] or [`LocalClusterError::NoNode`].
+    /// [`LocalClusterError::Spawn`], [`LocalClusterError::Ended`] or [`LocalClusterError::NoNode`].
     pub fn start_node(&mut self, id: NodeId) -> Result<(), LocalClusterError> {
         let node = self.nodes.get(&id).ok_or(LocalClusterError::NoNode { node: id })?;
+        let spawn = |word, log| {
+            self.spawn(
+                format!("node {id}"),
+                &[NODE_COMMAND, word],
+                &node.directory,
+                log,
+                &node.environment,
+                &node.launcher,
+            )
+        };
         // Only ever at the first start: a store that is missing later was lost.
-        let found: &[&Path] = if node.founded { &[] } else { &[Path::new("--found")] };
-        let process = self.daemon(
-            &format!("node {id}"),
-            NODE_COMMAND,
-            &node.directory,
-            found,
-            &node.environment,
-            &node.launcher,
-        )?;
+        if !node.founded {
+            spawn("found", FOUNDING_LOG_FILE)?.finish()?;
+        }
+        let process = spawn(EXIT_WITH_STDIN, LOG_FILE)?;
         if let Some(node) = self.nodes.get_mut(&id) {
             node.founded = true;
             node.process = Some(process);
@@ -435,27 +454,23 @@ impl LocalCluster {
         self.nodes.remove(&id);
     }
 
-    fn daemon(
+    /// Runs `warifu` with these words and the configuration in `directory`, where its log goes too.
+    fn spawn(
         &self,
-        name: &str,
-        command: &str,
+        name: String,
+        words: &[&str],
         directory: &Path,
-        more: &[&Path],
+        log: &str,
         environment: &[(OsString, OsString)],
         launcher: &[OsString],
     ) -> Result<Process, LocalClusterError> {
         let config = directory.join(CONFIG_FILE);
         let mut line: Vec<&Path> = launcher.iter().map(Path::new).collect();
-        line.extend([
-            self.program.as_path(),
-            Path::new(command),
-            Path::new("--config"),
-            &config,
-            Path::new(EXIT_WITH_STDIN),
-        ]);
-        line.extend(more);
+        line.push(&self.program);
+        line.extend(words.iter().map(Path::new));
+        line.extend([Path::new("--config"), &config]);
         let (program, arguments) = line.split_first().expect("the program is in it");
-        Process::start_in(name.to_owned(), program, arguments, &directory.join(LOG_FILE), environment)
+        Process::start_in(name, program, arguments, &directory.join(log), environment)
     }
 
     /// Returns the first unmet condition of readiness, if any.
@@ -549,6 +564,7 @@ const CONFIG_FILE: &str = "config.toml";
 /// The largest configuration file that is read back.
 const CONFIG_BYTES_MAX: usize = 256 * 1024;
 const LOG_FILE: &str = "log";
+const FOUNDING_LOG_FILE: &str = "found.log";
 
 /// The consensus library writes a line for every message at `info`.
 const NODE_LOG_FILTER: &str = "info,openraft=warn";

@@ -78,6 +78,11 @@ impl Process {
         }
     }
 
+    /// Waits for a command that ends by itself. Fails, with the tail of its log, unless it succeeds.
+    pub fn finish(mut self) -> Result<(), LocalClusterError> {
+        if self.child.wait().is_ok_and(|status| status.success()) { Ok(()) } else { self.check() }
+    }
+
     /// Kills it at once, as a power cut would (SIGKILL), and waits until it is gone.
     pub fn kill(mut self) {
         self.end();
@@ -168,6 +173,15 @@ mod tests {
             }
         };
         assert!(error.contains("last words") && error.contains('7'), "{error}");
+    }
+
+    #[test]
+    fn a_command_finishes_only_with_success() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let log = directory.path().join("log");
+        must_start("/bin/sh", "true", &log).finish().expect("a success");
+        let error = must_start("/bin/sh", "echo last words; exit 7", &log).finish().expect_err("a failure");
+        assert!(error.to_string().contains("last words"), "{error}");
     }
 
     #[test]

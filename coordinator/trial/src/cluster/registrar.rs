@@ -15,7 +15,7 @@ use super::setup::APPLICANTS_CA_DIRECTORY;
 use crate::pki::{JPKI_SIGNATURE_POLICY, TrialJpkiSignature, create_https, list_times};
 
 /// A registrar that is configured but not started. The clinic is its portal, the CA's desk is its desk, and the trial CA
-/// certifies. The second security officer deals the keys if the cluster allows dealers, and else the sites generate them.
+/// certifies. The sites generate the keys.
 #[derive(Debug)]
 pub struct TrialRegistrar {
     pub directory: PathBuf,
@@ -24,8 +24,6 @@ pub struct TrialRegistrar {
     pub register_file: PathBuf,
     /// The officers' application anchors, which a strict cluster does not need.
     pub anchors_file: PathBuf,
-    /// True if the sites generate the applicants' keys.
-    pub at_sites: bool,
     pub url: String,
     /// The CA of its HTTPS certificate.
     pub ca_file: PathBuf,
@@ -34,8 +32,6 @@ pub struct TrialRegistrar {
 }
 
 pub(super) const REGISTRAR_DIRECTORY: &str = "registrar";
-const KEYS_DEALT: &str = "dealer = \"security-2\"";
-const KEYS_AT_SITES: &str = "at_sites = true";
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 
 impl TrialRegistrar {
@@ -44,18 +40,10 @@ impl TrialRegistrar {
     pub fn create(cluster: &LocalCluster, program: &Path, register: &str) -> Result<Self, LocalClusterError> {
         let directory = cluster.directory().join(REGISTRAR_DIRECTORY);
         let address = free_addresses(1)?[0];
-        let genesis = cluster.genesis().body();
-        // A strict cluster got this CA at its founding.
-        if !genesis.is_strict() {
-            TrialJpkiSignature::new(now())?.save(&directory.join(APPLICANTS_CA_DIRECTORY))?;
-        }
-        let at_sites = genesis.key_rules.is_some_and(|rules| !rules.dealers);
-        let keys = if at_sites { KEYS_AT_SITES } else { KEYS_DEALT };
         let registrar = Self {
             config_file: directory.join("registrar.toml"),
             register_file: directory.join("licences.csv"),
             anchors_file: cluster.officers.passphrase_file.with_file_name("application-anchors.toml"),
-            at_sites,
             url: format!("https://{address}"),
             ca_file: directory.join("https-ca.pem"),
             issuer: TrialJpkiSignature::load(&directory.join(APPLICANTS_CA_DIRECTORY))?,
@@ -77,12 +65,11 @@ impl TrialRegistrar {
             portal = portal.spki,
             desk = desk.spki,
             policy = JPKI_SIGNATURE_POLICY,
-            keys = keys,
             program = quoted(program),
             chain = if cluster.intermediate().is_some() { r#""--chain", "# } else { "" },
         );
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;
-        let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY, keys = keys);
+        let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY);
         files::write_new(&registrar.anchors_file, anchors.as_bytes(), MODE_PUBLIC)?;
         Ok(registrar)
     }

@@ -9,7 +9,7 @@ use warifu_desk::genesis::{OfficerClient, new_coordinator};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{GenesisDocument, Name};
-use warifu_setup::{Duty, GENESIS_FILE, Mode, Person, Report, SETUP_FILE, Setup, trial_example};
+use warifu_setup::{Duty, GENESIS_FILE, Mode, Person, Report, SETUP_FILE, Setup, TRIAL_EXAMPLE};
 
 use super::clients::ClientFiles;
 use super::error::LocalClusterError;
@@ -28,20 +28,18 @@ const PEM_BYTES_MAX: usize = 256 * 1024;
 /// Creates the trial CAs, all keys, the configuration files and the signed genesis in `directory`. It keeps what an
 /// earlier run has created, founds no store and starts nothing.
 ///
-/// Without a set-up file it uses that of the earlier run, or else [`trial_example`]. `strict` makes the cluster
-/// strict even if the file does not say so.
+/// Without a set-up file it uses that of the earlier run, or else [`TRIAL_EXAMPLE`].
 ///
 /// # Errors
 /// [`LocalClusterError::Setup`] before anything is written, or an error in creating a key.
-pub fn set_up(file: Option<&Path>, directory: &Path, strict: bool) -> Result<Report, LocalClusterError> {
-    Ok(set_up_with_keys(file, directory, strict, false)?.0)
+pub fn set_up(file: Option<&Path>, directory: &Path) -> Result<Report, LocalClusterError> {
+    Ok(set_up_with_keys(file, directory, false)?.0)
 }
 
 /// As [`set_up`]. It also returns the officers' keys that it has generated, because opening their files is slow by design.
 pub(super) fn set_up_with_keys(
     file: Option<&Path>,
     directory: &Path,
-    strict: bool,
     pins_root: bool,
 ) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
@@ -57,9 +55,8 @@ pub(super) fn set_up_with_keys(
     let mode = Mode::Trial(vec![signing, jpki.anchor(), applicants.anchor()]);
     let earlier = directory.join(SETUP_FILE);
     let setup = match file.or_else(|| earlier.exists().then_some(earlier.as_path())) {
-        Some(file) if strict => Setup::read_as_strict(file, mode),
         Some(file) => Setup::read(file, mode),
-        None => Setup::parse(&earlier, trial_example(strict), mode),
+        None => Setup::parse(&earlier, TRIAL_EXAMPLE.to_owned(), mode),
     }?;
 
     let first = warifu_setup::run(&setup, directory)?;
@@ -69,12 +66,19 @@ pub(super) fn set_up_with_keys(
     if !jpki_directory.exists() {
         jpki.save(&jpki_directory)?;
     }
-    if setup.strict && !applicants_directory.exists() {
+    if first.strict && !applicants_directory.exists() {
         applicants.save(&applicants_directory)?;
     }
     let mut people = setup.people();
     people.retain(|person| first.missing_entries.contains(&person.entry()));
-    let keys = generate_keys(&setup, &people, directory)?;
+    let keys = generate_keys(&people, directory)?;
+    for person in setup.people() {
+        if let Some(entry) = setup.certificate_entry(&person).filter(|entry| first.missing_entries.contains(entry)) {
+            let (client, key_file) = (OfficerClient(&person.name), officer_file(directory, &person.name));
+            client.create_beside(&key_file)?;
+            hand_in(&key_file.with_file_name(client.certificate_name()), &directory.join(entry))?;
+        }
+    }
     make_backup_directories(&setup, directory)?;
     let second = warifu_setup::run(&setup, directory)?;
     sign_genesis(&second.missing_signatures, &keys, directory)?;
@@ -85,8 +89,7 @@ pub(super) fn set_up_with_keys(
     Ok((report, keys))
 }
 
-/// Creates the directories for backups. That of the journal is left to the node's first start, because scripts for
-/// version 0.4.0 create it themselves.
+/// Creates the directories for backups. A trial's node creates that of its journal.
 fn make_backup_directories(setup: &Setup, directory: &Path) -> Result<(), LocalClusterError> {
     for site in setup.people().iter().filter(|person| matches!(person.duty, Duty::Site(..))) {
         for name in ["trial-backup", "trial-backup-keys"] {
@@ -106,7 +109,7 @@ pub(super) fn open_officer(directory: &Path, officer: &Name) -> Result<OfficerKe
 }
 
 /// Generates these people's keys in their directories, and hands in their entries. Returns the officers' keys.
-fn generate_keys(setup: &Setup, people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerKey>, LocalClusterError> {
+fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerKey>, LocalClusterError> {
     let (https, mut officers) = (HttpsCa::new()?, Vec::new());
     if people.iter().any(|person| matches!(person.duty, Duty::Coordinator(_))) {
         // The CA of an earlier run can issue nothing more, and still verifies its coordinators.
@@ -132,10 +135,6 @@ fn generate_keys(setup: &Setup, people: &[Person<'_>], directory: &Path) -> Resu
             }
             Duty::Officer(role) => {
                 files::make_directory(&home)?;
-                if let Some(entry) = setup.certificate_entry(person) {
-                    OfficerClient(name).create_beside(&officer_file(directory, name))?;
-                    hand_in(&home.join(OfficerClient(name).certificate_name()), &directory.join(entry))?;
-                }
                 let passphrase = shared_passphrase(&directory.join(PASSPHRASE_FILE))?;
                 let file = officer_file(directory, name);
                 let key = OfficerKeyFile::create_with(Kdf::for_trials(), &file, name.clone(), role, &passphrase)?;

@@ -13,12 +13,13 @@ use warifu_protocol::{GenesisError, Name};
 pub enum FoundingError {
     #[error(transparent)]
     File(#[from] FileError),
-    /// The draft breaks a rule of the genesis.
-    #[error("the founding members and policy do not form a valid cluster")]
-    Draft {
-        #[source]
-        source: GenesisError,
-    },
+    /// A genesis of format 1 lacks a signature, so no cluster has been founded with it.
+    #[error(
+        "`{}` is the draft of a legacy cluster, which can no longer be founded; remove it, and have `warifu setup` write \
+         a new one for every officer to sign",
+        path.display()
+    )]
+    LegacyDraft { path: PathBuf },
     /// The genesis in a file is refused.
     #[error("the genesis `{}` is invalid", path.display())]
     Refused {

@@ -5,15 +5,12 @@ mod describe;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_client::clock::now;
-use warifu_client::cluster::read_toml;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_core::{coordinator_reserve, officer_reserve};
-use warifu_desk::genesis::{AnchorArgument, Draft, FoundingError, liars_default};
-use warifu_protocol::description::legacy_notice;
+use warifu_desk::genesis::{FoundingError, LEGACY_GENESIS, no_key_generation};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
-use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, KeyRules, Name, Policy, Threshold};
+use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name};
 
 use self::describe::describe;
 use crate::args::PassphraseArgs;
@@ -22,17 +19,6 @@ use crate::error::CommandError;
 
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum GenesisCommand {
-    /// Create an unsigned genesis file from the members' public entries
-    #[command(after_help = "The genesis file defines a cluster's first nodes, coordinators, officers, pinned CAs and \
-        policy. Every officer must then sign it with `warifu genesis sign`.\n\n\
-        Example:\n  \
-        warifu genesis new --strict --name hpki --threshold 3 --node n1.toml --node n2.toml \\\n    \
-        --node n3.toml --node n4.toml --node n5.toml --coordinator c1.toml \\\n    \
-        --officer crl-loader.toml --officer op-1.toml --officer op-2.toml \\\n    \
-        --officer op-3.toml --officer so-1.toml --officer so-2.toml --officer so-3.toml \\\n    \
-        --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem \\\n    \
-        --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml")]
-    New(Box<NewArgs>),
     /// Generate a coordinator's identity and print its public entry (TOML)
     #[cfg(feature = "embedded")]
     #[command(
@@ -73,48 +59,6 @@ pub(crate) enum GenesisCommand {
     },
 }
 
-#[derive(clap::Args, Debug)]
-pub(crate) struct NewArgs {
-    /// Found a strict cluster; without this, two security officers can collect every key
-    #[arg(long)]
-    strict: bool,
-    /// Rules on keys (TOML) that differ from the defaults: imports = true, dealers = false, ed25519 = false
-    #[arg(long, value_name = "FILE", requires = "strict")]
-    key_rules: Option<PathBuf>,
-    /// Display name of the cluster: 1 to 64 characters (a-z 0-9 - _ .)
-    #[arg(long)]
-    name: Name,
-    /// Number of nodes required to sign
-    #[arg(long, value_name = "T")]
-    threshold: u8,
-    /// Number of Byzantine (faulty) nodes that acknowledgements tolerate [default: 1 with five or more nodes, otherwise
-    /// 0]
-    #[arg(long, value_name = "F")]
-    liars: Option<u8>,
-    /// Allow a threshold below a majority of the nodes
-    #[arg(long)]
-    minority_threshold: bool,
-    /// Node entry from `warifu-node init` (repeatable)
-    #[arg(long = "node", value_name = "FILE", required = true)]
-    nodes: Vec<PathBuf>,
-    /// Coordinator entry from `warifu genesis new-coordinator` (repeatable)
-    #[arg(long = "coordinator", value_name = "FILE", required = true)]
-    coordinators: Vec<PathBuf>,
-    /// Officer entry from `warifu officer new-key` (repeatable)
-    #[arg(long = "officer", value_name = "FILE", required = true)]
-    officers: Vec<PathBuf>,
-    /// CA certificate to pin, with the policy OIDs to accept under it (repeatable). KIND is hpki-signing,
-    /// hpki-authentication, jpki-user-authentication or, with --strict, applicant-jpki or applicant-hpki
-    #[arg(long = "anchor", value_name = "KIND:POLICY[+POLICY]:FILE", required = true)]
-    anchors: Vec<AnchorArgument>,
-    /// Policy file (TOML) with the settings that differ from the defaults
-    #[arg(long, value_name = "FILE")]
-    policy: Option<PathBuf>,
-    /// Write the genesis to this file
-    #[arg(long, value_name = "FILE")]
-    out: PathBuf,
-}
-
 /// The JSON output of `genesis check`.
 #[derive(Serialize)]
 struct Checked {
@@ -129,7 +73,6 @@ struct Checked {
 /// Runs a subcommand.
 pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), CommandError> {
     match command {
-        GenesisCommand::New(args) => new(&args, console),
         #[cfg(feature = "embedded")]
         GenesisCommand::NewCoordinator { id, dir } => {
             let entry = warifu_desk::genesis::new_coordinator(&dir, id)?;
@@ -170,50 +113,15 @@ pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), Comma
     }
 }
 
-fn new(args: &NewArgs, console: Console) -> Result<(), CommandError> {
-    let policy = match &args.policy {
-        Some(path) => read_toml::<Policy>(path, "policy")?,
-        None => Policy::default(),
-    };
-    let nodes = args.nodes.iter().map(|path| read_toml(path, "node's entry")).collect::<Result<Vec<_>, _>>()?;
-    let key_rules: Option<KeyRules> =
-        args.key_rules.as_deref().map(|path| read_toml(path, "file of rules on keys")).transpose()?;
-    let document = Draft {
-        key_rules: args.strict.then(|| key_rules.unwrap_or_default()),
-        name: args.name.clone(),
-        created: now(),
-        threshold: Threshold(args.threshold),
-        liars: args.liars.unwrap_or_else(|| liars_default(nodes.len())),
-        minority_threshold: args.minority_threshold,
-        policy,
-        nodes,
-        coordinators: args
-            .coordinators
-            .iter()
-            .map(|path| read_toml(path, "coordinator's entry"))
-            .collect::<Result<_, _>>()?,
-        officers: args.officers.iter().map(|path| read_toml(path, "officer's entry")).collect::<Result<_, _>>()?,
-        anchors: args.anchors.iter().map(AnchorArgument::read).collect::<Result<_, _>>()?,
-    }
-    .into_document()?;
-    files::write_new(&args.out, document.to_toml().as_bytes(), MODE_PUBLIC)?;
-    let out = args.out.display();
-    console.print(format!(
-        "written to {out}; every officer must sign it: warifu genesis sign --genesis {out} --officer-key KEY"
-    ));
-    console.data(&document, || format!("cluster {}", document.genesis.cluster()));
-    warn_of_weaknesses(&document.genesis, console);
-    Ok(())
-}
-
 fn warn_of_weaknesses(genesis: &GenesisBody, console: Console) {
     if !genesis.is_strict() {
-        let notice = legacy_notice(false).en;
-        console.warn(format!("this genesis founds a {notice}. Draft a new cluster's genesis with `--strict`"));
+        console.warn(LEGACY_GENESIS);
     }
+    let sites = Vec::from_iter(genesis.nodes.iter().map(|node| node.id));
     officer_reserve::warnings(&genesis.effective_policy(), &genesis.officers)
         .iter()
         .chain(&coordinator_reserve::warning(genesis.coordinators.len()))
+        .chain(&no_key_generation(genesis.threshold.0, &sites))
         .for_each(|warning| console.warn(warning));
 }
 
@@ -234,6 +142,9 @@ fn sign(
     }
     if document.signatures.iter().any(|signature| signature.officer == officer.id) {
         return Err(FoundingError::SignedAlready { officer: officer.id.clone() }.into());
+    }
+    if !document.genesis.is_strict() {
+        return Err(FoundingError::LegacyDraft { path: path.to_owned() }.into());
     }
     console.print_lines(describe(&document));
     warn_of_weaknesses(&document.genesis, console);

@@ -10,17 +10,18 @@ use warifu_trial::cluster::LocalCluster;
 
 use super::clock::Clock;
 use super::conversion::convert;
-use super::sites::with_journals_under;
-use super::{DOCTOR, says};
-use crate::cluster::READY;
+use super::says;
+use super::sites::start_with_journals;
+use crate::cluster::{READY, Running, found_legacy};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime"]
 async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
-    let run = with_journals_under(3, 2, None).await?;
-    let (desk, credential) = (run.desk(), run.certified("doctor", DOCTOR).await?);
+    let (directory, options) = Running::options(3, 2)?;
+    let run = start_with_journals(found_legacy(&options)?, directory).await?;
+    let desk = run.desk();
     crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
     let import = || {
         desk.by(
@@ -37,7 +38,7 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     run.back_up(1)?;
     ensure!(!is_recoverable()?, "one site is too few");
     run.complete_point(&[1, 2]).await?;
-    convert(&run).await?;
+    let credential = convert(&run).await?;
     says(&import()?, "not backed up yet")?;
 
     let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.expect("a stop").stop;

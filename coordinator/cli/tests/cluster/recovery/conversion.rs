@@ -1,26 +1,35 @@
 //! Making a legacy cluster strict, which needs a backup point before and after.
 
 use anyhow::Context as _;
+use warifu_protocol::CredentialId;
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually};
 
+use super::DOCTOR;
 use crate::cluster::Running;
 use crate::cluster::commands::{Desk, until_all_applied, words};
 
-/// Converts a cluster in which sites 1 and 2 have a complete point, and suspends the holder `doctor`.
-pub(super) async fn convert(run: &Running) -> anyhow::Result<()> {
+/// Converts a cluster in which sites 1 and 2 have a complete point. Returns its first holder, `doctor`, who is in
+/// their next point and is suspended.
+pub(super) async fn convert(run: &Running) -> anyhow::Result<CredentialId> {
     let desk = run.desk();
+    let refused = run.certified("doctor", DOCTOR).await.err().context("a legacy cluster has taken a key")?;
+    ensure_contains!(format!("{refused:#}"), "roster make-strict");
     eventually(async || desk.json(&words("roster make-strict --order-out strict.json"))).await?;
     a_waiting_conversion_is_compared(&desk).await?;
     desk.approve("strict.json", &[2, 3])?;
     desk.consent("strict.json", &[1, 2])?;
     desk.ends(3, &words("officer submit --order strict.json"))?;
+    until_all_applied(&run.cluster).await?;
+    let credential = run.certified("doctor", DOCTOR).await?;
+    until_all_applied(&run.cluster).await?;
     eventually(async || {
         run.complete_point(&[1, 2]).await?;
         ensure_eq!(desk.json(&words("roster make-strict"))?["stage"], "done");
         Ok(())
     })
     .await?;
-    a_desk_that_misses_the_conversion_still_suspends(&desk).await
+    a_desk_that_misses_the_conversion_still_suspends(&desk).await?;
+    Ok(credential)
 }
 
 async fn a_waiting_conversion_is_compared(desk: &Desk<'_>) -> anyhow::Result<()> {

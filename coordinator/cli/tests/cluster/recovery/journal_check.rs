@@ -1,11 +1,10 @@
-//! Machines that start without their journals: after recoveries, with a hanging mount, and during an upgrade.
+//! Machines that start without their journals: after recoveries, and with a hanging mount.
 
 use std::ffi::OsString;
 use std::fs;
 
 use anyhow::{Context as _, ensure};
 use warifu_testkit::{ensure_contains, eventually, node};
-use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
 use super::sites::with_journals;
 use super::{DOCTOR, says};
@@ -106,38 +105,4 @@ async fn a_site_whose_journal_hangs_restarts_and_signs() -> anyhow::Result<()> {
         Ok(())
     })
     .await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED and some minutes"]
-async fn an_upgrade_needs_only_the_own_journal_and_released_peers_vouch_for_nothing() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(3, 2)?;
-    let unpacked = tempfile::tempdir()?;
-    let released = crate::released::unpack("51cd4c6", &unpacked);
-    let mut cluster = LocalCluster::found(&LocalClusterOptions { key_rules: None, ..options })?;
-    for id in SITES.map(node) {
-        fs::create_dir_all(cluster.node_directory(id).join("journal"))?;
-        cluster.configure_node(id, |config| config.node.journal = Some("journal".into()))?;
-        let path = cluster.node_directory(id).join("config.toml");
-        let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
-        config.remove("background");
-        fs::write(path, toml::to_string(&config)?)?;
-        let launcher = vec!["sh".into(), "-c".into(), r#"shift; exec "$0" "$@""#.into(), released.clone().into()];
-        cluster.move_node(id, cluster.node_http(id).context("an address")?, launcher);
-    }
-    let mut run = Running::start(cluster, directory).await?;
-    let upgrade = |cluster: &mut LocalCluster, site: u8| {
-        cluster.stop_node(node(site));
-        cluster.move_node(node(site), cluster.node_http(node(site)).context("an address")?, Vec::new());
-        anyhow::Ok(cluster.start_node(node(site))?)
-    };
-    upgrade(&mut run.cluster, 1)?;
-    run.cluster.wait_ready(READY).await?;
-    fs::remove_dir_all(run.cluster.node_directory(node(2)).join("journal"))?;
-    upgrade(&mut run.cluster, 2)?;
-    until_waiting(&run, 2, "1 of the required 2").await?;
-    let audit = run.admin(3, "audit --limit 1000")?.to_string();
-    ensure!(!audit.contains("Malformed"), "a released node got a call that it cannot read: {audit}");
-    upgrade(&mut run.cluster, 3)?;
-    Ok(run.cluster.wait_ready(READY).await?)
 }

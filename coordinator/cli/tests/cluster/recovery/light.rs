@@ -4,9 +4,8 @@ use std::fs;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use warifu_protocol::KeyRules;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, node};
-use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
+use warifu_trial::cluster::LocalCluster;
 
 use super::says;
 use crate::cluster::Running;
@@ -57,10 +56,10 @@ async fn shows(run: &Running, state: &str, site: u8, reason: &str) -> anyhow::Re
     .await
 }
 
-/// Starts a strict cluster without the setting for trials. Each `vault-N` leads into this directory.
+/// Starts a cluster without the setting for trials. Each `vault-N` leads into this directory.
 async fn start(vaults: &std::path::Path) -> anyhow::Result<Running> {
     let (directory, options) = Running::options(3, 2)?;
-    let cluster = LocalCluster::found(&LocalClusterOptions { key_rules: Some(KeyRules::ALLOW_ALL), ..options })?;
+    let cluster = LocalCluster::found(&options)?;
     for site in 1..=3 {
         let vault = format!("vault-{site}");
         for part in ["backup", "keys", "journal"] {

@@ -13,7 +13,7 @@ pub(super) mod sites;
 mod switch;
 
 use std::fs;
-use std::process::Command;
+use std::path::Path;
 
 use anyhow::ensure;
 use serde_json::json;
@@ -21,8 +21,8 @@ use warifu_protocol::OrderCommand;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, node, until};
 
-use self::sites::{with_journals, with_journals_under};
-use super::agent::hospital::{Hospital, Served};
+use self::sites::with_journals;
+use super::agent::hospital::Hospital;
 use super::agent::{Agent, configure, signed};
 use super::commands::{Ended, words};
 
@@ -63,8 +63,6 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.lose(&[2])?;
     daily::an_offer_names_each_way_that_is_left(&run)?;
     fs::remove_dir_all(run.desk().path("cluster/node-3/data"))?;
-    let shares = run.files("vault-3/backup", "shares-")?.remove(0);
-    says(&run.at(3, 1, &format!("restore --from {}", shares.display()))?, "has run before")?;
     for path in [run.files("vault-3/backup", ".shares")?, run.files("vault-3/backup", "daily-")?].concat() {
         fs::File::options().write(true).open(path)?.set_len(200)?;
     }
@@ -138,14 +136,13 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED and some minutes"]
+#[ignore = "needs a release run"]
 async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> anyhow::Result<()> {
     const ALL: &[u8] = &[1, 2, 3, 4, 5];
-    // Released agents cannot read a strict genesis.
-    let mut run = with_journals_under(5, 3, None).await?;
+    let mut run = with_journals(5, 3).await?;
     let both = format!("--yes --approve-with {}", run.desk().key_of("security-2"));
     let mut holders = vec![run.holder("dr-1", DOCTOR).await?];
-    for (name, how) in [("dealt", ""), ("joint", " --at-sites --wait")] {
+    for (name, how) in [("dealt", " --deal"), ("joint", " --wait")] {
         // An imported key makes way, so that its card serves the new one.
         let mut holder = run.holder(name, DOCTOR).await?;
         run.cluster.order(OrderCommand::Destroy { credential: holder.credential }, None).await?;
@@ -164,21 +161,12 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
     run.algorithm = KeyAlgorithm::Ed25519;
     holders.push(run.holder("frost", DOCTOR).await?);
     run.sign_as(&holders[2], "before").await?;
-    let mut agents = Vec::new();
-    for commit in ["49a755f", "87c1f2b", "51cd4c6"] {
-        let (directory, config) = (tempfile::tempdir()?, configure(&run, commit, &run.clinic, &[(&holders[0], true)])?);
-        let mut settings: toml::Table = toml::from_str(&fs::read_to_string(&config)?)?;
-        settings.retain(|name, _| !["cards", "gateways", "holders_by_card", "log"].contains(&name));
-        fs::write(&config, toml::to_string(&settings)?)?;
-        let agent = Agent::start_program(&crate::released::unpack(commit, &directory), &config, "state", None)?;
-        agent.log_in("dr-1")?;
-        signed(&agent.sign("dr-1", "before")?)?;
-        agents.push((agent, directory));
-    }
-    let (hospital, unpacked) = (Hospital::configure(&run, "hospital", &run.cluster.url())?, tempfile::tempdir()?);
-    let program = crate::released::unpack("87c1f2b", &unpacked);
-    let serve = |noun, config| Served::start_as(Command::new(&program), noun, &hospital.directory.join(config));
-    let _released = (serve("gateway", "gateway.toml")?, serve("terminal", "agent.toml")?);
+    let config = configure(&run, "agent", &run.clinic, &[(&holders[0], true)])?;
+    let agent = Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)?;
+    agent.log_in("dr-1")?;
+    signed(&agent.sign("dr-1", "before")?)?;
+    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let _served = (hospital.start_gateway()?, hospital.start_machine()?);
     hospital.log_in("dealt", &holders[1])?;
     signed(&hospital.sign("ehr", "dealt", "before")?)?;
 
@@ -216,12 +204,10 @@ async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> any
         for (place, holder) in holders.iter().enumerate() {
             run.sign_as(holder, &format!("after-{round}-{place}")).await?;
         }
-        for (agent, _) in &agents {
-            let refused = agent.sign("dr-1", &format!("old-session-{round}"))?;
-            ensure!(refused.1["retry"] == "login", "{refused:?}");
-            agent.log_in("dr-1")?;
-            signed(&agent.sign("dr-1", &format!("after-{round}"))?)?;
-        }
+        let refused = agent.sign("dr-1", &format!("old-session-{round}"))?;
+        ensure!(refused.1["retry"] == "login", "{refused:?}");
+        agent.log_in("dr-1")?;
+        signed(&agent.sign("dr-1", &format!("after-{round}"))?)?;
         let refused = hospital.sign("ehr", "dealt", &format!("old-session-{round}"))?;
         ensure!(refused.1["retry"] == "login", "{refused:?}");
         hospital.log_in("dealt", &holders[1])?;

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use warifu_client::clock::now;
-use warifu_protocol::{FinishedPlan, KeyRules, PlanProof};
+use warifu_protocol::{FinishedPlan, PlanProof};
 use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, node};
 use warifu_trial::cluster::LocalCluster;
 
-use super::sites::with_journals_under;
+use super::sites::with_journals;
 use super::{DOCTOR, says};
 use crate::cluster::commands::words;
 use crate::cluster::{READY, Running};
@@ -19,17 +19,7 @@ const LOAD_CRL: &str = "crl update new.crl --yes --approve-with";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_machines_stop_at_the_first_contact_with_a_crl_loader() -> anyhow::Result<()> {
-    old_machines_stop(Some(KeyRules::ALLOW_ALL)).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a release run"]
-async fn old_machines_of_a_legacy_cluster_stop_too() -> anyhow::Result<()> {
-    old_machines_stop(None).await
-}
-
-async fn old_machines_stop(key_rules: Option<KeyRules>) -> anyhow::Result<()> {
-    let mut run = with_journals_under(3, 2, key_rules).await?;
+    let mut run = with_journals(3, 2).await?;
     let doctor = run.holder("doctor", DOCTOR).await?;
     run.complete_point(&[1, 2, 3]).await?;
     run.cluster.kill_all_nodes();

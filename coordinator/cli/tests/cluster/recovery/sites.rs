@@ -7,35 +7,32 @@ use serde_json::Value;
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_node::admin::{AdminReply, AdminRequest, ask};
-use warifu_protocol::{DocumentKind, KeyRules};
+use warifu_protocol::DocumentKind;
 use warifu_testkit::{eventually, http, metric_value, node, until};
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NODE_COMMAND};
+use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::{READY, Running};
 
-/// Starts a cluster whose sites demand consent, and have their journals and backups in `vault-N`.
+/// Starts a cluster whose sites have their journals and backups in `vault-N`.
 pub(crate) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
-    with_journals_under(nodes, threshold, Some(KeyRules::ALLOW_ALL)).await
+    let (directory, options) = Running::options(nodes, threshold)?;
+    start_with_journals(LocalCluster::found(&options)?, directory).await
 }
 
-/// As [`with_journals`], with these rules on keys or as a legacy cluster.
-pub(super) async fn with_journals_under(
-    nodes: u8,
-    threshold: u8,
-    key_rules: Option<KeyRules>,
+/// As [`with_journals`], for a cluster that was founded in this directory.
+pub(crate) async fn start_with_journals(
+    cluster: LocalCluster,
+    directory: tempfile::TempDir,
 ) -> anyhow::Result<Running> {
-    let (directory, options) = Running::options(nodes, threshold)?;
-    let cluster = LocalCluster::found(&LocalClusterOptions { key_rules, ..options })?;
-    for site in 1..=nodes {
+    for site in cluster.genesis().body().nodes.iter().map(|entry| entry.id) {
         for part in ["backup", "keys", "journal"] {
             fs::create_dir_all(directory.path().join(format!("vault-{site}/{part}")))?;
         }
-        let path = cluster.node_directory(node(site)).join("config.toml");
-        let rule = if key_rules.is_some() { "" } else { "replacements_need_consent = true\n" };
-        let settings =
-            format!("[node]\njournal = '../../vault-{site}/journal'\nallow_backups_on_data_disk = true\n{rule}");
-        fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", &settings))?;
+        cluster.configure_node(site, |config| {
+            config.node.journal = Some(format!("../../vault-{site}/journal").into());
+            config.node.allow_backups_on_data_disk = Some(true);
+        })?;
     }
     Running::start(cluster, directory).await
 }

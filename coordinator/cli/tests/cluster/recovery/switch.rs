@@ -1,18 +1,15 @@
 //! A switch of keys among backups, receipts and a recovery.
 
-use std::process::Command;
-
 use anyhow::{Context as _, ensure};
 use serde_json::json;
 use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, metric_value, node, until};
 use warifu_threshold::rsa::KeySize;
-use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
 use super::clock::Clock;
 use super::sites::with_journals;
 use super::{DOCTOR, says};
-use crate::cluster::commands::{Ended, until_all_applied, words};
+use crate::cluster::commands::{until_all_applied, words};
 use crate::cluster::{READY, Running};
 
 const ALL: &[u8] = &[1, 2, 3];
@@ -88,39 +85,6 @@ async fn a_switch_waits_for_a_backup_and_outlasts_a_recovery_from_before_it() ->
     until_shares(&run, 1.0).await?;
     run.cluster.order(OrderCommand::Destroy { credential }, None).await?;
     until_shares(&run, 0.0).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED and some minutes"]
-async fn a_released_desk_reads_and_stops_a_switched_credential() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(3, 2)?;
-    let cluster = LocalCluster::found(&LocalClusterOptions { key_rules: None, ..options })?;
-    let run = Running::start(cluster, directory).await?;
-    let credential = run.certified("doctor", DOCTOR).await?;
-    run.cluster.next_key(credential, KeySize::Rsa2048).await?;
-    run.cluster.switch_key(credential, &[DOCTOR]).await?;
-    run.desk().by("security-1", 0, "credential next-key doctor --suite rsa-3072 --inbox --yes --approve-with")?;
-    let unpacked = tempfile::tempdir()?;
-    let program = crate::released::unpack("51cd4c6", &unpacked);
-    let current = run.desk().command(&[]);
-    // A released program cannot read the trial officers' keys.
-    run.desk().json(&words("credential suspend doctor --order-out stop.json"))?;
-    run.desk().approve("stop.json", &[0])?;
-    for (line, code, text) in [
-        ("credential show doctor", 0, "generated"),
-        ("credential find doctor", 0, "doctor"),
-        ("officer inbox", 0, ""),
-        ("credential csr doctor", 3, "no coordinator returns its proof"),
-        ("officer submit --order stop.json", 0, ""),
-        ("credential show doctor", 0, "suspended"),
-    ] {
-        let settings = current.get_envs().filter_map(|(name, value)| Some((name, value?)));
-        let ended =
-            Ended::of(Command::new(&program).envs(settings).current_dir(run.directory.path()).args(words(line)))?;
-        ensure!(ended.code == Some(code), "`{line}` ends with {:?}: {}", ended.code, ended.err);
-        says(&ended, text)?;
-    }
-    Ok(())
 }
 
 /// Copies each site's backups and saved keys, but not its journal.

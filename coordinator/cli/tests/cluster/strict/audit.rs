@@ -5,16 +5,16 @@ use std::fs;
 use anyhow::{Context as _, ensure};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
-use warifu_protocol::{DocumentKind, chain_hash};
+use warifu_protocol::DocumentKind;
 use warifu_report::{Outcome, SignedReport};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, node};
 use warifu_trial::cluster::NODE_COMMAND;
 
-use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
-use crate::cluster::{READY, Running, running, running_with};
+use crate::cluster::commands::{Desk, until_all_applied, words};
+use crate::cluster::{READY, Running, running};
 
-/// Replaces the store of node 3 with the consent of these sites. The new store never starts.
-async fn replace_store(run: &mut Running, sites: &[u8]) -> anyhow::Result<()> {
+/// Replaces the store of node 3 with the consent of the others. The new store never starts.
+async fn replace_store(run: &mut Running) -> anyhow::Result<()> {
     run.cluster.stop_node(node(3));
     run.cluster.wait_ready(READY).await?;
     let desk = Desk { run };
@@ -25,7 +25,7 @@ async fn replace_store(run: &mut Running, sites: &[u8]) -> anyhow::Result<()> {
     fs::write(desk.path("new.toml"), desk.ends(0, &words(&init))?.out)?;
     desk.json(&words("roster replace-store new.toml --order-out replace.json"))?;
     desk.approve("replace.json", &[2, 3])?;
-    desk.consent("replace.json", sites)?;
+    desk.consent("replace.json", &[1, 2])?;
     desk.json(&words("officer submit --order replace.json"))?;
     until_all_applied(&run.cluster).await
 }
@@ -33,12 +33,6 @@ async fn replace_store(run: &mut Running, sites: &[u8]) -> anyhow::Result<()> {
 fn close_archive(desk: &Desk<'_>, site: u8) -> anyhow::Result<()> {
     let socket = desk.run.cluster.admin_socket(node(site)).display().to_string();
     desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"]).map(drop)
-}
-
-/// Prepares a report, which lacks node 3.
-fn report(desk: &Desk<'_>, options: &str) -> anyhow::Result<(SignedReport, Ended)> {
-    let ended = desk.by("security-1", 3, &format!("audit report --from yesterday --to now {options} --officer"))?;
-    Ok((SignedReport::read(ended.out.as_bytes())?.0, ended))
 }
 
 fn outcome_of_replacement(signed: &SignedReport) -> anyhow::Result<Outcome> {
@@ -55,7 +49,7 @@ async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -
     let signed = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?;
     fs::write(run.directory.path().join("signed.xml"), signed.xml)?;
     Desk { run: &run }.by("security-1", 0, "audit prove signed.xml --out old.evidence --officer")?;
-    replace_store(&mut run, &[1, 2]).await?;
+    replace_store(&mut run).await?;
 
     let desk = Desk { run: &run };
     let ends = |code, line: &str| desk.ends(code, &words(line));
@@ -75,7 +69,9 @@ async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -
         ensure_contains!(verified, &format!("changes since the genesis: {changes}"));
         ensure_lacks!(verified, "WARNING");
     }
-    let (signed, _) = report(&desk, "--out report.html")?;
+    // The report lacks node 3.
+    let report = desk.by("security-1", 3, "audit report --from yesterday --to now --out report.html --officer")?;
+    let (signed, _) = SignedReport::read(report.out.as_bytes())?;
     ensure_eq!(outcome_of_replacement(&signed)?, Outcome::Passed);
     ensure_eq!(signed.report.facts.changes[0].consents, [node(1), node(2)]);
     ends(3, "audit verify report.html")?.out_has("ok      roster: revision 1")?;
@@ -87,25 +83,4 @@ async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -
         Ok(())
     })
     .await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_legacy_clusters_report_shows_a_missing_consent() -> anyhow::Result<()> {
-    let mut run = running_with(None).await?;
-    replace_store(&mut run, &[]).await?;
-    let desk = Desk { run: &run };
-    let (signed, ended) = report(&desk, "--out report.html")?;
-    ensure_eq!(outcome_of_replacement(&signed)?, Outcome::Failed);
-    ensure_contains!(signed.to_html(), "Replacing a store needs no consent of sites");
-    ended.out_has("warifu-report-v2")?;
-    ended.err_has("legacy cluster")?;
-    ended.err_has("WITHOUT ENOUGH CONSENT")?;
-    desk.ends(3, &words("audit verify report.html"))?.out_has("WARNING consent")?;
-    close_archive(&desk, 1)?;
-    desk.ends(0, &words("audit check cluster/node-1/data/archive"))?.err_has("replaced the store of node 3")?;
-
-    let pin = chain_hash(run.cluster.genesis().cluster(), &signed.report.roster_orders);
-    let (pinned, _) = report(&desk, &format!("--out pinned.html --roster-pin {pin}"))?;
-    ensure_eq!(outcome_of_replacement(&pinned)?, Outcome::Note);
-    Ok(())
 }

@@ -1,10 +1,11 @@
-//! The ways of founding a strict cluster.
+//! Founding a cluster.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
+use warifu_protocol::genesis::FORMAT_LEGACY;
 use warifu_protocol::{GenesisDocument, KeyRules};
 use warifu_testkit::{ensure_eq, eventually, until};
 use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
@@ -35,44 +36,40 @@ impl Shell<'_> {
         ensure!(errors.contains(words), "{line}: {errors}");
         Ok(())
     }
-
-    fn key_rules(&self, genesis: &str) -> anyhow::Result<Option<KeyRules>> {
-        Ok(GenesisDocument::from_toml(&fs::read_to_string(self.0.join(genesis))?)?.genesis.key_rules)
-    }
 }
 
 #[test]
-fn only_the_option_makes_a_trial_or_a_drafted_genesis_strict() -> anyhow::Result<()> {
+fn a_trial_is_strict_and_no_officer_signs_a_legacy_draft() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
-    let shell = Shell(directory.path(), &[]);
-    ensure!(!shell.run("setup --trial --strict --out .", 0)?.errors.contains("legacy"));
-    ensure_eq!(shell.key_rules("genesis.toml")?, Some(KeyRules::default()));
-    ensure!(shell.run("setup --trial --out old", 0)?.errors.contains("legacy cluster"));
-    shell.fails("setup --trial --strict --out old", 1, "in `strict`")?;
-    ensure!(shell.key_rules("old/genesis.toml")?.is_none());
-
-    let draft = "genesis new --name n --threshold 2 --coordinator entries/coordinator-1.toml \
-        --node entries/site-1.toml --node entries/site-2.toml --node entries/site-3.toml \
-        --officer entries/op-1.toml --officer entries/op-2.toml --officer entries/so-1.toml --officer entries/so-2.toml \
-        --anchor hpki-signing:1.2.3:trial-hpki/ca.crt --anchor jpki-user-authentication:1.2.3:trial-jpki/ca.crt";
-    ensure!(shell.run(&format!("{draft} --out legacy"), 0)?.errors.contains("legacy cluster"));
-    ensure!(shell.key_rules("legacy")?.is_none());
-    let draft = format!("{draft} --anchor applicant-jpki:1.2.3:trial-jpki-signature/ca.crt --out strict");
-    shell.fails(&draft, 1, "only a strict cluster can pin")?;
-    fs::write(directory.path().join("rules"), "ed25519 = true")?;
-    shell.fails(&format!("{draft} --key-rules rules"), 2, "--strict")?;
-    shell.run(&format!("{draft} --key-rules rules --strict"), 0)?;
-    ensure_eq!(shell.key_rules("strict")?, Some(KeyRules { ed25519: true, ..KeyRules::default() }));
-    let shown = shell.run("genesis show strict", 0)?.output;
+    let (shell, file) = (Shell(directory.path(), &[]), directory.path().join("genesis.toml"));
+    shell.run("setup --trial --out .", 0)?;
+    let mut document = GenesisDocument::from_toml(&fs::read_to_string(&file)?)?;
+    ensure_eq!(document.genesis.key_rules, Some(KeyRules::default()));
+    let shown = shell.run("genesis show genesis.toml", 0)?.output;
     for row in [
         ["strict cluster", "consent"],
-        ["ed25519 ", "allowed"],
+        ["imports", "allowed"],
+        ["ed25519 ", "forbidden"],
         ["dealers", "forbidden"],
         ["Revoke", "2 x operator"],
         ["UpdateCrl", "administrator"],
         ["Repair", "consent"],
     ] {
         ensure!(shown.lines().any(|line| row.iter().all(|word| line.contains(word))), "{row:?}: {shown}");
+    }
+
+    document.signatures.clear();
+    document.genesis.nodes.pop();
+    (document.genesis.format, document.genesis.key_rules) = (FORMAT_LEGACY, None);
+    document.genesis.anchors.retain(|anchor| !anchor.kind.is_for_applicants());
+    fs::write(&file, document.to_toml())?;
+    for words in ["roster make-strict", "3 of 4 sites cannot generate RSA keys"] {
+        shell.fails("genesis show genesis.toml", 0, words)?;
+    }
+    let sign = "genesis sign --genesis genesis.toml --officer-key op-1/op-1.key --passphrase-file passphrase --yes";
+    for line in [sign, "setup --trial --out ."] {
+        shell.fails(line, 1, "is the draft of a legacy cluster")?;
+        ensure_eq!(fs::read_to_string(&file)?, document.to_toml());
     }
     Ok(())
 }
@@ -96,7 +93,7 @@ async fn while_a_site_is_late_officers_work_with_one_file_but_replace_no_store_a
     let shell = Shell(here, &[]);
     let addresses = free_addresses(9)?;
     let mut lines = vec![
-        "name = 'late'\nthreshold = 2\nstrict = true\nclients = {}".to_owned(),
+        "name = 'late'\nthreshold = 2\nclients = {}".to_owned(),
         "officers = { a = 'operator', b = 'operator', c = 'security-officer', d = 'security-officer' }".to_owned(),
     ];
     for (member, pair) in ["sites.1", "sites.2", "sites.3", "coordinators.up"].into_iter().zip(addresses.chunks(2)) {
@@ -118,7 +115,8 @@ async fn while_a_site_is_late_officers_work_with_one_file_but_replace_no_store_a
     };
     let mut processes = vec![start(&[COORDINATOR_COMMAND, EXIT_WITH_STDIN, "--config"], "up/coordinator.toml")?];
     for file in ["site-1/node.toml", "site-2/node.toml"] {
-        processes.push(start(&[NODE_COMMAND, EXIT_WITH_STDIN, "--found", "--config"], file)?);
+        shell.run(&format!("{NODE_COMMAND} found --config {file}"), 0)?;
+        processes.push(start(&[NODE_COMMAND, EXIT_WITH_STDIN, "--config"], file)?);
     }
     eventually(async || shell.run("officer inbox --connection a/connection.toml", 0)).await?;
     processes.push(start(&["console", "--connection"], "a/connection.toml")?);
@@ -135,13 +133,9 @@ async fn while_a_site_is_late_officers_work_with_one_file_but_replace_no_store_a
         let approve = "officer approve --order order --passphrase-file passphrase --yes";
         shell.run(&format!("{approve} --connection {officer}/connection.toml"), 0)?;
     }
-    // This machine has no genesis and no memory, so only the cluster can refuse.
-    let fresh = here.join("c");
-    let bare = format!(
-        "officer submit --order ../order --api https://{} --ca ../https-ca.pem --cert c.tls.pem --key c.tls.key",
-        addresses[6]
-    );
-    eventually(async || Shell(&fresh, &[]).fails(&bare, 1, "0 of 2")).await?;
+    // No desk checks this submission, so only the cluster can refuse.
+    let submit = format!("{NODE_COMMAND} admin --socket site-1/data/admin.sock submit --order order");
+    eventually(async || shell.fails(&submit, 1, "0 of 2")).await?;
     let admin = |site: u8, words: &str| {
         shell.run(&format!("{NODE_COMMAND} admin --socket site-{site}/data/admin.sock {words}"), 0)
     };

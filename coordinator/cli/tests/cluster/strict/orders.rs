@@ -5,15 +5,17 @@ use serde_json::json;
 use warifu_client::clock::now;
 use warifu_protocol::{KeyRules, Policy};
 use warifu_testkit::{DAY, ensure_eq};
+use warifu_trial::cluster::LocalCluster;
 
+use crate::cluster::Running;
 use crate::cluster::commands::{Desk, until_all_applied, words};
-use crate::cluster::running_with;
 
 const SUSPENDED: &str = "suspended, not revoked";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn desk_works_under_the_policy_that_a_strict_cluster_begins_with() -> anyhow::Result<()> {
-    let run = running_with(Some(KeyRules::default())).await?;
+    let (directory, options) = Running::options(3, 2)?;
+    let run = Running::start(LocalCluster::found(&options.allowing(KeyRules::default()))?, directory).await?;
     for holder in ["dr-1", "dr-2", "dr-3", "dr-4"] {
         run.certified(holder, "Medical Doctor").await?;
     }
@@ -94,7 +96,6 @@ fn choose_keys(desk: &Desk<'_>) -> anyhow::Result<()> {
     }
     enrol(2, "--suite rsa-4096")?.err_has("choose 2048 or 3072 bits")?;
     enrol(1, "--suite ed25519 --dry-run")?.err_has("key rule `ed25519`")?;
-    enrol(1, "--dealer security-1")?.err_has("key rule `dealers`")?;
     enrol(1, "--deal")?.err_has("key rule `dealers`")
 }
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
-use warifu_protocol::{KeyRule, Name, NodeId};
+use warifu_protocol::{Genesis, GenesisBody, GenesisDocument, KeyRule, Name, NodeId};
 use warifu_setup::{
     ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE, SETUP_FILE, client_key,
 };
@@ -30,7 +30,7 @@ const OFFICERS: [(&str, &str); 5] = [
     ("security-2", "security-officer"),
     ("auditor", "auditor"),
 ];
-/// The last officer of a strict cluster.
+/// The last officer of every cluster.
 pub(super) const CRL_LOADER: (&str, &str) = ("crl-loader", "administrator");
 pub(super) const CLIENTS: [(&str, ClientRole, &[&str]); 4] = [
     (LocalCluster::CLIENT_CLINIC, ClientRole::Platform, &[LocalCluster::CLINIC]),
@@ -60,24 +60,34 @@ impl LocalCluster {
         Self::found_with(options, 1, &OFFICERS)
     }
 
+    /// Changes the genesis of a cluster that has not started, and has the officers sign it again. Tests of an upgrade
+    /// or a conversion get a genesis of a stored format this way. No command calls it.
+    pub fn amend_genesis(&mut self, change: impl FnOnce(&mut GenesisBody)) -> Result<(), LocalClusterError> {
+        let mut genesis = self.genesis.body().clone();
+        change(&mut genesis);
+        let signatures = self.officers.keys.iter().map(|key| key.sign_genesis(&genesis)).collect::<Result<_, _>>()?;
+        let document = GenesisDocument { genesis, signatures };
+        files::replace(&self.genesis_file(), document.to_toml().as_bytes(), MODE_PUBLIC)?;
+        self.genesis = Genesis::new(document)?;
+        Ok(())
+    }
+
     fn found_with(
         options: &LocalClusterOptions,
         coordinators: u8,
         officers: &[(&str, &str)],
     ) -> Result<Self, LocalClusterError> {
         let directory = empty_directory(&options.directory)?;
-        let officers = &[officers, options.key_rules.map(|_| CRL_LOADER).as_slice()].concat();
+        let officers = &[officers, &[CRL_LOADER]].concat();
         let addresses = free_addresses(2 * (usize::from(options.nodes) + usize::from(coordinators)))?;
         let (sites, coordinators) = addresses.as_chunks().0.split_at(options.nodes.into());
         let (file, output) = (directory.join(SETUP_FILE), directory.join(OUTPUT));
         files::write_new(&file, setup_file(options, sites, coordinators, officers).as_bytes(), MODE_PUBLIC)?;
-        let (_, mut keys) = set_up_with_keys(Some(&file), &output, false, options.pins_root)?;
+        let (_, mut keys) = set_up_with_keys(Some(&file), &output, options.pins_root)?;
         keys.sort_by_key(|key| officers.iter().position(|(name, _)| *name == key.officer().id.as_str()));
 
         let layout = Layout(&directory);
-        if options.key_rules.is_some() {
-            layout.take(APPLICANTS_CA_DIRECTORY, &format!("{REGISTRAR_DIRECTORY}/{APPLICANTS_CA_DIRECTORY}"))?;
-        }
+        layout.take(APPLICANTS_CA_DIRECTORY, &format!("{REGISTRAR_DIRECTORY}/{APPLICANTS_CA_DIRECTORY}"))?;
         let (clients, entries): (Vec<_>, Vec<_>) =
             CLIENTS.into_iter().map(|client| layout.client(client)).collect::<Result<_, _>>()?;
         let nodes =
@@ -107,7 +117,8 @@ fn setup_file(
     coordinators: &[Addresses],
     officers: &[(&str, &str)],
 ) -> String {
-    let mut lines = vec![format!("name = 'local-trial'\nthreshold = {}", options.threshold)];
+    let mut lines =
+        vec![format!("name = 'local-trial'\nthreshold = {}\nallow_no_key_generation = true", options.threshold)];
     for (prefix, machines) in [("sites.", sites), ("coordinators.coordinator-", coordinators)] {
         for (number, [address, metrics]) in (1..).zip(machines) {
             lines.push(format!("{prefix}{number} = {{ address = '{address}', metrics = '{metrics}' }}"));
@@ -117,10 +128,8 @@ fn setup_file(
     lines.extend(CLIENTS.map(|(name, role, facilities)| {
         format!("clients.{name} = {{ role = '{}', facilities = {facilities:?} }}", role.word())
     }));
-    if let Some(rules) = options.key_rules {
-        lines.push("strict = true".to_owned());
-        lines.extend(KeyRule::ALL.map(|rule| format!("key_rules.{rule} = {}", rules.allows(rule))));
-    }
+    let rules = options.key_rules.unwrap_or_default();
+    lines.extend(KeyRule::ALL.map(|rule| format!("key_rules.{rule} = {}", rules.allows(rule))));
     lines.push(toml::to_string(&BTreeMap::from([("policy", &options.policy)])).expect("a policy is TOML in a genesis"));
     lines.join("\n")
 }

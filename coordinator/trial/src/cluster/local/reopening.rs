@@ -1,4 +1,4 @@
-//! Opens a strict local cluster that an earlier process has founded and started.
+//! Opens a local cluster that an earlier process has founded and started.
 
 use std::collections::BTreeMap;
 use std::fs;

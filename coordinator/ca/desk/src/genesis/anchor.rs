@@ -1,72 +1,13 @@
-//! Drafting a genesis.
+//! A CA to pin, as a set-up file or a command line names it.
 
 use std::path::PathBuf;
 use std::str::FromStr;
 
 use warifu_client::files;
 use warifu_pki::TrustAnchor;
-use warifu_protocol::genesis::FORMAT_LEGACY;
-use warifu_protocol::{
-    AnchorEntry, AnchorKind, Blob, CoordinatorEntry, GenesisBody, GenesisDocument, KeyRules, Name, NodeEntry,
-    OfficerEntry, Policy, Threshold, UnixMillis,
-};
+use warifu_protocol::{AnchorEntry, AnchorKind, Blob};
 
 use super::error::FoundingError;
-
-/// The parameters that the founders choose.
-#[derive(Clone, Debug)]
-pub struct Draft {
-    /// The cluster's display name.
-    pub name: Name,
-    pub created: UnixMillis,
-    pub threshold: Threshold,
-    pub liars: u8,
-    /// Allows t to be less than a majority.
-    pub minority_threshold: bool,
-    pub policy: Policy,
-    pub nodes: Vec<NodeEntry>,
-    pub coordinators: Vec<CoordinatorEntry>,
-    pub officers: Vec<OfficerEntry>,
-    /// The pinned CAs.
-    pub anchors: Vec<AnchorEntry>,
-    /// The rules on keys of a strict cluster, or `None` for a legacy cluster.
-    pub key_rules: Option<KeyRules>,
-}
-
-impl Draft {
-    /// Creates the unsigned genesis, with the nodes in the order of their identifiers.
-    ///
-    /// # Errors
-    /// [`FoundingError::Draft`] names the first rule that is broken.
-    pub fn into_document(mut self) -> Result<GenesisDocument, FoundingError> {
-        self.nodes.sort_by_key(|node| node.id);
-        let mut genesis = GenesisBody {
-            format: FORMAT_LEGACY,
-            key_rules: None,
-            name: self.name,
-            created: self.created,
-            threshold: self.threshold,
-            liars: self.liars,
-            minority_threshold: self.minority_threshold,
-            policy: self.policy,
-            nodes: self.nodes,
-            coordinators: self.coordinators,
-            officers: self.officers,
-            anchors: self.anchors,
-        };
-        if let Some(key_rules) = self.key_rules {
-            genesis.make_strict(key_rules);
-        }
-        genesis.check().map_err(|source| FoundingError::Draft { source })?;
-        Ok(GenesisDocument { genesis, signatures: Vec::new() })
-    }
-}
-
-/// Returns the default for f, the number of Byzantine nodes to tolerate: 1 with five nodes or more, otherwise 0.
-#[must_use]
-pub const fn liars_default(nodes: usize) -> u8 {
-    if nodes >= 5 { 1 } else { 0 }
-}
 
 /// `KIND:POLICY[+POLICY...]:FILE`, a CA to pin.
 #[derive(Clone, PartialEq, Eq, Debug)]
