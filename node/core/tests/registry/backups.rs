@@ -38,13 +38,13 @@ fn light(world: &World) -> RecoveryLight {
     recovery_light(&world.store, &world.store.cluster().unwrap()).unwrap()
 }
 
-const APART: SiteCheck = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
+pub(crate) const APART: SiteCheck = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
 
 const fn on_data_disk(is_allowed: Option<bool>) -> SiteCheck {
     SiteCheck { placement: Placement::DataDisk { is_allowed }, ..APART }
 }
 
-fn checked(world: &World, site: u8, check: SiteCheck) -> Command {
+pub(crate) fn checked(world: &World, site: u8, check: SiteCheck) -> Command {
     let after = site_checks(&world.store).unwrap().get(&node(site)).map_or(0, |(index, _)| *index);
     step(world, site, BackupStep::Checked { after, check })
 }
@@ -79,6 +79,7 @@ fn a_point_counts_while_t_plus_f_present_stores_have_it() {
     world.must(step(&world, 4, BackupStep::Lost { point }));
     world.refuses("a replay", "order-replayed", step(&world, 4, BackupStep::Stored { point }));
     assert_eq!(recoverable(&world), None);
+    world.must(checked(&world, 5, APART));
     world.must(step(&world, 5, BackupStep::Stored { point }));
     assert_eq!(recoverable(&world), Some(point));
     world.must_order(replacement(5, 1));
@@ -215,7 +216,10 @@ fn a_former_key_outlasts_a_complete_point_that_no_recovery_could_use() {
     complete_open_point(&mut world);
     crate::next_keys::switch(&mut world, credential);
     world.must(checked(&world, 1, on_data_disk(Some(false))));
-    crate::next_keys::back_up(&mut world);
+    let point = open(&mut world, 1);
+    for site in 1..=4 {
+        world.must(step(&world, site, BackupStep::Stored { point }));
+    }
     let is_kept = |world: &World| world.store.key_record(credential).unwrap().unwrap().needs_shares();
     assert!(recoverable(&world).is_none() && is_kept(&world));
     world.must(checked(&world, 1, APART));

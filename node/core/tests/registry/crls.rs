@@ -105,7 +105,7 @@ fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
     let order = world.approved(announced, &["op-1"]);
     let piece = Command::CrlChunk { order: order.body.id, index: 0, bytes: Blob(good.clone()) };
     world.must(Command::Order(order));
-    world.refuses("another hash", "crl-refused", piece);
+    assert_eq!(world.apply(piece).outcome.expect_err("another hash").code(), "crl-refused");
     world.must_load_list(&good, 9);
 }
 

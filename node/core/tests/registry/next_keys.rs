@@ -60,6 +60,7 @@ pub(crate) fn switch(world: &mut World, credential: CredentialId) {
 
 fn complete(world: &mut World, point: u64) {
     for site in 1..=4 {
+        world.apply(crate::backups::checked(world, site, crate::backups::APART));
         world.must(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Stored { point })));
     }
 }

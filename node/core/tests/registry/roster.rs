@@ -375,7 +375,7 @@ fn repair(world: &World) -> Option<(u8, u32, Vec<u8>)> {
 
 /// A cluster of six in which node 6, which came later, is given a share of one credential.
 fn repairing() -> (World, CredentialId) {
-    let (mut world, [physician, _]) = World::generated_in(growing());
+    let (mut world, [physician, _]) = World::generated_ed25519(growing());
     comes(&mut world, 6);
     let sixth = sixth_starts(&mut world);
     let body = RepairStart { boot: BootId::new([1; 16]), credentials: vec![physician.credential] };

@@ -11,7 +11,7 @@ use warifu_protocol::{
     SessionEnquiry, SessionId, SessionOpening, SignedEnquiry, Statement, TerminalId, card_closing_message,
     closing_message,
 };
-use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, name, session_key};
+use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, bytes16, name, session_key};
 
 use crate::support::Steps as _;
 
@@ -188,10 +188,18 @@ fn a_statement_opens_one_session_even_when_that_was_closed_or_cleared_away() {
 #[test]
 fn a_credential_has_a_bounded_number_of_sessions_that_have_not_ended() {
     let (mut world, [physician, pharmacist]) = World::ready();
-    let mut sessions = Vec::new();
-    for _ in 0..SESSIONS_OPEN_MAX {
-        sessions.push(world.must_open(physician.credential, &physician.card));
-    }
+    // Each login is at a terminal of its own, because it would end the earlier one at the same.
+    let open_all = |world: &mut World| {
+        Vec::from_iter((0..SESSIONS_OPEN_MAX).map(|_| {
+            let terminal = TerminalId::new(bytes16(world.fresh()));
+            enrol_terminal(world, terminal);
+            let statement = Statement { terminal, ..world.statement(physician.credential) };
+            let session = statement.session();
+            world.must(Command::SessionOpened(world.opening(statement, &physician.card)));
+            session
+        }))
+    };
+    let sessions = open_all(&mut world);
     let opening = world.login(physician.credential, &physician.card);
     world.refuses("one more", "sessions-too-many", Command::SessionOpened(opening.clone()));
     world.must_open(pharmacist.credential, &pharmacist.card);
@@ -200,11 +208,9 @@ fn a_credential_has_a_bounded_number_of_sessions_that_have_not_ended() {
 
     // Sessions that have run out make room before they are cleared away.
     world.now = world.now.plus(8 * HOUR);
-    for _ in 0..SESSIONS_OPEN_MAX {
-        sessions.push(world.must_open(physician.credential, &physician.card));
-    }
+    let later = open_all(&mut world);
     world.must_order(OrderCommand::Suspend { credential: physician.credential });
-    assert!(sessions[SESSIONS_OPEN_MAX..].iter().all(|session| world.session(*session).closed));
+    assert!(later.iter().all(|session| world.session(*session).closed));
 }
 
 #[test]

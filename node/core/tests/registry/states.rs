@@ -3,8 +3,8 @@
 use warifu_core::registry::{HISTORY_MAX, Registry};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::wire::CredentialState::{self, Active, Certified, Generated, Generating, Revoked, Suspended};
-use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand};
-use warifu_testkit::{Card, Holder, World, bytes16, name};
+use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand, Statement};
+use warifu_testkit::{COUNTER, Card, Holder, Signer, World, bytes16, name, session_key};
 
 use crate::support::Steps as _;
 
@@ -141,7 +141,11 @@ fn unbinding_a_card_ends_the_sessions_that_it_opened() {
     let second = Card::p384(&world.card_ca, 81, |_| {});
     world.must_bind(physician.credential, &second, Some(&physician.card));
     let first_session = world.must_open(physician.credential, &physician.card);
-    let second_session = world.must_open(physician.credential, &second);
+    // At the same terminal, the second login would end the first.
+    let statement =
+        Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..world.statement(physician.credential) };
+    let second_session = statement.session();
+    world.must(Command::SessionOpened(second.opening(statement, &Signer::ed25519(0xd3), &session_key())));
     world.must_order(OrderCommand::UnbindAuthenticator { credential: physician.credential, card: second.hash() });
     assert!(world.session(second_session).closed);
     assert!(!world.session(first_session).closed);
