@@ -1,12 +1,8 @@
 # shellcheck shell=bash
-# The released commits, oldest first.
-# shellcheck disable=SC2034 # The scripts that source this file use it.
-RELEASES=(d61ce2c 49a755f 87c1f2b 51cd4c6)
+# The commit of the last release.
+RELEASE=6e432e56
 
-require_commits() {
-    local release
-    for release in "$@"; do
-        git cat-file -e "$release^{commit}" 2>/dev/null ||
-            { echo "error: there is no commit $release; in a shallow clone, run \`git fetch --unshallow\`" >&2; exit 2; }
-    done
+require_release() {
+    git cat-file -e "$RELEASE^{commit}" 2>/dev/null ||
+        { echo "error: there is no commit $RELEASE; in a shallow clone, run \`git fetch --unshallow\`" >&2; exit 2; }
 }

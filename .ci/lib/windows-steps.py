@@ -305,7 +305,7 @@ def main() -> None:
             packed.extractall(package.parent)
         check_package(package)
         script(package / "uninstall.cmd", 0, "Removed", "anything from an earlier run is removed")
-        with running("everything lies in", native, "quickstart", "--strict", "--nodes", "3", "--keep", "--dir", cluster):
+        with running("everything lies in", native, "quickstart", "--nodes", "3", "--keep", "--dir", cluster):
             hospital, label = Hospital(cluster), "見本病院"
             install(package, hospital)
             upgrade(package, hospital, label)

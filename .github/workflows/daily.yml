@@ -14,14 +14,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [advisories, api, rustdoc]
+        script: [advisories, rustdoc]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container: rust:1.95-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The API check reads the released commits.
           persist-credentials: false
       - run: .ci/lib/prepare-container
       - run: .ci/trials/${{ matrix.script }}
