@@ -2,6 +2,7 @@
 
 mod cluster;
 mod daemon;
+mod frozen_logs;
 mod kek_pkcs11;
 mod remains;
 mod support;
