@@ -1,7 +1,7 @@
-//! Signed reports. Release 0.3.0 gives those of the first format the verdicts below, and 0.4.0 those of both.
+//! Signed reports, with the verdicts of the releases that wrote their formats: 0.3.0, 0.4.0 and 0.5.0.
 //!
 //! A failure means that reports which are already signed no longer verify. Undo the change that caused it: nothing
-//! rewrites these files, and their hashes are fixed. Together they show every status, word and table of both pages.
+//! rewrites these files, and their hashes are fixed. Together they show every status, word and table of the three pages.
 
 use std::path::Path;
 
@@ -9,7 +9,9 @@ use warifu_pages::Text;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Genesis, Sha256};
 
-use crate::facts::{RefusalCount, RefusalOf, Supplement, Unread};
+use crate::facts::{
+    HandoverEvent, HandoverStep, KeyOrigin, OwedRevocation, RefusalCount, RefusalOf, Supplement, Switch, Unread,
+};
 use crate::page::v1::{DATA_END, DATA_START};
 use crate::{SignedReport, Verdict, verify};
 
@@ -106,4 +108,39 @@ fn the_second_page_shows_rare_cases_as_released() {
         "4bd44926f54fa664abe57579c155ffa420e86ccf05dc9f3334ea3cc3fc8cf150",
     ];
     assert_eq!(pages, released);
+}
+
+#[test]
+fn the_report_that_the_fifth_release_signed_is_proved() {
+    let hash = "f61304acca794653d285033cbd093e84efe7787f9e4ce2c0df6be2fb1f574d4d";
+    must_verify("fixtures/v3/released.html", hash, "fixtures/v3/released.toml", Verdict::Proved);
+}
+
+/// The hashes are of the pages that the code of release 0.5.0 renders.
+#[test]
+fn the_third_page_shows_rare_cases_as_released() {
+    let (mut signed, _) = SignedReport::read(read("fixtures/v3/released.html").as_bytes()).expect("a report");
+    let facts = &mut signed.report.facts;
+    facts.endings.iter_mut().for_each(|ending| ending.erasures.truncate(2));
+    let renewals = facts.supplement.as_mut().and_then(|more| more.renewals.as_mut()).expect("renewals");
+    let (switch, owed) = (renewals.switches[0].clone(), renewals.owed_revocations[0].clone());
+    let mut unattested = Switch { origin: KeyOrigin::Generated, ..switch.clone() };
+    unattested.erasures.truncate(2);
+    unattested.erasures[0].proved = true;
+    let waiting = Switch { origin: KeyOrigin::Dealt, destroyed_at: None, erasures: Vec::new(), ..switch };
+    renewals.switches.extend([unattested, waiting]);
+    renewals.owed_revocations.push(OwedRevocation { due: None, ..owed });
+    renewals.handovers.push(HandoverEvent { step: HandoverStep::Ended, ..renewals.handovers[0].clone() });
+
+    let hash = |signed: &SignedReport| Sha256::new(sha256(signed.to_html().as_bytes())).to_string();
+    let in_time = hash(&signed);
+    signed.report.facts.prepared_at = signed.report.facts.prepared_at.plus(30 * warifu_testkit::DAY);
+    let overdue = hash(&signed);
+    signed.report.facts.keys = None;
+    let released = [
+        "5119d5be465b8e49ba0fc2a609c952b7e5b1f7baaa6d462327fd0f9827088615",
+        "8112e0459a1d110a8c480c7a32a13cd49d59fca75e2f8f5d156a06695c8f52b3",
+        "74cf85e03f2eba63dcd59c333bfa11a9d9302107fe51035cce95dcd065b7f259",
+    ];
+    assert_eq!([in_time, overdue, hash(&signed)], released);
 }
