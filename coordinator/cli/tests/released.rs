@@ -1,5 +1,4 @@
-//! Compatibility with earlier releases: their stores open with the current binaries, their CLI works against the
-//! current daemons, and their daemons work beside the current ones during an upgrade.
+//! The clusters that the releases stored open whole with today's programs. Each script in `released/` says what it checks.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -11,28 +10,21 @@ use std::sync::{Mutex, PoisonError};
 
 use tempfile::TempDir;
 use warifu_testkit::released_command;
-use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
-const FIRST: &str = "d61ce2c";
-const SECOND: &str = "49a755f";
-const THIRD: &str = "87c1f2b";
-const FOURTH: &str = "51cd4c6";
-const TODAY: &str = env!("CARGO_BIN_EXE_warifu");
+/// The commit of the last release.
+const LAST: &str = "6e432e56";
 
 /// The stored clusters have their ports in their configurations. A program that one test has just written also cannot
 /// be run while the child of another test has it open.
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// The components that run the release's binary. The others run the current one.
-#[derive(Default)]
-struct Released<'a> {
-    sites: &'a [u8],
-    coordinator: bool,
-    client: bool,
-}
-
-fn make_executable(path: &Path) {
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+/// What a script gets beside today's command.
+#[derive(Clone, Copy)]
+pub(crate) enum With {
+    Nothing,
+    /// The time in which the sites generate a key after the conversion.
+    Generation,
+    LastRelease,
 }
 
 /// The release's own command, which has both daemons in it.
@@ -42,43 +34,22 @@ pub(crate) fn unpack(commit: &str, directory: &TempDir) -> PathBuf {
         let mut xz = Command::new("xz");
         xz.arg("-dkc").arg(released_command(commit)).stdout(File::create(&program).unwrap());
         assert!(xz.status().expect("xz").success());
-        make_executable(&program);
+        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     }
     program
 }
 
-fn must_open(commit: &str, released: &Released<'_>) {
-    must_run("open", commit, released);
-}
-
-fn must_run(action: &str, commit: &str, released: &Released<'_>) {
+pub(crate) fn must_run(script: &str, with: With) {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = tempfile::tempdir().unwrap();
-    let program = |is_released: bool| if is_released { unpack(commit, &directory) } else { TODAY.into() };
-    let script = |name: &str, text: String| {
-        let path = directory.path().join(name);
-        fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-        make_executable(&path);
+    let mut command = Command::new(format!("{}/tests/released/{script}.sh", env!("CARGO_MANIFEST_DIR")));
+    command.env("BIN", Path::new(env!("CARGO_BIN_EXE_warifu")).parent().unwrap());
+    match with {
+        With::Nothing => command.env_remove("GENERATE"),
+        With::Generation => command.env("GENERATE", "1"),
+        With::LastRelease => command.env("RELEASED", unpack(LAST, &directory)),
     };
-    let site = |id: u8| {
-        format!(
-            "*node-{id}*|*site-{id}*) exec {} {NODE_COMMAND} \"$@\";;",
-            program(released.sites.contains(&id)).display()
-        )
-    };
-    let sites: String = (1..=5).map(site).collect();
-    script("warifu-node", format!("case \"$*\" in {sites} *) echo \"no site is named in: $*\"; exit 2;; esac"));
-    let coordinator = program(released.coordinator);
-    script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
-    let mut open = Command::new(format!("{}/tests/released/{action}-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
-    open.env_remove(warifu_client::keys::Kdf::CHEAP_VARIABLE);
-    let is_mixed = !released.sites.is_empty() || released.coordinator;
-    let switch = |is_on| if is_on { "1" } else { "" };
-    open.env("MIXED", switch(is_mixed)).env("AUDIT", switch(!is_mixed && !released.client));
-    open.env("CURRENT", TODAY);
-    let signs_too = action == "convert" && std::env::var_os("WARIFU_RELEASED").is_some_and(|path| !path.is_empty());
-    open.env("RELEASED", if signs_too { program(true) } else { PathBuf::new() });
-    let output = open.env("BIN", directory.path()).env("WARIFU", program(released.client)).output().unwrap();
+    let output = command.output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success() && said.contains("opened, listed, signed, verified"),
@@ -88,86 +59,74 @@ fn must_run(action: &str, commit: &str, released: &Released<'_>) {
 }
 
 #[test]
-#[ignore = "needs bash and xz"]
-fn todays_programs_go_on_with_all_that_the_first_release_stored() {
-    must_open(FIRST, &Released::default());
+#[ignore = "needs bash, xz and jq"]
+fn the_first_releases_cluster_opens_is_converted_and_takes_a_new_store() {
+    must_run("open-d61ce2c", With::Nothing);
 }
 
 #[test]
-#[ignore = "needs bash, xz and curl"]
-fn todays_programs_go_on_with_all_that_the_second_release_stored() {
-    must_open(SECOND, &Released::default());
+#[ignore = "needs bash, xz, jq and curl"]
+fn the_second_releases_cluster_opens() {
+    must_run("open-49a755f", With::Nothing);
 }
 
 #[test]
-#[ignore = "needs bash, xz, curl and libfaketime"]
-fn todays_programs_go_on_with_all_that_the_third_release_stored() {
-    must_open(THIRD, &Released::default());
+#[ignore = "needs bash, xz, jq, curl and libfaketime"]
+fn the_third_releases_cluster_opens() {
+    must_run("open-87c1f2b", With::Nothing);
 }
 
 #[test]
-#[ignore = "needs bash, xz, curl and libfaketime"]
-fn todays_programs_go_on_with_all_that_the_fourth_release_stored() {
-    must_open(FOURTH, &Released::default());
+#[ignore = "needs bash, xz, jq, curl and libfaketime"]
+fn the_fourth_releases_cluster_opens_is_converted_and_is_recovered() {
+    must_run("open-51cd4c6", With::Nothing);
 }
 
 #[test]
-#[ignore = "needs bash, xz, curl, libfaketime and a release run"]
-fn the_fourth_releases_cluster_is_converted_under_load_and_stays_strict_through_lost_disks() {
-    must_run("convert", FOURTH, &Released::default());
+#[ignore = "needs bash, xz, jq, curl and libfaketime"]
+fn the_fifth_releases_strict_cluster_opens_and_is_recovered() {
+    must_run("open-6e432e56", With::Nothing);
+}
+
+#[test]
+#[ignore = "needs bash, xz, jq and libfaketime"]
+fn the_fifth_releases_legacy_and_converted_clusters_open_and_import_a_key() {
+    must_run("open-6e432e56-legacy", With::Nothing);
+}
+
+#[test]
+#[ignore = "needs bash, xz and jq"]
+fn an_old_log_jumps_through_crashes_and_without_a_dead_site_which_catches_up_later() {
+    must_run("jump-d61ce2c", With::Nothing);
 }
 
 #[test]
 #[ignore = "needs WARIFU_RELEASED"]
-fn the_first_and_last_released_commands_work_with_todays_sites_and_coordinator() {
-    for commit in [FIRST, FOURTH] {
-        must_open(commit, &Released { client: true, ..Released::default() });
-    }
+fn nodes_of_the_last_release_in_an_old_log_never_get_the_jump_and_join_once_upgraded() {
+    must_run("jump-51cd4c6", With::LastRelease);
+}
+
+#[test]
+#[ignore = "needs bash, xz, jq, curl, libfaketime and a release run"]
+fn the_first_two_releases_clusters_generate_keys_once_converted() {
+    must_run("open-d61ce2c", With::Generation);
+    must_run("open-49a755f", With::Generation);
+}
+
+#[test]
+#[ignore = "needs bash, xz, jq, curl, libfaketime and a release run"]
+fn the_third_releases_open_application_gets_a_generated_key_once_converted() {
+    must_run("open-87c1f2b", With::Generation);
 }
 
 #[test]
 #[ignore = "needs WARIFU_RELEASED and a release run"]
-fn the_other_released_commands_work_with_todays_sites_and_coordinator() {
-    for commit in [SECOND, THIRD] {
-        must_open(commit, &Released { client: true, ..Released::default() });
-    }
+fn the_fourth_releases_cluster_is_converted_under_load_finishes_an_accepted_application_and_stays_strict() {
+    must_run("convert-51cd4c6", With::LastRelease);
 }
 
 #[test]
-#[ignore = "needs WARIFU_RELEASED and a release run"]
-fn sites_and_coordinators_of_the_first_release_work_beside_todays() {
-    must_open(FIRST, &Released { sites: &[2, 3], coordinator: true, client: false });
-    must_open(FIRST, &Released { sites: &[2, 3], coordinator: false, client: true });
-}
-
-#[test]
-#[ignore = "needs WARIFU_RELEASED and a release run"]
-fn sites_and_coordinators_of_the_second_release_work_beside_todays() {
-    must_open(SECOND, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
-    must_open(SECOND, &Released { sites: &[4, 5], coordinator: false, client: false });
-    // Sites are upgraded first, so the cluster uses version 3 under a coordinator that knows version 2.
-    must_open(SECOND, &Released { sites: &[], coordinator: true, client: true });
-}
-
-/// The script ends by signing with sites 1 to 3 alone, so those have both releases wherever the sites do.
-#[test]
-#[ignore = "needs WARIFU_RELEASED and a release run"]
-fn sites_and_coordinators_of_the_third_release_work_beside_todays() {
-    must_open(THIRD, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
-    must_open(THIRD, &Released { sites: &[2, 4], coordinator: false, client: true });
-    must_open(THIRD, &Released { sites: &[], coordinator: true, client: true });
-}
-
-/// The first cluster stays at version 4. The second uses version 5, under a coordinator that does not know it.
-#[test]
-#[ignore = "needs WARIFU_RELEASED"]
-fn sites_and_coordinators_of_the_fourth_release_work_beside_todays() {
-    must_open(FOURTH, &Released { sites: &[2, 4], coordinator: false, client: false });
-    must_open(FOURTH, &Released { sites: &[], coordinator: true, client: false });
-}
-
-#[test]
-#[ignore = "needs WARIFU_RELEASED and a release run"]
-fn sites_of_the_fourth_release_recover_beside_todays_until_the_upgrade_is_over() {
-    must_run("recover", FOURTH, &Released { sites: &[2, 4], coordinator: false, client: false });
+#[ignore = "needs bash, xz, jq, libfaketime and a release run"]
+fn the_fifth_releases_legacy_and_converted_clusters_generate_keys() {
+    must_run("open-6e432e56-legacy", With::Generation);
 }

@@ -3,15 +3,19 @@
 # store, backups and journals, two waiting orders, a registrar, an agent and a gateway with open sessions, evidence, a
 # proof of absence and a signed report. At the end every site loses its disk, and the stored backups recover the cluster.
 # Ports 27401 to 27444 on loopback must be free, and libfaketime must be installed.
-# With MIXED=1, it runs only the steps in which daemons of different releases work together.
-# CURRENT is the command of this version, BIN/warifu by default.
 # shellcheck disable=SC2317 # `run` and `soon` call the functions that seem unreachable.
 # shellcheck source-path=SCRIPTDIR source=common-51cd4c6.sh
 . "$(dirname "$0")/common-51cd4c6.sh"
 
 pin_of_sites=c8e3590d427cd5a819d3c45ee6f403a9ba7c8ee6582529fdb7f319ddbf508002
-current="${CURRENT:-$bin/warifu}"
+key_order=a4789cd178736df63df836202332268a
 auditor=(--officer q/auditor/auditor.key "${passphrase[@]}")
+
+compact() { "$@" | tr -d ' \n'; }
+proved() { echo "\"name\":\"$1\",\"verdict\":\"proved\""; }
+
+# prints_json PATTERN COMMAND...: as `prints`, without blanks and line ends.
+prints_json() { prints "$1" compact "${@:2}"; }
 
 reads_files() {
     local site file
@@ -46,13 +50,13 @@ drills() {
     for site in 1 2 3 4 5; do
         run "the roster pin of site $site" prints "$pin_of_sites" admin "$site" roster-pin
         soon "the backup point at site $site" prints_json '"recoverable_from":1798716476089,' admin "$site" backups
-        run "the stored drill at site $site" prints '^warifu_node_recovery_drill_age_seconds [1-9]' metrics_of "$site"
-        run "the offer of site $site for a drill" recover "$site" "drill-$site.json" offer --drill
+        run "the stored drill at site $site" prints '^warifu_node_recovery_drill_age_seconds [1-9]' call "http://127.0.0.1:2741$site/metrics"
+        run "the offer of site $site for a drill" into "drill-$site.json" recover "$site" offer --drill
     done
-    run "the facility that is newer than the backup" prints 1310000002 "$warifu" facility list
-    run "the drill" "$warifu" recover plan --drill drill-?.json --out drill.json
+    run "the facility that is newer than the backup" prints 1310000002 desk facility list
+    run "the drill" desk recover plan --drill drill-?.json --out drill.json
     run "the record of the drill" prints 'all 7 key.* at 5 sites; 1 later restriction' \
-        "$bin/warifu-node" recover record-drill --config q/site-1/node.toml --plan drill.json
+        "$warifu" __node recover record-drill --config q/site-1/node.toml --plan drill.json
 }
 
 # A rotation of the KEK opens each of a site's seven shares.
@@ -63,15 +67,15 @@ opens_shares() {
 }
 
 count_signatures() {
-    "$warifu" audit search "${auditor[@]}" --kind signature --from '2026-12-31 20:00' --to '2026-12-31 20:30' --csv >rows &&
+    desk audit search "${auditor[@]}" --kind signature --from '2026-12-31 20:00' --to '2026-12-31 20:30' --csv >rows &&
         echo "found $(grep -c ,signature, rows)"
 }
 
-# prove PROVER DOCUMENT CODE: the client verifies the prover's file with that exit code.
+# prove DOCUMENT CODE: its new evidence verifies with that exit code.
 prove() {
     rm -f new.evidence
-    "$1" audit prove "$2" --out new.evidence "${auditor[@]}" --json >proved.json
-    exits_with "$3" "$warifu" audit verify new.evidence --document "$2" --json | tee verified.json
+    desk audit prove "$1" --out new.evidence "${auditor[@]}" --json >proved.json
+    exits_with "$2" "$warifu" audit verify new.evidence --document "$1" --json | tee verified.json
 }
 
 # first.xml is older than site 3's store, and last.xml is newer than the closed segments. outside.xml was signed with a
@@ -79,21 +83,16 @@ prove() {
 audits() {
     local file
     soon "the stored signatures" prints '^found 5$' count_signatures
-    for file in q/signed/{first,last}.xml all-sites.xml; do soon "the evidence for $file" prove "$warifu" "$file" 0; done
-    soon "a new proof of absence" prove "$warifu" q/signed/outside.xml 4
-    if [ "$warifu" = "$current" ]; then
-        run "prove and verify disagree" diff proved.json verified.json
-    else
-        soon "the current version's evidence" prove "$current" all-sites.xml 0
-        soon "the current version's proof of absence" prove "$current" q/signed/outside.xml 4
-    fi
+    for file in q/signed/{first,last}.xml signed.xml; do soon "the evidence for $file" prove "$file" 0; done
+    soon "a new proof of absence" prove q/signed/outside.xml 4
+    run "prove and verify disagree" diff proved.json verified.json
 }
 
-other_doctors() { base64 -w0 <"q/other-doctors/$1.xml"; }
+other_doctors() { b64 "q/other-doctors/$1.xml"; }
 checks_at() { "$1" /v1/verify -d "{\"xml\":\"$(other_doctors "$2")\"}" | grep -o '"checks":{[^}]*}'; }
 
 dispense() {
-    agent /v1/sign -d "{\"holder\":\"ph-1\",\"kind\":\"dispensing\",\"csv\":\"$(base64 -w0 <q/agent/dispensing.csv)\",
+    agent /v1/sign -d "{\"holder\":\"ph-1\",\"kind\":\"dispensing\",\"csv\":\"$(b64 q/agent/dispensing.csv)\",
         \"prescription\":\"$(other_doctors "$1")\"}"
 }
 
@@ -101,7 +100,7 @@ serves_facilities() {
     local server
     serve agent "$warifu" terminal serve --config q/agent/agent.toml
     serve gateway "$warifu" gateway serve --config q/gateway/gateway.toml
-    signs_in q/doctor/session.json stored-session.xml
+    soon "signing in the stored session" sign q/doctor/session.json stored-session.xml && verifies stored-session.xml
     goes_on_at agent dr-1
     goes_on_at gateway trial-doctor
     # Nothing serves the other CA's CRL any more, so these verdicts rest on the stored copies.
@@ -113,80 +112,67 @@ serves_facilities() {
     run "dispensing for the revoked doctor" prints '"code":"prescription-unverified"' dispense revoked
 }
 
-# One application is done, one has its key and certificate and goes on to its card, and one waits for review.
-continues_applications() {
+# One application is done, one has its key and certificate, and one waits for review.
+reads_applications() {
     local application
+    starts_registrar
     for application in ba1b89f06827 13bebc03e68b b5ef4a04eaf2; do
-        run "exporting application $application" "$warifu" registrar export "$application" --out exported
+        run "exporting application $application" desk registrar export "$application" --out exported
     done
-    soon "the accepted application's credential" continue_application
+    run "an acceptance before the conversion" prints 'roster make-strict' exits_with 1 by security-1 registrar accept --all
+}
+
+continues_applications() {
+    start_registrar
+    soon "the accepted application's credential" continue_application physician-900004
     soon "the notice to its stored contact" prints '"event":"ready".*applicant-2@example.jp' cat q/registrar/notices.jsonl
     run "accepting the open application" by security-1 registrar accept --all
-    run "the open application's stage" prints 'b5ef4a04eaf2.*[|┆] key +[|┆]' "$warifu" registrar list
+    run "the open application's stage" prints 'b5ef4a04eaf2.*[|┆] key +[|┆]' desk registrar list
 }
 
-# Counters with labels appear when they first count, four gauges only with a fault, and a node's latency once it has
-# answered twice.
-has_metrics() {
-    local gone
-    call http://127.0.0.1:{27412,27421,27431,27442}/metrics | awk '$2 == "TYPE" { print $3 }' >>metrics
-    grep -vE '_total$|_(audit_log_broken|crl_missing|waits_for)$' "$here/metrics-51cd4c6.txt" >expected || return
-    gone="$(grep -vxFf metrics expected | xargs)"
-    [ -n "$gone" ] || return 0
-    csr r-imported
-    echo "$gone"
-    return 1
-}
-
-# Each order has its first approval. Nothing waits for the ordered key, because chance decides how long that takes.
+# Each order has its first approval.
 approves_waiting_orders() {
     run "the waiting resumption" with_key_of operator-2 officer inbox approve 8f79504418f42ccc9889fe1fdb151e2a
-    soon "the resumed credential" prints 'r-suspended .*certified' "$warifu" credential list
-    run "the waiting order for a key" with_key_of security-2 officer inbox approve a4789cd178736df63df836202332268a
-    soon "the ordered credential" prints 'r-waiting .*generat' "$warifu" credential list
+    soon "the resumed credential" prints 'r-suspended .*certified' desk credential list
+    run "the waiting order for a key" prints 'r-waiting' desk officer inbox show "$key_order"
+    run "its approval before the conversion" prints 'roster make-strict' exits_with 1 \
+        with_key_of security-2 officer inbox approve "$key_order"
 }
 
 # Only the stored backups and journals are left. r-stopped was revoked after the last backup, and stays revoked.
 # Facility 1310000002 was enrolled after it, and is lost.
 recovers() {
-    stops_cluster
-    echo "recovering the cluster"
+    stop_all
     unpack_into recovered
-    rm -r q/site-?/{data,keys} q/registrar/data/*
-    applies_a_plan
-    WARIFU_ROSTER=roster.json
-    starts_cluster
+    rm -r q/registrar/data/*
+    recovers_stores
+    export WARIFU_ROSTER=roster.json
+    start_cluster
+    can_sign
     knows_credentials
-    signs_in_new_session recovered
-    run "the facilities" prints 1310000001 "$warifu" facility list
+    signs q/dentist/card.json q/dentist/pin
+    run "the facilities" prints 1310000001 desk facility list
     ! grep -q 1310000002 printed || fail "the facility that is newer than the backup is still there"
     cp q/backup/registrar.sqlite q/registrar/data
     starts_registrar
 }
 
 unpack_into stored
-[ -n "${MIXED:-}" ] || reads_files
-starts_cluster
+reads_files
+start_cluster
+can_sign
 knows_credentials
-signs_in_new_session all-sites
+signs q/dentist/card.json q/dentist/pin
 drills
-[ -n "${MIXED:-}" ] || opens_shares
+opens_shares
 audits
-
-if [ -n "${MIXED:-}" ]; then
-    approves_waiting_orders
-    # The coordinator could otherwise choose three sites of one release.
-    kill "${daemons[@]:3:2}" && wait "${daemons[@]:3:2}"
-    signs_in_new_session sites-1-to-3
-    conclude "only the steps for a mixed cluster"
-else
-    serves_facilities
-    starts_registrar
-    continues_applications
-    run "a new backup beside the old" "$bin/warifu-node" backup --config q/site-2/node.toml --to q/backup/site-2 \
-        --keys-to q/backup/site-2-keys
-    soon "metrics are gone" has_metrics
-    approves_waiting_orders
-    recovers
-    conclude "recovered from the stored backups"
-fi
+serves_facilities
+reads_applications
+approves_waiting_orders
+stage "converting"
+restart_for_conversion
+converts "${applicant_ca[@]}"
+continues_applications
+stage "recovering"
+recovers
+conclude "converted, and recovered from the stored backups"

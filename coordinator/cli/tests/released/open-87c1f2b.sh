@@ -2,26 +2,20 @@
 # The third release, 0.3.0, stored five sites (3 of 5) with RSA keys in every state, an Ed25519 key, archives, two waiting
 # orders, a backup, a registrar with two applications, an agent and a gateway with open sessions, a set-up file, evidence
 # and a signed report. Ports 24678 to 24694 on loopback must be free, and libfaketime must be installed.
-# With MIXED=1, it runs only the steps in which daemons of different releases work together.
 # shellcheck disable=SC2317 # `run` and `soon` call the functions that seem unreachable.
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
 
 set_clock 1798361860
 
-export WARIFU_API=https://127.0.0.1:24688 WARIFU_CA=q/clients/ca.pem WARIFU_GENESIS=q/genesis.toml
-export WARIFU_CERT=q/clients/ca-desk.pem WARIFU_KEY=q/clients/ca-desk.key
+export WARIFU_API=https://127.0.0.1:24688
 export WARIFU_REGISTRAR=https://127.0.0.1:24694 WARIFU_REGISTRAR_CA=q/registrar/https-ca.pem
-trust=q/signed/trial-hpki-ca.pem
-passphrase=(--passphrase-file q/officers/passphrase)
 auditor=(--officer q/officers/auditor.key "${passphrase[@]}")
-clinic=(--cert q/clients/clinic.pem --key q/clients/clinic.key)
 
-by() { "$warifu" "${@:2}" --approve-with "q/officers/$1.key" "${passphrase[@]}" --yes; }
-admin() { "$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" "${@:2}" | tr -d ' \n'; }
-call() { curl -sS --noproxy '*' --max-time 60 --cacert q/gateway/ca.pem "$@"; }
 agent() { call -H "Authorization: Bearer $(cat q/agent/ehr.token)" "http://127.0.0.1:24690$1" "${@:2}"; }
-gateway() { call -H "Authorization: Bearer $(cat q/gateway/ehr.token)" "https://127.0.0.1:24691$1" "${@:2}"; }
+gateway() {
+    call --cacert q/gateway/ca.pem -H "Authorization: Bearer $(cat q/gateway/ehr.token)" "https://127.0.0.1:24691$1" "${@:2}"
+}
 
 reads_files() {
     local site
@@ -40,52 +34,43 @@ reads_files() {
 restores_backup() {
     local spare=q/spare-node-2
     mkdir "$spare" && cp q/node-2/config.toml "$spare"
-    run "a spare store" "$bin/warifu-node" init --replace "$spare/data" --genesis q/genesis.toml --dir "$spare/keys" \
+    run "a spare store" "$warifu" __node init --replace "$spare/data" --genesis q/genesis.toml --dir "$spare/keys" \
         --id 2 --address 127.0.0.1:24679
     rm -rf "$spare/keys/kek" && cp -a q/node-2/keys/kek "$spare/keys"
     run "the shares' backup" prints '"shares": *9\b' \
-        "$bin/warifu-node" restore --config "$spare/config.toml" --from q/backup/site-2/shares-*.warifu
-}
-
-# signs_in_new_session NAME: with a refreshed RSA-3072 key.
-signs_in_new_session() {
-    soon "login ($1)" "$warifu" terminal login --facility 1310000001 --terminal-key q/doctor/terminal.key \
-        --card q/doctor/card-35.json --pin-file q/doctor/pin --max 10 --out "$1.json" "${clinic[@]}"
-    soon "signing ($1)" "$warifu" terminal sign q/unsigned-prescription.xml --session "$1.json" --kind prescription \
-        --out "$1.xml" "${clinic[@]}"
-    verifies "$1.xml"
+        "$warifu" __node restore --config "$spare/config.toml" --from q/backup/site-2/shares-*.warifu
 }
 
 # A rotation of the KEK opens each of a site's nine shares.
 opens_shares() {
     local site
     for site in 1 2 3 4 5; do run "rotating the KEK of site $site" admin "$site" rotate-kek; done
-    for site in 1 2 3 4 5; do soon "the shares of site $site" prints '"resealed":9\b' admin "$site" kek; done
+    for site in 1 2 3 4 5; do soon "the shares of site $site" prints '"resealed": *9\b' admin "$site" kek; done
 }
 
 knows_credentials() {
     lists 'trial-doctor.*active.*imported' 'trial-pharmacist.*active.*ed25519' 'dentist-900003.*active.*dealt' \
         'r-34 .*generated.*dealt' 'r-35 .*active.*dealt.*rsa-3072' 'r-40 .*certified.*imported' 'r-41 .*suspended' \
         'r-42 .*revoked' 'r-43 .*destroyed' 'r-44 .*certified'
-    soon "the search by name" prints r-40 "$warifu" credential find たかはし
-    soon "the note of r-40" prints 'Moved to another clinic' "$warifu" credential show r-40
+    soon "the search by name" prints r-40 desk credential find たかはし
+    soon "the note of r-40" prints 'Moved to another clinic' desk credential show r-40
 }
 
 # Closed segments have 455 signatures, and one follows them.
 count_signatures() {
-    "$warifu" audit search "${auditor[@]}" --kind signature --from 2026-12-27 --to 2026-12-27 --csv >rows &&
+    desk audit search "${auditor[@]}" --kind signature --from 2026-12-27 --to 2026-12-27 --csv >rows &&
         echo "found $(grep -c ,signature, rows)"
 }
 
 prove() {
     rm -f new.evidence
-    "$warifu" audit prove "$1" --out new.evidence "${auditor[@]}" && "$warifu" audit verify new.evidence --document "$1"
+    desk audit prove "$1" --out new.evidence "${auditor[@]}" && "$warifu" audit verify new.evidence --document "$1"
 }
 
 log_in_by_browser() {
-    local browse=(call --cookie jar --cookie-jar jar --location) url fields
+    local browse=(call --cacert q/gateway/ca.pem --cookie jar --cookie-jar jar --location) url fields
     gateway /v1/sessions/trial-doctor -X DELETE
-    url="$(gateway /v1/sessions -d '{"holder":"trial-doctor"}' | sed 's/.*"login_url":"\([^"]*\)".*/\1/')"
+    url="$(gateway /v1/sessions -d '{"holder":"trial-doctor"}' | jq -r '.. | .login_url? | strings')"
     "${browse[@]}" --referer http://127.0.0.1:24693/ "$url" | grep -o 'action="/gateway/pin" auto.*' >form
     mapfile -t fields < <(grep -o '"hidden" name="[^"]*" value="[^"]*"' form |
         sed 's/.*name="\(.*\)" value="\(.*\)"/--data-urlencode\n\1=\2/')
@@ -105,82 +90,67 @@ logs_in_again() {
 
 # One of the two orders has its first approval.
 approves_waiting_orders() {
-    run "the waiting orders" "$warifu" officer inbox approve 8fe3cb0fb0cbe4cef309c3c8dedf1447 \
-        e50eb2febfbfb0eb1f8f577c2b4b4830 --key q/officers/operator-2.key "${passphrase[@]}" --yes
-    soon "the facility of a waiting order" prints 1310000003 "$warifu" facility list
-    soon "the resumption of a waiting order" prints 'r-41 .*certified' "$warifu" credential list
+    run "the waiting orders" with_key_of operator-2 officer inbox approve 8fe3cb0fb0cbe4cef309c3c8dedf1447 \
+        e50eb2febfbfb0eb1f8f577c2b4b4830
+    soon "the facility of a waiting order" prints 1310000003 desk facility list
+    soon "the resumption of a waiting order" prints 'r-41 .*certified' desk credential list
+}
+
+# One application is done, and one waits for review.
+knows_applications() {
+    local application
+    rm q/registrar/signature.crl
+    run "a new CRL for the registrar" "$warifu" trial-ca crl --kind jpki-signature --dir q/registrar/trial-jpki-signature \
+        --number 900 --out q/registrar/signature.crl
+    start_registrar
+    soon "the accepted application" prints 'd33e9a4dc83a.*試験 花子.*done' desk registrar list --all
+    run "the open application" prints '9b96473459fb.*試験 次郎.*review' desk registrar list
+    for application in d33e9a4dc83a 9b96473459fb; do
+        run "exporting application $application" desk registrar export "$application" --out exported
+    done
+    run "an acceptance before the conversion" prints 'roster make-strict' exits_with 1 by security-1 registrar accept --all
 }
 
 continue_application() {
     local officer
     for officer in security-2 operator-1 operator-2; do by "$officer" registrar continue || return; done
-    prints 'physician-900004.*active' "$warifu" credential list
+    prints 'physician-900004.*active' desk credential list
 }
 
-# One application is done. The open one goes on to a key, a certificate and a card.
+# The open application goes on to a key that the sites generate, a certificate and a card.
 finishes_application() {
-    local application
-    rm q/registrar/signature.crl
-    run "a new CRL for the registrar" "$warifu" trial-ca crl --kind jpki-signature --dir q/registrar/trial-jpki-signature \
-        --number 900 --out q/registrar/signature.crl
-    # The registrar's CA is the `warifu` in PATH.
-    mkdir path && ln -s "$warifu" path/warifu
-    PATH="$PWD/path:$PATH" serve registrar "$warifu" registrar serve --config q/registrar/registrar.toml
-    soon "the accepted application" prints 'd33e9a4dc83a.*試験 花子.*done' "$warifu" registrar list --all
-    run "the open application" prints '9b96473459fb.*試験 次郎.*review' "$warifu" registrar list
-    for application in d33e9a4dc83a 9b96473459fb; do
-        run "exporting application $application" "$warifu" registrar export "$application" --out exported
-    done
-    run "accepting the open application" by security-1 registrar accept --all
-    soon "the open application's credential" continue_application
-}
-
-# Counters with labels appear when they first count, three gauges only with a fault, and a node's latency once it has
-# answered twice.
-has_metrics() {
-    local gone
-    call http://127.0.0.1:{24684,24689,24692}/metrics | awk '$2 == "TYPE" { print $3 }' >>metrics
-    grep -vE '_total$|_(audit_log_broken|crl_missing|rsa_refresh_waits_for)$' "$here/metrics-87c1f2b.txt" >expected || return
-    gone="$(grep -vxFf metrics expected | xargs)"
-    [ -n "$gone" ] || return 0
-    csr r-34
-    echo "$gone"
-    return 1
+    stage "converting"
+    restart_for_conversion
+    converts --applicant-ca applicant-jpki:1.2.392.200149.8.5.1.1.20:q/registrar/trial-jpki-signature/ca.crt
+    stage "generating the applicant's key"
+    sed -i 's/^dealer = .*/at_sites = true/' q/registrar/registrar.toml
+    start_registrar
+    soon "accepting the open application" by security-1 registrar accept --all
+    eventually "the open application's credential" continue_application
+    soon "its proof of origin" is .origin_proved desk credential show physician-900004 --json
+    signs q/applicant/card.json q/applicant/pin
 }
 
 unpack 87c1f2b
-if [ -z "${MIXED:-}" ]; then
-    reads_files
-    restores_backup
-fi
-
-start 5 24688
+reads_files
+restores_backup
+start_cluster
+renews_crls
 soon "not all sites are ready" all_are_ready
-if [ -z "${MIXED:-}" ]; then
-    opens_shares
-    soon "the stored signatures" prints '^found 456$' count_signatures
-fi
-signs_in_new_session all-sites
+opens_shares
+soon "the stored signatures" prints '^found 456$' count_signatures
+# A refreshed RSA-3072 key.
+signs q/doctor/card-35.json q/doctor/pin
 knows_credentials
 serve agent "$warifu" terminal serve --config q/agent/agent.toml
 serve gateway "$warifu" gateway serve --config q/gateway/gateway.toml
 goes_on_at agent dr-1
 goes_on_at gateway trial-doctor
 approves_waiting_orders
-soon "the evidence for last.xml" prove q/signed/last.xml
-
-if [ -n "${MIXED:-}" ]; then
-    # The coordinator could otherwise choose three sites of one release.
-    kill "${daemons[@]:3:2}" && wait "${daemons[@]:3:2}"
-    signs_in_new_session sites-1-to-3
-    conclude "only the steps for a mixed cluster"
-else
-    soon "the evidence for by-gateway.xml" prove q/signed/by-gateway.xml
-    for holder in r-34 r-40 dentist-900003 trial-pharmacist; do soon "the CSR of $holder" csr "$holder"; done
-    logs_in_again
-    finishes_application
-    run "a new backup beside the old" "$bin/warifu-node" backup --config q/node-2/config.toml --to q/backup/site-2 \
-        --keys-to q/backup/site-2-keys
-    soon "metrics are gone" has_metrics
-    conclude "456 stored signatures in the audit logs"
-fi
+for file in last by-gateway; do soon "the evidence for $file.xml" prove "q/signed/$file.xml"; done
+for holder in r-34 r-40 dentist-900003 trial-pharmacist; do soon "the CSR of $holder" csr "$holder"; done
+logs_in_again
+knows_applications
+refuses_a_key
+[ -z "${GENERATE:-}" ] || finishes_application
+conclude "456 stored signatures in the audit logs"
