@@ -1,4 +1,4 @@
-//! The checks that a terminal makes before it asks for a PIN or relies on a prescription. Since interface version 4.
+//! The checks that a terminal makes before it asks for a PIN or relies on a prescription.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -39,28 +39,9 @@ pub struct CardAnswer {
     pub problem: Option<String>,
     /// The holder's name in Japanese, if the CA has recorded one.
     pub name: Option<String>,
-}
-
-/// The result of checking a bound card.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[schema(as = CardAnswer)]
-#[non_exhaustive]
-pub struct CardDetails {
-    /// The reason why the card cannot log in.
-    pub problem: Option<String>,
-    /// The holder's name in Japanese, if the CA has recorded one.
-    pub name: Option<String>,
-    /// The end of the card's notice period, if that is the problem. Since interface version 5.
+    /// The end of the card's notice period, if that is the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usable_from: Option<UnixMillis>,
-}
-
-impl CardDetails {
-    /// Adds the later fields to an answer of version 4.
-    #[must_use]
-    pub fn new(CardAnswer { problem, name }: CardAnswer, usable_from: Option<UnixMillis>) -> Self {
-        Self { problem, name, usable_from }
-    }
 }
 
 /// The revocation status of signing certificates.

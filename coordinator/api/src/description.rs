@@ -13,20 +13,14 @@ use warifu_protocol::limits::{
 };
 use warifu_protocol::{Note, SubjectFields};
 
-use crate::API_VERSION_HEADER;
 use crate::limits::{CREDENTIALS_PAGE_MAX, DOCUMENTS_MAX};
+use crate::{API_VERSION, API_VERSION_HEADER};
 
 type Schemas = BTreeMap<String, RefOr<Schema>>;
 
 /// Adjusts the schemas, and gives each operation the version header and the response descriptions that OpenAPI requires.
 pub fn complete(description: &mut OpenApi) {
-    let number = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(1)).build();
-    let version = ParameterBuilder::new()
-        .name(API_VERSION_HEADER)
-        .parameter_in(ParameterIn::Header)
-        .description(Some("The newest interface version that the client supports. The default is 1."))
-        .schema(Some(number))
-        .build();
+    let version = version_header(ObjectBuilder::new().schema_type(Type::Integer).default(Some(API_VERSION.into())));
     adjust_schemas(description);
     for item in description.paths.paths.values_mut() {
         for operation in [&mut item.get, &mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
@@ -47,6 +41,17 @@ pub fn complete(description: &mut OpenApi) {
             }
         }
     }
+}
+
+/// Describes the version header, whose schema has the default with which a generated client suits a server of 0.5.0 too.
+#[must_use]
+pub fn version_header(schema: ObjectBuilder) -> Parameter {
+    ParameterBuilder::new()
+        .name(API_VERSION_HEADER)
+        .parameter_in(ParameterIn::Header)
+        .description(Some("This release ignores it. A server of 0.5.0 leaves fields out unless it is 5."))
+        .schema(Some(schema.build()))
+        .build()
 }
 
 fn schema_of(parameter: &mut RefOr<Parameter>) -> Option<&mut RefOr<Schema>> {

@@ -32,7 +32,7 @@ pub struct RosterConsentsAnswer {
     pub next: Option<u64>,
 }
 
-/// The consent rule as the coordinator last read it.
+/// The consent rule, as the nodes report it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConsentRuleAnswer {
     /// Absent until enough nodes report it.

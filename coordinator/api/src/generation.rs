@@ -8,7 +8,7 @@ use warifu_protocol::generation::{GenerationStatus, OriginProof};
 /// The queue of keys, as one node reports it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct GenerationAnswer {
-    /// Absent if no node of version 4 is confirmed.
+    /// Absent if no node is confirmed.
     pub status: Option<GenerationStatus>,
 }
 

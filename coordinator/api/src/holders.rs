@@ -30,14 +30,13 @@ pub struct HolderCredential {
     pub state: Open<CredentialState>,
     /// The last second in which its certificate is valid; absent while it has none.
     pub certificate_ends: Option<UnixMillis>,
-    /// The common name in its certificate; absent while it has none. Since interface version 3.
+    /// The common name in its certificate; absent while it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub common_name: Option<String>,
-    /// The suite of its certificate's key, such as `rsa-2048`; absent while it has none. Since interface version 3.
+    /// The suite of its certificate's key, such as `rsa-2048`; absent while it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suite: Option<String>,
     /// DER of its certificate, followed by those of CAs between it and a pinned CA. It is absent if they are not known.
-    /// Since interface version 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificates: Option<Vec<Blob>>,
 }

@@ -2,7 +2,7 @@
 //!
 //! Bodies are JSON in UTF-8, and request bodies must not have unknown fields. Errors are problem documents (RFC 9457).
 //! Clients authenticate with a TLS client certificate, and [`paths`] lists the roles that may use each path.
-//! [`version`] describes how responses are extended without breaking clients of earlier releases.
+//! A response has one form, and a client ignores the fields and values that it does not know.
 
 #![warn(missing_docs)]
 
@@ -30,11 +30,11 @@ mod refusal_problem;
 pub mod schema;
 mod suites;
 mod tls_key;
-pub mod version;
+mod version;
 mod views;
 
 pub use audit::{AuditAnswers, AuditBody, AuditFailure};
-pub use checks::{CardAnswer, CardDetails, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
+pub use checks::{CardAnswer, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
 pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
@@ -52,5 +52,5 @@ pub use problem::{PROBLEM_CONTENT_TYPE, PROBLEM_TYPE_PREFIX, Problem};
 pub use problem_code::ProblemCode;
 pub use suites::SuiteReport;
 pub use tls_key::read_tls_key;
-pub use version::{API_VERSION, API_VERSION_HEADER, ApiVersion, INTERFACE_VERSION, InterfaceVersion};
+pub use version::{API_VERSION, API_VERSION_HEADER, InterfaceVersion};
 pub use views::{AuthenticatorView, CredentialEvent, CredentialView, PendingView};

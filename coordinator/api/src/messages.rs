@@ -92,6 +92,14 @@ pub struct DocumentToSign {
     pub accept_unverified_prescription: bool,
 }
 
+impl SignDocument {
+    /// Creates a document with the default options.
+    #[must_use]
+    pub const fn new(xml: String, request: SignedRequest) -> Self {
+        Self { xml, request }
+    }
+}
+
 impl From<SignDocument> for DocumentToSign {
     fn from(SignDocument { xml, request }: SignDocument) -> Self {
         Self { xml, request, accept_unverified_prescription: false }
@@ -104,8 +112,7 @@ pub struct SignAnswerBody {
     /// One for each document.
     #[serde(deserialize_with = "results")]
     pub results: Vec<SignResult>,
-    /// DER of the CA certificates between the documents' certificates and a pinned CA, if there are any. Since interface
-    /// version 5.
+    /// DER of the CA certificates between the documents' certificates and a pinned CA, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub intermediates: Option<Vec<Blob>>,
 }
@@ -360,27 +367,25 @@ pub struct StatusAnswer {
     pub signers_ready: u64,
     /// The reasons why signing is not possible; empty if it is possible. Once RSA keys exist, they decide this.
     pub reasons: Vec<String>,
-    /// The reasons why nobody can log in; empty if holders can log in. Since interface version 2.
+    /// The reasons why nobody can log in; empty if holders can log in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_reasons: Option<Vec<String>>,
-    /// Problems that affect only some holders. Since interface version 2.
+    /// Problems that affect only some holders.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused_to_some: Option<Vec<String>>,
-    /// RSA keys in use, grouped by the number of nodes that hold their shares; absent until known. Since interface
-    /// version 2.
+    /// RSA keys in use, grouped by the number of nodes that hold their shares; absent until known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rsa_keys: Option<Vec<RsaKeysAtSites>>,
-    /// True if every node accepts a batch of requests under one signature of the session key. Since interface version
-    /// 2.
+    /// True if every node accepts a batch of requests under one signature of the session key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tree_signatures: Option<bool>,
-    /// The readiness of each suite. Since interface version 3.
+    /// The readiness of each suite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suites: Option<Vec<crate::SuiteReport>>,
-    /// Conditions that need attention but do not cause refusals yet. Since interface version 3.
+    /// Conditions that need attention but do not cause refusals yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warnings: Option<Vec<String>>,
-    /// The progress of background refreshes, if enough nodes report it. Since interface version 3.
+    /// The progress of background refreshes, if enough nodes report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refresh: Option<warifu_protocol::health::RefreshProgress>,
     /// Every node of the roster.
@@ -414,11 +419,10 @@ pub struct NodeReport {
     pub commitments: u64,
     /// Its latency from this coordinator in microseconds, once measured.
     pub latency_micros: Option<u64>,
-    /// True if its clock offset exceeds the policy's limit; absent if it does not respond. Since interface version 3.
+    /// True if its clock offset exceeds the policy's limit; absent if it does not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_wrong: Option<bool>,
-    /// The time for which it has lacked a log entry that other nodes have applied; absent if it does not respond. Since
-    /// interface version 3.
+    /// The time for which it has lacked a log entry that other nodes have applied; absent if it does not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_millis: Option<u64>,
 }

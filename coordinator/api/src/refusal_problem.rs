@@ -122,13 +122,6 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_order_has_one_code_in_every_cluster() {
-        for is_strict in [false, true] {
-            assert!(Problem::from(&Refusal::order_lost(is_strict)).is(crate::ProblemCode::OrderLost));
-        }
-    }
-
-    #[test]
     fn the_status_says_whose_move_it_is() {
         let table = [
             (Refusal::SessionUnknown, 404),

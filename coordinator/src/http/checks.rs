@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
 use warifu_api::{
-    CardAnswer, CardDetails, CardShown, InterfaceVersion, Problem, ProblemCode, RevocationsBody, SignersAnswer,
-    TerminalShown, TerminalsAnswer, TerminalsBody,
+    CardAnswer, CardShown, Problem, ProblemCode, RevocationsBody, SignersAnswer, TerminalShown, TerminalsAnswer,
+    TerminalsBody,
 };
 use warifu_pki::Certificate;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, LOOKUP_KEYS_MAX, Lookup};
@@ -60,13 +60,12 @@ pub(super) async fn check_terminals(
 
 /// Checks that a bound card can log in, provided that its credential is active. No PIN is needed.
 #[utoipa::path(post, path = "/v1/checks/card", tag = "platform", request_body = CardShown,
-    responses((status = 200, body = CardDetails), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = CardAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn check_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Extension(version): Extension<InterfaceVersion>,
     body: UnreadBody,
-) -> Result<Json<CardDetails>, ProblemResponse> {
+) -> Result<Json<CardAnswer>, ProblemResponse> {
     let Received { value, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     let BoundCard { card, issuer, credential } = bound(&app, &value).await?;
     let (listing, row) = tokio::try_join!(
@@ -83,8 +82,8 @@ pub(super) async fn check_card(
     };
     let name = rows.into_iter().flatten().find_map(|row| row.kanji);
     let pending = credential.pending.iter().find(|pending| pending.card == card.hash() && problem == Some(PENDING));
-    let usable_from = pending.filter(|_| version >= InterfaceVersion::V5).map(|pending| pending.effective_at);
-    Ok(Json(CardDetails::new(CardAnswer { problem: problem.map(str::to_owned), name }, usable_from)))
+    let usable_from = pending.map(|pending| pending.effective_at);
+    Ok(Json(CardAnswer { problem: problem.map(str::to_owned), name, usable_from }))
 }
 
 const PENDING: &str = "the card's binding has not taken effect yet";

@@ -15,7 +15,7 @@ use super::caller::{Caller, Reader};
 use super::problem_response::{ProblemResponse, malformed};
 use crate::signing::read_problem;
 
-/// Searches for holders, or lists sessions, facilities, terminals or pending bindings. It needs nodes of version 3.
+/// Searches for holders, or lists sessions, facilities, terminals or pending bindings.
 #[utoipa::path(post, path = "/v1/directory", tag = "registry", request_body = DirectoryQuery,
     responses((status = 200, body = DirectoryAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn directory(

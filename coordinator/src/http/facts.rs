@@ -19,7 +19,7 @@ use crate::config::ClientRole;
 use crate::limits::PLATFORM_FACTS_WAIT;
 
 /// Relays questions to every node, and returns their signed answers. An answer is a fact once t nodes of the client's own
-/// roster have signed it for the client's nonce. It needs log version 4. A platform learns which roster chain the nodes
+/// roster have signed it for the client's nonce. A platform learns which roster chain the nodes
 /// have applied, and may ask only for one credential's handovers.
 #[utoipa::path(post, path = "/v1/facts", tag = "registry", request_body = FactQuery,
     responses((status = 200, body = FactsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]

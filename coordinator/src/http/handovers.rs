@@ -16,7 +16,7 @@ use super::problem_response::ProblemResponse;
 use super::sessions::check_facility;
 
 /// Makes or ends a card's handover at one of the client's facilities. The request can be repeated. The client shows the
-/// code only after the nodes have signed the fact `handovers`. It needs log version 5.
+/// code only after the nodes have signed the fact `handovers`.
 #[utoipa::path(post, path = "/v1/handovers", tag = "platform", request_body = SignedHandover,
     responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn send_handover(

@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::{Path, State};
-use axum::{Extension, Json};
-use warifu_api::{CardShown, HolderCredential, InterfaceVersion, Problem, ProblemCode};
+use warifu_api::{CardShown, HolderCredential, Problem, ProblemCode};
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
@@ -27,11 +27,10 @@ use crate::signing::read_problem;
 pub(super) async fn credential_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Extension(version): Extension<InterfaceVersion>,
     body: UnreadBody,
 ) -> Result<Json<HolderCredential>, ProblemResponse> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
-    Ok(Json(seen(&app, bound(&app, &shown).await?.credential, version).await))
+    Ok(Json(seen(&app, bound(&app, &shown).await?.credential).await))
 }
 
 /// A card that is bound, or about to be.
@@ -61,7 +60,6 @@ pub(super) async fn bound(app: &App, shown: &CardShown) -> Result<BoundCard, Pro
 pub(super) async fn credential_of_holder(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Extension(version): Extension<InterfaceVersion>,
     Path(holder): Path<String>,
 ) -> Result<Json<HolderCredential>, ProblemResponse> {
     let holder: Name = holder.parse().map_err(|error| malformed(format!("{error}")))?;
@@ -70,7 +68,7 @@ pub(super) async fn credential_of_holder(
         view.workplaces.iter().any(|place| place.counts_at(now) && caller.client.has_facility(&place.facility))
     };
     match view.filter(works_here) {
-        Some(view) => Ok(Json(seen(&app, view.credential, version).await)),
+        Some(view) => Ok(Json(seen(&app, view.credential).await)),
         None => {
             let detail = format!(
                 "no holder {holder} has logged in at a facility of this client within the last year; look the \
@@ -125,20 +123,22 @@ fn is_card_of(card: &Certificate, credential: &CredentialView) -> bool {
         .any(|known| known == card.hash())
 }
 
-async fn seen(app: &App, view: CredentialView, version: InterfaceVersion) -> HolderCredential {
-    let certificates = match view.certificate.as_ref().filter(|_| version >= InterfaceVersion::V5) {
+async fn seen(app: &App, view: CredentialView) -> HolderCredential {
+    let certificates = match &view.certificate {
         Some(own) => app.views.intermediates(own).await.ok().map(|above| [vec![own.clone()], above].concat()),
         None => None,
     };
     let certificate = view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok());
-    let described = certificate.as_ref().filter(|_| version >= InterfaceVersion::V3);
     HolderCredential {
         credential: view.credential,
         holder: view.holder,
         state: view.state.into(),
         certificate_ends: certificate.as_ref().map(Certificate::not_after),
-        common_name: described.and_then(|certificate| certificate.subject().common_name()).map(str::to_owned),
-        suite: described.and_then(|certificate| certificate.key().suite()).map(|suite| suite.to_string()),
+        common_name: certificate
+            .as_ref()
+            .and_then(|certificate| certificate.subject().common_name())
+            .map(str::to_owned),
+        suite: certificate.as_ref().and_then(|certificate| certificate.key().suite()).map(|suite| suite.to_string()),
         certificates,
     }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
-use warifu_api::{InboxChanged, InterfaceVersion, Problem, ProblemCode};
+use warifu_api::{InboxChanged, Problem, ProblemCode};
 use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{Command, Fault, InboxCommand, InboxPage, InboxQuery, InboxSelection, Refusal};
@@ -36,7 +36,6 @@ pub(super) async fn change_inbox(
 #[utoipa::path(post, path = "/v1/inbox/lookup", tag = "ca", request_body = InboxQuery,
     responses((status = 200, body = InboxPage), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn read_inbox(
-    Extension(version): Extension<InterfaceVersion>,
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     body: UnreadBody,
@@ -46,12 +45,10 @@ pub(super) async fn read_inbox(
         return Err(malformed(format!("one lookup takes at most {INBOX_COMMAND_ORDERS_MAX} orders")).into());
     }
     match app.nodes.read(&Read::Inbox(query)).await.map_err(|error| read_problem(&error))? {
-        Some(View::Inbox(mut page)) => {
-            page.omit_newer_than(version.in_frames());
-            Ok(Json(page))
-        }
+        Some(View::Inbox(page)) => Ok(Json(page)),
         Some(_) | None => {
-            let detail = "the nodes did not return the inbox; check that every node runs the current release";
+            let detail =
+                "the nodes did not return the inbox; try again, and check the status of the cluster if this lasts";
             Err(Problem::of(503, ProblemCode::InboxUnavailable, Fault::Cluster, detail).into())
         }
     }

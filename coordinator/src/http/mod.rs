@@ -27,7 +27,6 @@ mod sign;
 mod status;
 mod stops;
 mod trace;
-mod version;
 
 pub(crate) use app::App;
 pub(crate) use clients::Clients;

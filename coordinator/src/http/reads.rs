@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::{Path, Query, State};
-use axum::{Extension, Json};
 use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
     CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery, CrlsAnswer,
-    CsrAnswer, CsrQuery, HistoryAnswer, InterfaceVersion, KeyReceiptsAnswer, OfficersAnswer, Problem, ProblemCode,
-    RevocationsAnswer, RevocationsBody, VersionAnswer,
+    CsrAnswer, CsrQuery, HistoryAnswer, KeyReceiptsAnswer, OfficersAnswer, Problem, ProblemCode, RevocationsAnswer,
+    RevocationsBody, VersionAnswer,
 };
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
@@ -28,7 +28,6 @@ use crate::signing::{csr, next_csr, read_problem};
 pub(super) async fn credentials(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    Extension(version): Extension<InterfaceVersion>,
     query: Result<Query<CredentialsQuery>, axum::extract::rejection::QueryRejection>,
 ) -> Result<Json<CredentialsAnswer>, ProblemResponse> {
     let Query(query) = query.map_err(|error| malformed(error.body_text()))?;
@@ -37,8 +36,7 @@ pub(super) async fn credentials(
         return Err(malformed(format!("`limit` must be 1 to {CREDENTIALS_PAGE_MAX}")).into());
     }
     match read(&app, Read::Credentials { after: query.after, limit }).await? {
-        Some(View::Credentials(mut credentials)) => {
-            credentials.iter_mut().for_each(|view| view.origin.told_in(version.in_frames()));
+        Some(View::Credentials(credentials)) => {
             let is_full = credentials.len() >= usize::from(limit);
             let next = credentials.last().filter(|_| is_full).map(|view| view.credential);
             Ok(Json(CredentialsAnswer {
@@ -56,27 +54,23 @@ pub(super) async fn credentials(
 pub(super) async fn credential(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    Extension(version): Extension<InterfaceVersion>,
     Path(credential): Path<String>,
 ) -> Result<Json<CredentialAnswer>, ProblemResponse> {
-    let mut credential = app.views.credential(parse_id(&credential)?).await?;
-    credential.origin.told_in(version.in_frames());
+    let credential = app.views.credential(parse_id(&credential)?).await?;
     Ok(Json(CredentialAnswer { credential: credential.into() }))
 }
 
-/// Returns the history of a credential. Newer kinds of events are included since interface version 2.
+/// Returns the history of a credential.
 #[utoipa::path(get, path = "/v1/credentials/{credential}/history", tag = "registry", params(("credential" = CredentialId, Path)),
     responses((status = 200, body = HistoryAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential_history(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    Extension(version): Extension<InterfaceVersion>,
     Path(credential): Path<String>,
 ) -> Result<Json<HistoryAnswer>, ProblemResponse> {
     let credential = parse_id(&credential)?;
     match read(&app, Read::History(credential)).await? {
-        Some(View::History(mut events)) if !events.is_empty() => {
-            events.retain(|event| event.change.since() <= version.in_frames());
+        Some(View::History(events)) if !events.is_empty() => {
             Ok(Json(HistoryAnswer { credential, events: events.into_iter().map(CredentialEvent::from).collect() }))
         }
         _ => Err(Problem::from(&Refusal::CredentialUnknown { credential }).into()),

@@ -5,15 +5,13 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::{Extension, Json};
-use warifu_api::{
-    InterfaceVersion, PlanShown, PlansAnswer, Problem, ProblemCode, RosterAnswer, RosterConsentsAnswer, RosterHead,
-};
+use warifu_api::{PlanShown, PlansAnswer, Problem, RosterAnswer, RosterConsentsAnswer, RosterHead};
+use warifu_protocol::FinishedPlan;
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
 use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{Fault, FinishedPlan};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
@@ -37,14 +35,12 @@ pub(super) async fn roster_head(State(app): State<Arc<App>>, _: Caller<Anyone>) 
     Json(RosterHead { revision: chain.cluster().revision(), chain: chain.hash() })
 }
 
-/// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes. The orders that only a strict
-/// cluster has need interface version 5.
+/// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes.
 #[utoipa::path(get, path = "/v1/roster", tag = "registry", params(("after" = Option<u64>, Query)),
     responses((status = 200, body = RosterAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn roster(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
-    Extension(version): Extension<InterfaceVersion>,
     query: Result<Query<RosterQuery>, QueryRejection>,
 ) -> Result<Json<RosterAnswer>, ProblemResponse> {
     let Query(RosterQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
@@ -55,19 +51,10 @@ pub(super) async fn roster(
     } else {
         Vec::new()
     };
-    // A chain that was cut short would pass for the current one. Orders up to version 4 go to every client.
-    let known = version.max(InterfaceVersion::V4).number();
-    if let Some(needed) = orders.iter().map(|order| order.body.command.since()).find(|since| *since > known) {
-        let detail = format!(
-            "the cluster is strict, and its roster has an order that this client cannot read; upgrade the client to one \
-             that asks for interface version {needed}"
-        );
-        return Err(Problem::of(409, ProblemCode::ApiVersion, Fault::Request, detail).into());
-    }
     Ok(Json(RosterAnswer { orders }))
 }
 
-/// Returns the sites' consents to the replacements of stores after a revision. It needs nodes of version 4.
+/// Returns the sites' consents to the replacements of stores after a revision.
 #[utoipa::path(get, path = "/v1/roster/consents", tag = "registry", params(("after" = Option<u64>, Query, description = "A revision: the number of orders since the genesis")),
     responses((status = 200, body = RosterConsentsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn roster_consents(
@@ -87,7 +74,7 @@ pub(super) async fn roster_consents(
     Ok(Json(RosterConsentsAnswer { consents: page.into_iter().flat_map(|(_, consents)| consents).collect(), next }))
 }
 
-/// Returns the nodes' proofs of the finished recovery plans in the roster chain. Nodes before version 5 have none.
+/// Returns the nodes' proofs of the finished recovery plans in the roster chain.
 #[utoipa::path(get, path = "/v1/roster/plans", tag = "registry",
     responses((status = 200, body = PlansAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn plans(State(app): State<Arc<App>>, _: Caller<Reader>) -> Json<PlansAnswer> {

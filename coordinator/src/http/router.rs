@@ -17,15 +17,13 @@ use super::caller::{Anyone, Caller};
 use super::problem_response::ProblemResponse;
 use super::{
     audit, crls, dealings, directory, holders, imports, orders, reads, roster, sessions, sign, status, stops, trace,
-    version,
 };
 
 #[derive(OpenApi)]
 #[openapi(info(
     title = "Warifu coordinator",
     description = "Threshold signatures for e-prescriptions. Every request needs the TLS client certificate of a configured \
-         client. A field that is marked with a later interface version is sent only to clients that ask for that \
-         version."
+         client."
 ))]
 struct ApiDoc;
 
@@ -60,7 +58,6 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         })
         // Bodies have their own size limit, which responds with a problem document.
         .layer(DefaultBodyLimit::disable())
-        .layer(middleware::from_fn(version::agree))
         .layer(CatchPanicLayer::custom(trace::panic_answer))
         .layer(middleware::from_fn_with_state(Arc::clone(&app), trace::trace))
         .layer(middleware::from_fn(warifu_https::drain_body))
@@ -130,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_is_described_and_every_call_may_ask_for_a_version() {
+    fn every_answer_is_described_and_a_generated_client_asks_for_all_fields() {
         let mut description = described().into_openapi();
         complete(&mut description);
         let description = serde_json::to_value(description).expect("serializes");
@@ -144,7 +141,8 @@ mod tests {
                 "{operation}"
             );
             let parameters = operation["parameters"].as_array().expect("parameters");
-            assert!(parameters.iter().any(|parameter| parameter["name"] == API_VERSION_HEADER), "{operation}");
+            let version = parameters.iter().find(|parameter| parameter["name"] == API_VERSION_HEADER);
+            assert_eq!(version.expect("the header")["schema"]["default"], 5, "{operation}");
         }
     }
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
 use tokio::sync::{OnceCell, Semaphore};
 use warifu_api::limits::DOCUMENTS_MAX;
-use warifu_api::{DocumentsToSign, InterfaceVersion, Problem, ProblemCode, SignAnswerBody, SignResult};
+use warifu_api::{DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
 use warifu_protocol::{Blob, Fault};
 
 use super::app::App;
@@ -23,7 +23,6 @@ use crate::signing::sign_document;
 pub(super) async fn sign(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Extension(version): Extension<InterfaceVersion>,
     body: UnreadBody,
 ) -> Result<Json<SignAnswerBody>, ProblemResponse> {
     let Received { value: DocumentsToSign { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
@@ -81,7 +80,7 @@ pub(super) async fn sign(
             (SignResult::Failed { session, seq, problem }, None)
         });
         results.push(result);
-        certificates.extend(certificate.filter(|_| version >= InterfaceVersion::V5).map(|der| der.0));
+        certificates.extend(certificate.map(|der| der.0));
     }
     Ok(Json(SignAnswerBody { results, intermediates: intermediates(&app, certificates).await }))
 }

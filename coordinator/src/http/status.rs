@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
-use warifu_api::{ConsentRuleAnswer, InterfaceVersion, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
+use warifu_api::{ConsentRuleAnswer, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
 use warifu_protocol::health::RefreshProgress;
+use warifu_protocol::wire::{Read, View};
 
 use super::app::App;
 use super::caller::{Anyone, Caller};
@@ -18,10 +19,8 @@ use crate::readiness::Probe;
 pub(super) async fn status(
     State(app): State<Arc<App>>,
     _: Caller<Anyone>,
-    Extension(version): Extension<InterfaceVersion>,
 ) -> Result<Json<StatusAnswer>, ProblemResponse> {
     let readiness = app.readiness();
-    let is_v3 = version >= InterfaceVersion::V3;
     let facts = &app.nodes.facts;
     let now = app.nodes.clock.now();
     let probes = app.nodes.probes.lock().clone();
@@ -35,7 +34,7 @@ pub(super) async fn status(
             Some(Probe::Failed(reason)) => (None, Some(reason.clone())),
             None => (None, Some("not asked yet".to_owned())),
         };
-        let report = probes.get(node).and_then(Probe::report).filter(|_| is_v3);
+        let report = probes.get(node).and_then(Probe::report);
         nodes.push(NodeReport {
             node: *node,
             status,
@@ -56,15 +55,13 @@ pub(super) async fn status(
         threshold: facts.threshold.0,
         signers_ready: readiness.signers.len() as u64,
         reasons: readiness.no_signature,
-        login_reasons: (version >= InterfaceVersion::V2).then_some(readiness.no_login),
-        refused_to_some: (version >= InterfaceVersion::V2).then_some(readiness.refused_to_some),
-        rsa_keys: rsa_keys
-            .filter(|_| version >= InterfaceVersion::V2)
-            .map(|keys| keys.into_iter().map(|(sites, keys)| RsaKeysAtSites { sites, keys }).collect()),
-        tree_signatures: (version >= InterfaceVersion::V2).then_some(app.nodes.take_tree_signatures()),
-        suites: is_v3.then_some(readiness.suites),
-        warnings: is_v3.then_some(readiness.warnings),
-        refresh: RefreshProgress::attested(refreshes, facts.liars).filter(|_| is_v3).cloned(),
+        login_reasons: Some(readiness.no_login),
+        refused_to_some: Some(readiness.refused_to_some),
+        rsa_keys: rsa_keys.map(|keys| keys.into_iter().map(|(sites, keys)| RsaKeysAtSites { sites, keys }).collect()),
+        tree_signatures: Some(true),
+        suites: Some(readiness.suites),
+        warnings: Some(readiness.warnings),
+        refresh: RefreshProgress::attested(refreshes, facts.liars).cloned(),
         nodes,
     }))
 }
@@ -73,5 +70,9 @@ pub(super) async fn status(
 #[utoipa::path(get, path = "/v1/consent-rule", tag = "status",
     responses((status = 200, body = ConsentRuleAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn consent_rule(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<ConsentRuleAnswer> {
-    Json(ConsentRuleAnswer { rule: app.nodes.consent_rule.lock().clone() })
+    let rule = match app.nodes.read(&Read::ConsentRule).await {
+        Ok(Some(View::ConsentRule(rule))) => Some(rule),
+        Ok(_) | Err(_) => None,
+    };
+    Json(ConsentRuleAnswer { rule })
 }

@@ -55,7 +55,6 @@ async fn every_early_answer_arrives_whatever_the_caller_still_sends() {
         ("clinic", "POST", "/v1/nothing", JSON, large, 404),
         ("clinic", "PUT", paths::SIGN, JSON, large, 405),
         ("clinic", "GET", session.as_str(), JSON, large, 404),
-        ("clinic", "POST", paths::SIGN, &["warifu-api-version: new", "content-type: application/json"], large, 400),
         ("authority", "POST", "/v1/crls/xyz", &["content-type: application/octet-stream"], large, 400),
     ];
     for (client, method, path, more, length, status) in table {

@@ -52,15 +52,8 @@ async fn a_holder_is_known_to_the_platforms_of_the_facilities_where_they_logged_
     fixture.must_open().await;
     must_be_found(&ask("clinic", "holder-1").await.unwrap());
     fixture.sites.install(must_card(CARDS).as_slice());
-    assert!(ask("clinic", "holder-1").await.unwrap().common_name.is_some());
-    let released = fixture.caller("clinic").get_with("/v1/holders/holder-1/credential", "warifu-api-version: 2").await;
-    let released = String::from_utf8_lossy(&released.body);
-    assert!(released.contains("certificate_ends") && !released.contains("common_name"), "{released}");
-    for (version, is_sent) in [(4, false), (5, true)] {
-        let header = format!("warifu-api-version: {version}");
-        let answer = fixture.caller("clinic").get_with("/v1/holders/holder-1/credential", &header).await;
-        assert_eq!(String::from_utf8_lossy(&answer.body).contains("certificates"), is_sent, "version {version}");
-    }
+    let found = ask("clinic", "holder-1").await.unwrap();
+    assert!(found.common_name.is_some() && found.certificates.is_some(), "{found:?}");
     // Another facility's platform learns nothing.
     assert_eq!(code(&ask("rival", "holder-1").await.unwrap_err()), unknown);
     assert_eq!(code(&ask("clinic", "holder-2").await.unwrap_err()), unknown);

@@ -21,7 +21,7 @@ mod tls;
 mod versions;
 
 use warifu_api::paths;
-use warifu_pki::{CertificateKey, verify_csr};
+use warifu_pki::verify_csr;
 use warifu_protocol::ObjectVersion;
 use warifu_protocol::wire::ObjectRef;
 
@@ -41,7 +41,7 @@ async fn the_ca_gets_a_request_that_the_threshold_key_signed() {
     let fixture = must_signing_fixture("").await;
     let answer = fixture.client("authority").csr(CREDENTIAL).await.unwrap();
     let (subject, key) = verify_csr(answer.der.as_slice()).unwrap();
-    assert_eq!(key, CertificateKey::Ed25519(fixture.sites.group_key()));
+    assert_eq!(key, fixture.sites.key.public);
     assert_eq!(subject.common_name(), "Hanako Ishi");
     assert!(answer.pem.starts_with("-----BEGIN CERTIFICATE REQUEST-----"));
 }

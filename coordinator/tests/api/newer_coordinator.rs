@@ -11,8 +11,7 @@ use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use warifu_api::{
-    API_VERSION_HEADER, ApiClient, ApiClientConfig, ApiError, INTERFACE_VERSION, SignBody, SignResult, StopReportState,
-    paths,
+    API_VERSION_HEADER, ApiClient, ApiClientConfig, ApiError, SignBody, SignResult, StopReportState, paths,
 };
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, OrderId, SessionId, StopId};
@@ -69,12 +68,7 @@ async fn answer_all(
         tokio::spawn(async move {
             let mut stream = BufReader::new(tls.accept(stream).await.expect("a handshake"));
             while let Ok(request) = Message::receive(&mut stream).await {
-                let version = INTERFACE_VERSION.number().to_string();
-                assert_eq!(
-                    request.header(API_VERSION_HEADER),
-                    Some(version.as_str()),
-                    "the client asks for the newest version"
-                );
+                assert_eq!(request.header(API_VERSION_HEADER), Some("5"), "a coordinator of 0.5.0 needs it");
                 let method = request.method();
                 let path = request.target().split('?').next().expect("a path");
                 let found = answers.iter().find(|((of, template), _)| of == method && fits(template, path));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use warifu_api::{SignDocument, StatusAnswer};
 use warifu_protocol::{OrderCommand, Statement};
-use warifu_testkit::{HOUR, Wait, metric_value, node, set_validity};
+use warifu_testkit::{HOUR, Wait, metric_value, set_validity};
 
 use super::support::{
     CARDS, CREDENTIAL, DOCTORS, Fault, Fixture, crl, failed, must_fixture_with_session, must_sign, now, order, sign_one,
@@ -112,10 +112,10 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
         ("platform_documents_total{outcome=\"signed\"}", 3.0),
         ("platform_documents_total{outcome=\"refused\"}", 1.0),
         ("platform_documents_total{outcome=\"failed\"}", 2.0),
-        ("platform_document_seconds_count{suite=\"ed25519\"}", 3.0),
-        ("platform_document_seconds_count{suite=\"rsa\"}", 0.0),
-        ("signatures_total{outcome=\"signed\",purpose=\"document\",suite=\"ed25519\"}", 3.0),
-        ("signatures_total{outcome=\"signed\",purpose=\"certificate-request\",suite=\"ed25519\"}", 1.0),
+        ("platform_document_seconds_count{suite=\"ed25519\"}", 0.0),
+        ("platform_document_seconds_count{suite=\"rsa\"}", 3.0),
+        ("signatures_total{outcome=\"signed\",purpose=\"document\",suite=\"rsa\"}", 3.0),
+        ("signatures_total{outcome=\"signed\",purpose=\"certificate-request\",suite=\"rsa\"}", 1.0),
         ("documents_total{outcome=\"signed\"}", 4.0),
         ("logins_total{outcome=\"opened\"}", 1.0),
         ("logins_total{outcome=\"refused\"}", 1.0),
@@ -130,7 +130,7 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status_page_and_metrics_name_rsa_keys_wrong_clocks_and_an_expired_certificate() {
     let mut fixture = must_fixture_with_session().await;
-    fixture.sites.said.lock().rsa_holders = Some([1, 2, 3].map(node).into());
+    fixture.sites.set_holders(&[1, 2, 3]);
     fixture.sites.fault(3, Some(Fault::Down));
     must_all_say(&fixture, false, true).await;
     let rsa = Said::by(&fixture).await;

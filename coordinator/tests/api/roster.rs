@@ -4,12 +4,11 @@ use std::sync::atomic::Ordering;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use warifu_api::{API_VERSION_HEADER, paths};
 use warifu_protocol::facts::{FactQuery, Question};
-use warifu_protocol::{Challenge, Consent, Conversion, ObjectVersion, OrderCommand, Sha256, StoreId, chain_hash};
+use warifu_protocol::{Challenge, Consent, ObjectVersion, OrderCommand, RosterChain, Sha256, StoreId, chain_hash};
 use warifu_testkit::{NOW, Officers, identity, node, node_entry_of, order_body, until};
 
-use super::support::{CREDENTIAL, Fault, Fixture, code, must_fixture_with_session, must_sign, must_signing_fixture};
+use super::support::{CREDENTIAL, Fault, Fixture, code, must_signing_fixture};
 
 /// Has the sites report one more change of the roster, and returns its digest.
 fn append(fixture: &Fixture, command: OrderCommand) -> Sha256 {
@@ -26,48 +25,23 @@ async fn must_reach(fixture: &Fixture, revision: u64) {
     until("the coordinator follows", async || Ok(client.roster_head().await?.revision == revision)).await.unwrap();
 }
 
-async fn must_convert(fixture: &Fixture) {
-    let conversion = Conversion {
-        chain: chain_hash(fixture.genesis.cluster(), &[]),
-        unconsented: Vec::new(),
-        applicant_cas: Vec::new(),
-        administrators: Vec::new(),
-    };
-    append(fixture, OrderCommand::MakeStrict(conversion));
-    must_reach(fixture, 1).await;
-}
-
 const fn query(questions: Vec<Question>) -> FactQuery {
     FactQuery { nonce: Challenge::new([1; 32]), questions }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_older_client_is_told_that_it_cannot_read_a_converted_roster() {
-    let fixture = must_fixture_with_session().await;
-    must_convert(&fixture).await;
-    for client in ["clinic", "authority"] {
-        let answer = fixture.caller(client).get_with(paths::ROSTER, &format!("{API_VERSION_HEADER}: 4")).await;
-        let problem = answer.must_problem();
-        assert_eq!((problem.code(), problem.status), ("api-version", 409));
-        assert_eq!(fixture.client(client).roster().await.unwrap().len(), 1);
-    }
-    must_sign(&fixture, &fixture.document(1)).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_strict_chain_is_followed_only_with_its_consents_and_served_without_the_nodes() {
+async fn a_chain_is_followed_only_with_its_consents_and_served_without_the_nodes() {
     let fixture = must_signing_fixture("").await;
     let clinic = fixture.client("clinic");
-    must_convert(&fixture).await;
     let replacement = OrderCommand::ReplaceStore { node: node_entry_of(node(5), 0x55), store: StoreId::new([5; 16]) };
     let order = append(&fixture, replacement);
     let asks_again = async || Ok(fixture.sites.consent_reads.load(Ordering::Relaxed) > 5);
     until("the coordinator asks the five sites a second time", asks_again).await.unwrap();
-    assert_eq!(clinic.roster_head().await.unwrap().revision, 1);
+    assert_eq!(clinic.roster_head().await.unwrap().revision, 0);
 
     let consents = [1, 2, 3].map(|site| identity(fixture.genesis.cluster(), site).sign(Consent { order }));
     fixture.sites.roster.lock().consents = consents.to_vec();
-    must_reach(&fixture, 2).await;
+    must_reach(&fixture, 1).await;
     fixture.sites.faults(1..=5, Some(Fault::Down));
     let orders = clinic.roster().await.unwrap();
     assert_eq!(clinic.roster_head().await.unwrap().chain, chain_hash(fixture.genesis.cluster(), &orders));
@@ -80,8 +54,8 @@ async fn a_platform_may_ask_the_nodes_no_question() {
     let clinic = fixture.client("clinic");
     let refused = clinic.facts(&query(vec![Question::Shares(CREDENTIAL)])).await.unwrap_err();
     assert_eq!(code(&refused), ("wrong-role", 403));
-    let relayed = clinic.facts(&query(Vec::new())).await.unwrap_err();
-    assert_eq!(code(&relayed), ("facts-unsupported", 409), "these sites sign no facts");
+    let (query, chain) = (query(Vec::new()), RosterChain::founded(&fixture.genesis));
+    query.tally(chain.cluster(), chain.hash(), &clinic.facts(&query).await.unwrap().signed).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,18 +4,22 @@ use std::time::{Duration, Instant};
 
 use warifu_coordinator::limits::NEAREST_READ_DEADLINE;
 use warifu_coordinator_core::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
+use warifu_protocol::health::KeyAlgorithm::{Ed25519, Rsa};
 use warifu_testkit::until;
 
 use super::support::{
-    Fault, failed, must_be_signed, must_fixture_with_session, must_sign, must_signing_fixture, sign, sign_one,
+    Fault, failed, must_be_signed, must_fixture_of, must_fixture_with_session, must_sign, must_signing_fixture, sign,
+    sign_one,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lying_node_is_named_and_costs_no_document() {
-    for fault in [Fault::FalseShare, Fault::FalseCommitments] {
-        let fixture = must_fixture_with_session().await;
+    for (algorithm, fault, calls) in
+        [(Rsa, Fault::FalseShare, 3), (Ed25519, Fault::FalseShare, 10), (Ed25519, Fault::FalseCommitments, 10)]
+    {
+        let fixture = must_fixture_of(algorithm).await;
         fixture.sites.fault(2, Some(fault));
-        for call in 0..10 {
+        for call in 0..calls {
             let documents: Vec<_> = (1..=10).map(|number| fixture.document(10 * call + number)).collect();
             for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
                 must_be_signed(&fixture, document, &result);
@@ -37,8 +41,8 @@ async fn a_lying_node_is_named_and_costs_no_document() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn n_minus_t_lost_nodes_cost_no_document_and_one_more_is_said_plainly() {
-    for fault in [Fault::Down, Fault::Hang] {
-        let fixture = must_fixture_with_session().await;
+    for (algorithm, fault) in [(Rsa, Fault::Down), (Rsa, Fault::Hang), (Ed25519, Fault::Hang)] {
+        let fixture = must_fixture_of(algorithm).await;
         fixture.sites.faults([1, 4], Some(fault));
         // A late document fails at the coordinator's deadline. The core's tests bound the wait in virtual time.
         for seq in 1..=10 {

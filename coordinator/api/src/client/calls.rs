@@ -27,9 +27,9 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardAnswer, CardDetails, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView,
-    CrlDetailsAnswer, CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown,
-    PlansAnswer, RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
+    ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
+    CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown, PlansAnswer,
+    RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
     TerminalsBody, paths,
 };
 
@@ -90,8 +90,7 @@ impl ApiClient {
         self.post(paths::SIGN, body).await
     }
 
-    /// Signs documents like [`Self::sign`], with options for each document. A coordinator that is too old to know an
-    /// option refuses the whole request.
+    /// Signs documents like [`Self::sign`], with options for each document.
     pub async fn sign_documents(&self, body: &DocumentsToSign) -> Result<SignAnswerBody, ApiError> {
         self.post(paths::SIGN, body).await
     }
@@ -101,7 +100,7 @@ impl ApiClient {
         self.post(paths::ORDERS, order).await
     }
 
-    /// Changes the inbox. Coordinators before version 3 respond with status 404.
+    /// Changes the inbox.
     pub async fn change_inbox(&self, command: &warifu_protocol::InboxCommand) -> Result<crate::InboxChanged, ApiError> {
         self.post(paths::INBOX, command).await
     }
@@ -190,13 +189,13 @@ impl ApiClient {
         }
     }
 
-    /// Reads the end of the coordinator's roster chain, unverified. Coordinators before version 5 respond with status 404.
+    /// Reads the end of the coordinator's roster chain, unverified.
     pub async fn roster_head(&self) -> Result<RosterHead, ApiError> {
         self.get(paths::ROSTER_HEAD).await
     }
 
     /// Reads the sites' consents to the replacements of stores. The caller must verify them with
-    /// `warifu_protocol::RosterChain`. Coordinators before version 4 respond with status 404.
+    /// `warifu_protocol::RosterChain`.
     pub async fn roster_consents(&self) -> Result<Vec<NodeSigned<Consent>>, ApiError> {
         let (mut consents, mut after) = (Vec::new(), 0);
         for _ in 0..ROSTER_ORDERS_MAX.div_ceil(ROSTER_CONSENTS_PER_REPLY_MAX) {
@@ -208,7 +207,7 @@ impl ApiClient {
         Ok(consents)
     }
 
-    /// Reads the proofs of finished recovery plans, unverified. Coordinators before version 5 respond with status 404.
+    /// Reads the proofs of finished recovery plans, unverified.
     pub async fn plans(&self) -> Result<PlansAnswer, ApiError> {
         self.get(paths::ROSTER_PLANS).await
     }
@@ -218,20 +217,14 @@ impl ApiClient {
         self.post(paths::ROSTER_PLANS, plan).await
     }
 
-    /// Reads the consent rule, unverified. Returns `None` if the coordinator does not know it or predates version 4.
+    /// Reads the consent rule, unverified. Returns `None` if the coordinator does not know it.
     pub async fn consent_rule(&self) -> Result<Option<ConsentRule>, ApiError> {
-        match self.get::<ConsentRuleAnswer>(paths::CONSENT_RULE).await {
-            Err(ApiError::Problem(problem)) if problem.status == 404 => Ok(None),
-            answer => Ok(answer?.rule),
-        }
+        Ok(self.get::<ConsentRuleAnswer>(paths::CONSENT_RULE).await?.rule)
     }
 
-    /// Reads the queue of RSA keys, unverified. Returns `None` if no node reports it or the cluster predates version 4.
+    /// Reads the queue of RSA keys, unverified. Returns `None` if no node reports it.
     pub async fn generation(&self) -> Result<Option<GenerationStatus>, ApiError> {
-        match self.get::<GenerationAnswer>(paths::GENERATION).await {
-            Err(ApiError::Problem(problem)) if problem.status == 404 => Ok(None),
-            answer => Ok(answer?.status),
-        }
+        Ok(self.get::<GenerationAnswer>(paths::GENERATION).await?.status)
     }
 
     /// Fetches the proofs of origin of at most 100 credentials. The caller must verify them.
@@ -241,38 +234,32 @@ impl ApiClient {
         Ok(answer.proofs)
     }
 
-    /// Relays questions to the nodes. The caller must count their answers with [`FactQuery::tally`]. Coordinators before
-    /// version 4 respond with status 404.
+    /// Relays questions to the nodes. The caller must count their answers with [`FactQuery::tally`].
     pub async fn facts(&self, query: &FactQuery) -> Result<FactsAnswer, ApiError> {
         self.post(paths::FACTS, query).await
     }
 
-    /// Looks certificates up in the active CRLs. Coordinators and nodes before version 3 do not support this.
+    /// Looks certificates up in the active CRLs.
     pub async fn revocations(&self, body: &RevocationsBody) -> Result<RevocationsAnswer, ApiError> {
         self.post(paths::REVOCATIONS, body).await
     }
 
-    /// Checks that holders can log in at these terminals. Coordinators before version 4 respond with status 404.
+    /// Checks that holders can log in at these terminals.
     pub async fn check_terminals(&self, body: &TerminalsBody) -> Result<TerminalsAnswer, ApiError> {
         self.post(paths::CHECK_TERMINALS, body).await
     }
 
-    /// Checks that a bound card can log in. Coordinators before version 4 respond with status 404.
+    /// Checks that a bound card can log in.
     pub async fn check_card(&self, shown: &CardShown) -> Result<CardAnswer, ApiError> {
         self.post(paths::CHECK_CARD, shown).await
     }
 
-    /// As [`Self::check_card`], with the fields that later versions have added.
-    pub async fn card_details(&self, shown: &CardShown) -> Result<CardDetails, ApiError> {
-        self.post(paths::CHECK_CARD, shown).await
-    }
-
-    /// Looks signing certificates up in the active CRLs. Coordinators before version 4 respond with status 404.
+    /// Looks signing certificates up in the active CRLs.
     pub async fn check_signers(&self, body: &RevocationsBody) -> Result<SignersAnswer, ApiError> {
         self.post(paths::CHECK_SIGNERS, body).await
     }
 
-    /// Reads the current officers and policy. Coordinators before version 3 respond with status 404.
+    /// Reads the current officers and policy.
     pub async fn officers(&self) -> Result<OfficersAnswer, ApiError> {
         self.get(paths::OFFICERS).await
     }
@@ -283,7 +270,7 @@ impl ApiClient {
         self.get(&format!("{}?limit={limit}{after}", paths::CREDENTIALS)).await
     }
 
-    /// Searches or lists the registry. Coordinators before version 3 respond with status 404.
+    /// Searches or lists the registry.
     pub async fn directory(&self, query: &DirectoryQuery) -> Result<DirectoryAnswer, ApiError> {
         self.post(paths::DIRECTORY, query).await
     }
@@ -305,7 +292,7 @@ impl ApiClient {
         self.get(&fill(paths::CSR, &[credential.to_string()])).await
     }
 
-    /// As [`Self::csr`], for the next key. An older coordinator returns the CSR of the key in use, so compare the key.
+    /// As [`Self::csr`], for the next key.
     pub async fn next_csr(&self, credential: CredentialId) -> Result<CsrAnswer, ApiError> {
         self.get(&format!("{}?next=true", fill(paths::CSR, &[credential.to_string()]))).await
     }
@@ -336,7 +323,7 @@ impl ApiClient {
         Ok(answer.ceremony)
     }
 
-    /// Relays a signed query of the audit logs. Coordinators before version 3 respond with status 404.
+    /// Relays a signed query of the audit logs.
     pub async fn audit(&self, body: &crate::AuditBody) -> Result<crate::AuditAnswers, ApiError> {
         self.post(paths::AUDIT, body).await
     }

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
+use warifu_protocol::Fault;
 
 use super::connect::Connector;
 use super::error::{ApiError, NOT_CONNECTED, causes};
@@ -24,7 +25,7 @@ use super::failover::{Failure, Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
-use crate::{API_VERSION_HEADER, INTERFACE_VERSION, Problem, lenient};
+use crate::{API_VERSION, API_VERSION_HEADER, PROBLEM_TYPE_PREFIX, Problem, ProblemCode, lenient, version};
 
 type Exchange<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
 type Pool = Client<HttpsConnector<Connector>, Full<Bytes>>;
@@ -228,7 +229,7 @@ impl ApiClient {
                 .method(method)
                 .uri(&url)
                 .header(ACCEPT, "application/json")
-                .header(API_VERSION_HEADER, INTERFACE_VERSION.number());
+                .header(API_VERSION_HEADER, API_VERSION);
             if let Some(content_type) = content_type {
                 request = request.header(CONTENT_TYPE, content_type);
             }
@@ -264,7 +265,16 @@ impl ApiClient {
         }
         let body = body.unwrap_or_default();
         Err(match Problem::deserialize(&body) {
-            Ok(problem) => (ApiError::Problem(Box::new(problem)), body),
+            Ok(mut problem) => {
+                let is_of_path = problem.is(ProblemCode::NotFound) || !problem.kind.starts_with(PROBLEM_TYPE_PREFIX);
+                if status == StatusCode::NOT_FOUND && is_of_path {
+                    problem.detail = format!(
+                        "the server at {base} does not know this request: check that address, and have its operator \
+                         upgrade it if it is older than 0.5.0"
+                    );
+                }
+                (ApiError::Problem(Box::new(problem)), body)
+            }
             Err(_) => unexpected(NO_PROBLEM.to_owned()),
         })
     }
@@ -277,6 +287,12 @@ impl ApiClient {
         let response = self.pool.lock().request(request);
         let response =
             response.await.map_err(|error| unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, &error))?;
+        if response.headers().get(API_VERSION_HEADER).is_some_and(version::is_outdated) {
+            let detail = format!("the coordinator at {base} is older than 0.5.0: have its operator upgrade it");
+            // The status makes the client try the next coordinator.
+            let problem = Problem::of(502, ProblemCode::ApiVersion, Fault::Coordinator, detail);
+            return Err(ApiError::Problem(Box::new(problem)));
+        }
         let status = response.status();
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
         Ok((status, body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes()))

@@ -48,7 +48,8 @@ class Ehr(BaseHTTPRequestHandler):
             self.page(f"{answer['ja']} {answer['en']} ({answer['code']})", document_id)
         else:
             Path(answer["id"] + ".xml").write_bytes(base64.b64decode(answer["xml"]))
-            self.page(f"{answer['signer'].get('common_name', HOLDER)} signed {answer['id']}.xml.", uuid.uuid4().hex)
+            signed = f"{answer['signer'].get('common_name', HOLDER)} signed {answer['id']}.xml."
+            self.page(" ".join([signed, *(warning["ja"] for warning in answer["warnings"])]), uuid.uuid4().hex)
 
     def page(self, text: str, next_id: str) -> None:
         self.send_response(200)

@@ -1,4 +1,4 @@
-//! The CAs whose certificates may sign applications. A strict cluster pins them.
+//! The CAs whose certificates may sign applications. The cluster pins them.
 
 use std::path::Path;
 

@@ -31,7 +31,7 @@ pub struct Application {
     pub format: String,
     /// The name as the licence register has it.
     pub name: Note,
-    /// Its reading, for searches. Since version 4.
+    /// Its reading, for searches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kana: Option<Note>,
     /// The name in Latin letters, for the certificate's subject.
@@ -58,7 +58,7 @@ pub struct Application {
     /// For an additional card: the approval of a card that is bound already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound_card: Option<BoundCardApproval>,
-    /// For a renewed My Number Card: the approval that her machine has made from the handover code. Since version 5.
+    /// For a renewed My Number Card: the approval that her machine has made from the handover code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handover: Option<HandoverApproval>,
 }

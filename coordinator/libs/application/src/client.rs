@@ -1,8 +1,7 @@
 //! The client of a registrar.
 
 use serde::Deserialize as _;
-use serde_json::Value;
-use warifu_api::{ApiClient, ApiError, Problem, ProblemCode};
+use warifu_api::{ApiClient, ApiError, Problem};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::ErrorKind;
 use warifu_protocol::{CredentialId, Sha256};
@@ -92,14 +91,6 @@ fn reason_of(problem: &Problem) -> Option<Reason> {
     Reason::ALL.iter().copied().find(|reason| reason.code() == problem.code())
 }
 
-/// Returns the refusal that a problem document reports. A registrar of version 0.3.0 has the particulars only in `detail`.
-fn refusal_in(problem: &Problem, document: &Value) -> Option<Refusal> {
-    let reason = reason_of(problem)?;
-    let detail = problem.detail.trim_start_matches(reason.texts().1).trim();
-    let from_detail = |_| Refusal { reason, particulars: (!detail.is_empty()).then(|| detail.to_owned()) };
-    Some(Refusal::deserialize(&document["refusal"]).unwrap_or_else(from_detail))
-}
-
 async fn gather<F: Future<Output = Result<DossierPage, RegistrarError>>>(
     after: i64,
     enough: usize,
@@ -132,8 +123,7 @@ impl RegistrarClient {
             return Err(Refusal::from(Reason::TooLarge).into());
         }
         self.0.post_for_problem("/v1/applications", submission).await.map_err(|(error, document)| {
-            let refusal = error.problem().and_then(|problem| refusal_in(problem, &document));
-            refusal.map_or_else(|| error.into(), RegistrarError::Refused)
+            Refusal::deserialize(&document["refusal"]).map_or_else(|_| error.into(), RegistrarError::Refused)
         })
     }
 
@@ -159,16 +149,8 @@ impl RegistrarClient {
     /// As [`Self::page`], for the applications that have these words. A page that is not the last may be empty.
     async fn search(&self, stages: &[Stage], text: &str, after: i64) -> Result<DossierPage, RegistrarError> {
         let text: String = text.bytes().flat_map(|byte| ["%".to_owned(), format!("{byte:02x}")]).collect();
-        let path = |without: Option<Stage>| {
-            let stages =
-                Vec::from_iter(stages.iter().filter(|stage| Some(**stage) != without).map(|stage| stage.word()));
-            format!("/v1/dossiers?after={after}&stages={}&text={text}", stages.join(","))
-        };
-        Ok(match self.0.get(&path(None)).await {
-            // A registrar of version 0.3.0 lacks that stage.
-            Err(error) if error.is(ProblemCode::Malformed) => self.0.get(&path(Some(Stage::Withdrawal))).await?,
-            page => page?,
-        })
+        let stages = Vec::from_iter(stages.iter().map(|stage| stage.word())).join(",");
+        Ok(self.0.get(&format!("/v1/dossiers?after={after}&stages={stages}&text={text}")).await?)
     }
 
     /// As [`Self::page`], for all pages.
@@ -193,11 +175,7 @@ impl RegistrarClient {
     }
 
     async fn unused_page(&self, after: i64) -> Result<DossierPage, RegistrarError> {
-        Ok(match self.0.get(&format!("/v1/unused-certificates?after={after}")).await {
-            // A registrar before version 0.5.0 has no next key certified.
-            Err(error) if error.is(ProblemCode::NotFound) => DossierPage::default(),
-            page => page?,
-        })
+        Ok(self.0.get(&format!("/v1/unused-certificates?after={after}")).await?)
     }
 
     /// As [`Self::all`], without the damaged records.
@@ -210,19 +188,12 @@ impl RegistrarClient {
         let mut all = Vec::with_capacity(dossiers.len());
         for part in dossiers.chunks(CHECKS_MAX) {
             let ids = || part.iter().map(Dossier::id);
-            match self.0.post("/v1/checks", &OriginalsQuery { applications: ids().collect() }).await {
-                Ok(DossierPage { applications, .. }) if applications.iter().map(Dossier::id).eq(ids()) => {
-                    all.extend(applications)
-                }
-                Ok(_) => return Err(self.false_answer("it checked other applications than those that were named")),
-                // A registrar of version 0.3.0 checks only when it records an acceptance.
-                Err(error) if error.is(ProblemCode::NotFound) => {
-                    for id in ids() {
-                        all.push(self.dossier(&id.to_string()).await?);
-                    }
-                }
-                Err(error) => return Err(error.into()),
+            let DossierPage { applications, .. } =
+                self.0.post("/v1/checks", &OriginalsQuery { applications: ids().collect() }).await?;
+            if !applications.iter().map(Dossier::id).eq(ids()) {
+                return Err(self.false_answer("it checked other applications than those that were named"));
             }
+            all.extend(applications);
         }
         Ok(all)
     }
@@ -274,17 +245,12 @@ impl RegistrarClient {
     pub async fn originals(&self, ids: &[Sha256]) -> Result<Vec<Submission>, RegistrarError> {
         let mut all = Vec::with_capacity(ids.len());
         for part in ids.chunks(ORIGINALS_MAX) {
-            match self.0.post("/v1/originals", &OriginalsQuery { applications: part.to_vec() }).await {
-                Ok(Originals { originals }) if originals.len() == part.len() => all.extend(originals),
-                Ok(_) => return Err(self.false_answer("it did not return one signed file for each application")),
-                // A registrar of version 0.3.0 returns them only one by one.
-                Err(ApiError::Problem(problem)) if problem.is(ProblemCode::NotFound) => {
-                    for id in part {
-                        all.push(self.original(*id).await?);
-                    }
-                }
-                Err(error) => return Err(error.into()),
+            let Originals { originals } =
+                self.0.post("/v1/originals", &OriginalsQuery { applications: part.to_vec() }).await?;
+            if originals.len() != part.len() {
+                return Err(self.false_answer("it did not return one signed file for each application"));
             }
+            all.extend(originals);
         }
         Ok(all)
     }

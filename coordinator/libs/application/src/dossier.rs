@@ -34,7 +34,7 @@ pub struct Dossier {
     pub issued: Option<Issued>,
     /// The reason why the application does not advance.
     pub problem: Option<String>,
-    /// Since version 4.
+    /// The results of the latest checks.
     #[serde(default, skip_serializing_if = "Findings::is_empty")]
     pub findings: Findings,
 }
@@ -45,10 +45,10 @@ pub struct DossierPage {
     pub applications: Vec<Dossier>,
     /// The value of `after` for the next page.
     pub next: Option<i64>,
-    /// The identifiers of records that cannot be read. Since version 4.
+    /// The identifiers of records that cannot be read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub damaged: Vec<String>,
-    /// The credentials that those records name. Since version 4.
+    /// The credentials that those records name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub damaged_credentials: Vec<CredentialId>,
 }
@@ -104,7 +104,7 @@ pub struct LicenceAnswer {
     pub registration_date: Option<Date>,
     /// The register file's hash and line, or the command's output.
     pub evidence: String,
-    /// True if the register has another holder of this licence with the same name and birth date. Since version 4.
+    /// True if the register has another holder of this licence with the same name and birth date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_namesake: bool,
 }

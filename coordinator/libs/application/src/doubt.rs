@@ -18,14 +18,12 @@ pub enum Doubt {
     LicenceUnclear,
     HolderUncertain,
     CredentialSuspended,
-    // The others go only to clients of version 4 or later.
     NumberDiffers,
     Namesake,
     NewName,
     SubjectTaken,
     SignerRevoked,
     LicenceDenied,
-    // Since version 5.
     FormerCard,
 }
 

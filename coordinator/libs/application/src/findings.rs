@@ -1,4 +1,4 @@
-//! The results of the latest checks of an application. Only clients of version 4 or later get them.
+//! The results of the latest checks of an application.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -9,7 +9,7 @@ use warifu_protocol::{Blob, UnixMillis};
 use crate::doubt::Doubt;
 use crate::refusal::{Reason, Refusal};
 
-/// The part of a dossier that version 4 has added.
+/// What the registrar has found out about an application since it was handed in.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Findings {
@@ -22,16 +22,16 @@ pub struct Findings {
     pub ca_problem: Option<String>,
     /// The dossier's `problem` in Japanese.
     pub problem_ja: Option<String>,
-    /// The key that a renewal certifies, if the registrar's settings ask for next keys. Since version 5.
+    /// The key that a renewal certifies, if the registrar's settings ask for next keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<RenewedKey>,
-    /// True once the card was seen bound or pending during a renewal, which may then last for weeks. Since version 5.
+    /// True once the card was seen bound or pending during a renewal, which may then last for weeks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub had_card: bool,
-    /// The cluster's latest recovery before the application was done, which cannot have undone it. Since version 5.
+    /// The cluster's latest recovery before the application was done, which cannot have undone it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier_recovery: Option<UnixMillis>,
-    /// It stays at any stage, until a CRL lists it or it expires. Since version 5.
+    /// It stays at any stage, until a CRL lists it or it expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unused: Option<UnusedCertificate>,
 }

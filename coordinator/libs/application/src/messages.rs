@@ -21,7 +21,7 @@ pub struct Submission {
     /// The application file, if the signature is detached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application: Option<Blob>,
-    /// The applicant's address for notices, such as an e-mail address. The registrar never returns it. Since version 4.
+    /// The applicant's address for notices, such as an e-mail address. The registrar never returns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contact: Option<Note>,
 }
@@ -72,7 +72,7 @@ pub enum Stage {
     /// Nothing: it was carried out.
     Done,
     Refused,
-    /// The withdrawal of what it began before an officer refused it. Clients before version 4 see `review`.
+    /// The withdrawal of what it began before an officer refused it.
     Withdrawal,
 }
 
@@ -126,10 +126,10 @@ pub struct Standing {
     pub credential: CredentialId,
     /// Present in the stage `refused`.
     pub refusal: Option<Refusal>,
-    /// The reason why a login would fail now, also in the stage `done`. Since version 4.
+    /// The reason why a login would fail now, also in the stage `done`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<Hindrance>,
-    /// The time from which the card can sign, if that is known while the application is open. Since version 5.
+    /// The time from which the card can sign, if that is known while the application is open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Outlook>,
 }
@@ -206,28 +206,49 @@ pub struct HolderAnswer {
 
 /// The keys that applicants get.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, default)]
+#[serde(from = "GivenTerms")]
 pub struct KeyTerms {
     /// `rsa-2048`, `rsa-3072`, `rsa-4096` or `ed25519`.
     pub suite: String,
     /// The officer who generates and deals RSA keys. By default, it is the officer who orders them.
     pub dealer: Option<Name>,
-    /// True if the sites generate RSA keys together, without a dealer. It is sent only if true, and desks before 0.4.0
-    /// then refuse the terms instead of dealing.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    /// True if the sites generate RSA keys together, without a dealer.
+    #[schema(required = false)]
     pub at_sites: bool,
-    /// True if a renewal gets a next key of this suite, which the sites generate. It is sent only if true. Since version 5.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    /// True if a renewal gets a next key of this suite, which the sites generate. It is sent only if true.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub next_keys: bool,
+}
+
+/// Terms as a settings file has them.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct GivenTerms {
+    suite: Option<String>,
+    dealer: Option<Name>,
+    at_sites: Option<bool>,
+    next_keys: bool,
+}
+
+impl From<GivenTerms> for KeyTerms {
+    /// The sites generate the keys, unless the terms ask for something that they cannot do.
+    fn from(GivenTerms { suite, dealer, at_sites, next_keys }: GivenTerms) -> Self {
+        let suite = suite.unwrap_or_else(|| "rsa-2048".to_owned());
+        let at_sites = at_sites.unwrap_or_else(|| dealer.is_none() && can_be_generated(&suite));
+        Self { suite, dealer, at_sites, next_keys }
+    }
+}
+
+fn can_be_generated(suite: &str) -> bool {
+    ["rsa-2048", "rsa-3072"].iter().any(|name| suite.eq_ignore_ascii_case(name))
 }
 
 impl KeyTerms {
     /// Returns true if the terms ask the sites for keys that only a dealer makes, or name a dealer as well.
     #[must_use]
     pub fn is_contradictory(&self) -> bool {
-        let is_suite = |name| self.suite.eq_ignore_ascii_case(name);
-        (self.at_sites && (self.dealer.is_some() || is_suite("rsa-4096")))
-            || (self.next_keys && !is_suite("rsa-2048") && !is_suite("rsa-3072"))
+        (self.at_sites && (self.dealer.is_some() || self.suite.eq_ignore_ascii_case("rsa-4096")))
+            || (self.next_keys && !can_be_generated(&self.suite))
     }
 
     /// The rule that such terms break.
@@ -246,7 +267,7 @@ impl KeyTerms {
 
 impl Default for KeyTerms {
     fn default() -> Self {
-        Self { suite: "rsa-2048".to_owned(), dealer: None, at_sites: false, next_keys: false }
+        GivenTerms::default().into()
     }
 }
 

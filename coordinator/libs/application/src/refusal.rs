@@ -14,8 +14,8 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// Returns the refusal of an application that a recovery of the cluster has undone. Released clients cannot read a
-    /// new reason, so it has one with the same remedy.
+    /// Returns the refusal of an application that a recovery of the cluster has undone. Its reason is one with the same
+    /// remedy.
     #[must_use]
     pub fn lost() -> Self {
         Reason::ApplicationExpired.because("lost in a recovery")

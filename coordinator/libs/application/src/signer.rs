@@ -37,7 +37,7 @@ pub struct Identity {
     pub latin_name: Option<String>,
     /// HPKI only: the licences.
     pub roles: Vec<String>,
-    /// HPKI only: the subject's serialNumber. Since version 4.
+    /// HPKI only: the subject's serialNumber.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<String>,
 }

@@ -137,3 +137,21 @@ fn a_handover_approves_only_its_own_my_number_card_and_the_file_lacks_the_code()
     let bound_card = Some(BoundCardApproval { certificate: Blob(Vec::new()), signature: Blob(Vec::new()) });
     assert_eq!(reason(Application { bound_card, ..good }), Some(Reason::ApplicationMalformed));
 }
+
+#[test]
+fn the_sites_generate_the_keys_unless_the_terms_ask_for_something_else() {
+    let read = |text: &str| serde_json::from_str::<crate::KeyTerms>(text).unwrap();
+    assert_eq!(read("{}"), crate::KeyTerms::default());
+    for (text, at_sites) in [
+        ("{}", true),
+        (r#"{"suite":"rsa-3072"}"#, true),
+        (r#"{"at_sites":false}"#, false),
+        (r#"{"dealer":"op-1"}"#, false),
+        (r#"{"suite":"rsa-4096"}"#, false),
+        (r#"{"suite":"ed25519"}"#, false),
+    ] {
+        let terms = read(text);
+        assert_eq!((terms.at_sites, terms.is_contradictory()), (at_sites, false), "{text}");
+        assert_eq!(read(&serde_json::to_string(&terms).unwrap()), terms, "a desk reads what the registrar meant");
+    }
+}

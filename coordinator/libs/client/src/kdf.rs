@@ -14,7 +14,7 @@ pub enum Kdf {
     #[default]
     #[serde(rename = "pbkdf2-hmac-sha256-600000")]
     Full,
-    /// For tests, which unlock thousands of trial keys. Released programs refuse such a file.
+    /// For tests, which unlock thousands of trial keys.
     #[serde(rename = "pbkdf2-hmac-sha256-2048")]
     Cheap,
 }

@@ -1,7 +1,7 @@
 //! The calls that most tests make, and what they look at in the answers.
 
 use warifu_api::{ApiError, OrderAnswer, SignBody, SignDocument, SignResult};
-use warifu_prescription::{SignatureFields, render};
+use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::{Order, OrderCommand, UnixMillis};
 use warifu_testkit::{order_body, unapproved};
 
@@ -24,18 +24,16 @@ pub fn must_be_signed(fixture: &Fixture, document: &SignDocument, result: &SignR
     assert_eq!(signers.len(), 3);
     let request = &document.request.request;
     let certificate = fixture.sites.certificate();
-    let rendered = render(&SignatureFields {
+    let fields = SignatureFields {
         kind: request.kind,
         request: request.hash(),
         document: request.digest,
         signing_time: request.signing_time,
         certificate: &certificate,
-    })
-    .unwrap();
-    let value: [u8; 64] = signature.as_slice().try_into().unwrap();
-    let key = ed25519_dalek::VerifyingKey::from_bytes(&fixture.sites.group_key()).unwrap();
-    key.verify_strict(&rendered.signed_info, &ed25519_dalek::Signature::from_bytes(&value)).unwrap();
-    assert!(xml.contains(&rendered.signature_element(&value)), "the signature stands in the document");
+    };
+    let rendered = render_with(&fields, fixture.sites.key.suite).unwrap();
+    fixture.sites.key.public.verify_threshold(&rendered.signed_info, signature.as_slice()).unwrap();
+    assert!(xml.contains(&rendered.signature_element(signature.as_slice())), "the signature stands in the document");
 }
 
 pub fn failed(result: &SignResult) -> (&str, u16) {

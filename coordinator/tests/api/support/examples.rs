@@ -79,7 +79,7 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("post", paths::CHECK_TERMINALS, Side::Body, of::<api::TerminalsBody>()),
         ("post", paths::CHECK_TERMINALS, Side::Answer, of::<api::TerminalsAnswer>()),
         ("post", paths::CHECK_CARD, Side::Body, of::<api::CardShown>()),
-        ("post", paths::CHECK_CARD, Side::Answer, of::<api::CardDetails>()),
+        ("post", paths::CHECK_CARD, Side::Answer, of::<api::CardAnswer>()),
         ("post", paths::CHECK_SIGNERS, Side::Body, of::<api::RevocationsBody>()),
         ("post", paths::CHECK_SIGNERS, Side::Answer, of::<api::SignersAnswer>()),
         ("get", paths::CREDENTIALS, Side::Answer, of::<api::CredentialsAnswer>()),

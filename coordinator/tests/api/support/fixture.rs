@@ -12,10 +12,11 @@ use warifu_api::{ApiClient, ApiClientConfig, ApiError, SessionOpened, SignDocume
 use warifu_coordinator::config::Config;
 use warifu_coordinator::{Running, start};
 use warifu_document::{canonical_digest, sample};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::{
-    AnchorKind, CredentialId, DocumentKind, Genesis, PublicKey, Request, RosterChain, SessionClosing, SessionOpening,
-    SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
+    AnchorKind, CredentialId, DocumentKind, Genesis, GenesisBody, KeyRules, PublicKey, Request, RosterChain,
+    SessionClosing, SessionOpening, SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
 };
 use warifu_testkit::{Ca, HOUR, Officers, name, set_validity, statement, until};
 
@@ -47,7 +48,7 @@ pub struct Fixture {
     directory: TempDir,
 }
 
-/// Five sites, three of which sign, one of which may lie.
+/// A strict cluster of five sites, three of which sign with an RSA key, and one of which may lie.
 pub async fn must_signing_fixture(extra: &str) -> Fixture {
     must_fixture_with_liars(1, extra).await
 }
@@ -66,6 +67,26 @@ pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
 
 /// As [`must_fixture_with_liars`], with a change to the parsed configuration.
 pub async fn must_fixture_with(liars: u8, extra: &str, change: fn(&mut Config)) -> Fixture {
+    let found = |body: &mut GenesisBody| {
+        body.liars = liars;
+        body.make_strict(KeyRules::default());
+    };
+    must_start(KeyAlgorithm::Rsa, found, extra, change).await
+}
+
+/// As [`must_fixture_with_session`], with a key of this algorithm.
+pub async fn must_fixture_of(algorithm: KeyAlgorithm) -> Fixture {
+    let fixture = must_start(algorithm, |body| body.make_strict(KeyRules::ALLOW_ALL), "", |_| {}).await;
+    fixture.must_open().await;
+    fixture
+}
+
+async fn must_start(
+    algorithm: KeyAlgorithm,
+    found: impl FnOnce(&mut GenesisBody),
+    extra: &str,
+    change: fn(&mut Config),
+) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path();
     let anchors =
@@ -76,8 +97,11 @@ pub async fn must_fixture_with(liars: u8, extra: &str, change: fn(&mut Config)) 
             };
             Ca::with(kind, name, valid).anchor()
         });
-    let genesis = Officers::default().found(|body| (body.liars, body.anchors) = (liars, anchors.into()));
-    let sites = Sites::new(genesis.cluster());
+    let genesis = Officers::default().found(|body| {
+        body.anchors = anchors.into();
+        found(body);
+    });
+    let sites = Sites::new(genesis.cluster(), algorithm);
 
     let server = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).expect("a certificate");
     let server_pem = server.cert.pem().into_bytes();
@@ -207,7 +231,7 @@ impl Fixture {
             digest,
             signing_time: UnixMillis(1_800_000_000_000),
         };
-        SignDocument { xml, request: self.sign(request) }
+        SignDocument::new(xml, self.sign(request))
     }
 
     pub fn sign(&self, request: Request) -> SignedRequest {

@@ -1,4 +1,4 @@
-//! Sites in memory: one registry, a FROST key share and nonces each, and faults.
+//! Sites in memory: one registry, a key share and nonces each, and faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,17 +6,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
 use ed25519_dalek::Signer as _;
-use frost_ed25519::keys::{IdentifierList, KeyPackage, PublicKeyPackage, generate_with_dealer};
-use frost_ed25519::round1::{SigningCommitments, SigningNonces};
-use frost_ed25519::{Identifier, SigningPackage, round2};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rand::Rng as _;
 use rand::rngs::OsRng;
 use warifu_coordinator::{CallFailure, CallNode};
-use warifu_pki::{CertificateKey, render_csr};
-use warifu_prescription::{SignatureFields, render};
+use warifu_pki::render_csr;
+use warifu_prescription::{SignatureFields, render_with};
+use warifu_protocol::facts::Answers;
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup, NodeHealth};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
@@ -28,11 +26,13 @@ use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, Checkpoint, ClusterId, ClusterRecord,
     Command, Epoch, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin, Receipt, Refusal,
     RequestHash, RosterFile, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId, StoreId,
-    SubjectFields, UnixMillis, canonical, closing_message,
+    SubjectFields, UnixMillis, canonical, chain_hash, closing_message,
 };
-use warifu_testkit::node;
+use warifu_testkit::{identity, node};
+use warifu_threshold::ed25519::{NonceHedge, Nonces};
 
 use super::CREDENTIAL;
+use super::key::Key;
 
 /// What is wrong with a site.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,7 +70,7 @@ pub enum Fault {
 #[derive(Default)]
 struct Site {
     fault: Option<Fault>,
-    nonces: BTreeMap<NonceId, SigningNonces>,
+    nonces: BTreeMap<NonceId, Nonces>,
     shares: u64,
     credential_reads: u64,
     stops: BTreeMap<StopId, StopReceipts>,
@@ -119,8 +119,6 @@ pub fn crl(name: &str, next_update: UnixMillis) -> CrlView {
 pub struct Said {
     /// Sites whose clock is two minutes ahead.
     pub fast: BTreeSet<u8>,
-    /// The holders of one RSA key; `None` for sites of version 2, which do not tell them.
-    pub rsa_holders: Option<Vec<NodeId>>,
     /// Sites that follow site 1.
     pub followers: BTreeSet<u8>,
     pub crls: Vec<CrlView>,
@@ -130,9 +128,8 @@ pub struct Sites {
     cluster: ClusterId,
     pub said: Mutex<Said>,
     sites: BTreeMap<NodeId, Mutex<Site>>,
-    keys: BTreeMap<NodeId, KeyPackage>,
+    pub key: Key,
     registry: Mutex<Registry>,
-    public: PublicKeyPackage,
     pub delay: Mutex<Duration>,
     pub roster: Mutex<RosterFile>,
     /// Reads of the consents that any site has answered.
@@ -147,11 +144,8 @@ pub struct Sites {
 
 impl Sites {
     /// Five sites, three of which sign for the one credential.
-    pub fn new(cluster: ClusterId) -> Arc<Self> {
-        let (shares, public) =
-            generate_with_dealer(NODES.into(), 3, IdentifierList::Default, OsRng).expect("valid sizes");
-        let key_of = |number| KeyPackage::try_from(shares[&identifier(number)].clone()).expect("dealt correctly");
-        let keys = (1..=NODES).map(|number| (node(number), key_of(number))).collect();
+    pub fn new(cluster: ClusterId, algorithm: KeyAlgorithm) -> Arc<Self> {
+        let key = Key::deal(algorithm);
         let sites = (1..=NODES).map(|number| (node(number), Mutex::default())).collect();
         let view = CredentialView {
             credential: CREDENTIAL,
@@ -161,7 +155,7 @@ impl Sites {
             version: ObjectVersion(4),
             epoch: Epoch(1),
             ceremony: CeremonyId::new([3; 16]),
-            public_key_package: Some(public.serialize().expect("serializes").into()),
+            public_key_package: Some(key.material.clone().into()),
             certificate: Some(CERTIFICATE.into()),
             authenticators: Vec::new(),
             pending: Vec::new(),
@@ -171,15 +165,13 @@ impl Sites {
         };
         let registry = Registry { index: 100, credential: Some(view), ..Registry::default() };
         let crls = [DOCTORS, CARDS].map(|name| crl(name, now().plus(CRL_MILLIS))).into();
-        let said =
-            Mutex::new(Said { fast: BTreeSet::new(), rsa_holders: None, followers: (1..=NODES).collect(), crls });
+        let said = Mutex::new(Said { fast: BTreeSet::new(), followers: (1..=NODES).collect(), crls });
         Arc::new(Self {
             cluster,
             said,
             sites,
-            keys,
+            key,
             registry: Mutex::new(registry),
-            public,
             delay: Mutex::default(),
             roster: Mutex::new(RosterFile { orders: Vec::new(), consents: Vec::new() }),
             consent_reads: AtomicUsize::new(0),
@@ -195,10 +187,6 @@ impl Sites {
 
     pub fn faults(&self, numbers: impl IntoIterator<Item = u8>, fault: Option<Fault>) {
         numbers.into_iter().for_each(|number| self.fault(number, fault));
-    }
-
-    pub fn group_key(&self) -> [u8; 32] {
-        self.public.verifying_key().serialize().expect("serializes").try_into().expect("32 bytes")
     }
 
     pub fn certificate(&self) -> Vec<u8> {
@@ -288,16 +276,13 @@ impl Sites {
         };
         let answers = items.iter().map(|item| self.sign(node, item)).collect();
         let mut site = self.site(node).lock();
+        let hedge = NonceHedge::new(&mut OsRng);
         let commitments = (0..count)
             .map(|_| {
-                let (nonces, commitments) = frost_ed25519::round1::commit(self.keys[&node].signing_share(), &mut OsRng);
-                let nonce = NonceId::new(OsRng.r#gen());
+                let (nonce, nonces) = (NonceId::new(OsRng.r#gen()), hedge.draw(&mut OsRng));
+                let is_false = site.fault == Some(Fault::FalseCommitments);
+                let bytes = if is_false { vec![7; 69] } else { nonces.encoded_commitments() };
                 site.nonces.insert(nonce, nonces);
-                let bytes = if site.fault == Some(Fault::FalseCommitments) {
-                    vec![7; 69]
-                } else {
-                    commitments.serialize().expect("serializes")
-                };
                 FreshCommitments { nonce, commitments: bytes.into() }
             })
             .collect();
@@ -305,40 +290,32 @@ impl Sites {
     }
 
     fn sign(&self, node: NodeId, item: &SignItem) -> SignAnswer {
-        let message = match self.message(node, item) {
+        let message = match self.message(node, &item.work) {
             Ok(message) => message,
             Err(refusal) => return SignAnswer::Refused(refusal),
         };
         let mut site = self.site(node).lock();
         let own = item.signers.iter().find(|signer| signer.node == node).expect("this node is among the signers");
-        let Some(nonces) = site.nonces.remove(&own.nonce) else {
+        let nonces = site.nonces.remove(&own.nonce);
+        if nonces.is_none() && self.key.suite.has_nonces() {
             return SignAnswer::NotYet { reason: NotYet::NonceUnknown, retry_after_millis: 0 };
-        };
-        let commitments = item
-            .signers
-            .iter()
-            .map(|signer| {
-                let commitments = SigningCommitments::deserialize(signer.commitments.as_slice()).expect("well-formed");
-                (identifier(signer.node.get()), commitments)
-            })
-            .collect();
+        }
         let message = if site.fault == Some(Fault::FalseShare) { b"another message".to_vec() } else { message };
-        let share =
-            round2::sign(&SigningPackage::new(commitments, &message), &nonces, &self.keys[&node]).expect("a share");
         site.shares += 1;
-        SignAnswer::Share(share.serialize().try_into().expect("32 bytes"))
+        drop(site);
+        self.key.contribute(node, item, &message, nonces)
     }
 
-    fn message(&self, node: NodeId, item: &SignItem) -> Result<Vec<u8>, Refusal> {
+    fn message(&self, node: NodeId, work: &SignWork) -> Result<Vec<u8>, Refusal> {
         let mut registry = self.registry.lock();
         let view = registry.credential.clone().expect("a credential");
-        match &item.work {
-            SignWork::Csr { .. } | SignWork::CsrAt { .. } => {
-                Ok(render_csr(&view.subject, &CertificateKey::Ed25519(self.group_key())).info)
+        match work {
+            SignWork::Csr { .. } | SignWork::CsrAt { .. } => Ok(render_csr(&view.subject, &self.key.public).info),
+            SignWork::Proof(of) => {
+                drop(registry);
+                self.message(node, of)
             }
-            SignWork::KeyTest { .. } | SignWork::NextCsr { .. } | SignWork::Proof(_) => {
-                panic!("these sites have no RSA keys")
-            }
+            SignWork::KeyTest { .. } | SignWork::NextCsr { .. } => panic!("these sites get no further key"),
             SignWork::Document { request, certificate } => {
                 let asked = &request.request;
                 let (statement, is_closed) = registry.sessions.get(&asked.session).ok_or(Refusal::SessionUnknown)?;
@@ -375,7 +352,7 @@ impl Sites {
                     signing_time: asked.signing_time,
                     certificate: &installed,
                 };
-                Ok(render(&fields).expect("renders").signed_info)
+                Ok(render_with(&fields, self.key.suite).expect("renders").signed_info)
             }
         }
     }
@@ -405,10 +382,15 @@ impl Sites {
             OrderCall::KeyPacket(_) => OrderReply::ImportPacket(PacketAnswer::NotYet),
             OrderCall::Status => OrderReply::Status(Box::new(self.status(node, fault))),
             OrderCall::Health => {
-                let (status, holders) = (self.status(node, fault), self.said.lock().rsa_holders.clone());
-                let Some(holders) = holders else { return OrderReply::Status(Box::new(status)) };
-                let keys = Some(vec![KeyGroup { algorithm: KeyAlgorithm::Rsa, holders, keys: 1 }]);
+                let status = self.status(node, fault);
+                let holders = self.registry.lock().credential.as_ref().expect("a credential").holders.clone();
+                let keys = Some(vec![KeyGroup { algorithm: self.key.algorithm, holders, keys: 1 }]);
                 OrderReply::Health(Box::new(NodeHealth { status, reasons: Vec::new(), keys, refresh: None }))
+            }
+            OrderCall::Read(Read::Facts(query)) => {
+                let chain = chain_hash(self.cluster, &self.roster.lock().orders);
+                let answers = Answers { query: query.digest(), chain, answers: Vec::new() };
+                OrderReply::View(Some(View::Facts(Box::new(identity(self.cluster, node.get()).sign(answers)))))
             }
             OrderCall::Read(read) => {
                 let mut view = self.read(&read);
@@ -522,7 +504,10 @@ impl Sites {
             }
             Read::ObjectVersion(_) => Some(View::ObjectVersion(credential.version)),
             Read::Directory(_) => Some(View::Directory(warifu_protocol::directory::DirectoryAnswer::Indexing)),
-            Read::RsaKeys => Some(View::RsaKeys([(5, 3)].into())),
+            Read::RsaKeys => {
+                let holders = (self.key.algorithm == KeyAlgorithm::Rsa).then_some(credential.holders.len() as u8);
+                Some(View::RsaKeys(holders.map(|holders| (holders, 1)).into_iter().collect()))
+            }
             Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) | Read::Inbox(_) => None,
             Read::Facts(_) => None,
             Read::RosterConsents { .. } => {
@@ -578,10 +563,6 @@ impl Sites {
             version: "test".to_owned(),
         }
     }
-}
-
-fn identifier(number: u8) -> Identifier {
-    Identifier::try_from(u16::from(number)).expect("not zero")
 }
 
 /// The card that opens every session here, see `Fixture::opening`.

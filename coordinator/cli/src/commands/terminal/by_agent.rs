@@ -48,7 +48,7 @@ pub(super) async fn sign_by_agent(args: &SignArgs, holder: &Name, console: Conso
         return Err(TerminalError::from(DocumentError::Empty).into());
     }
     files::write_new(out, answer.xml.as_slice(), MODE_PUBLIC)?;
-    for warning in answer.warnings.iter().flatten() {
+    for warning in &answer.warnings {
         console.warn(format!("{} {} ({})", warning.ja, warning.en, warning.code));
     }
     let document = fs::canonicalize(out).unwrap_or_else(|_| out.to_owned());

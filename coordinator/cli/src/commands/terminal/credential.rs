@@ -37,7 +37,7 @@ pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Resul
         (None, Some(holder)) => client.credential_of_holder(holder).await?,
         (None, None) => unreachable!("the parser asks for one of them"),
     };
-    // Scripts rely on the released fields.
+    // The certificates serve only an agent's check before the PIN.
     found.certificates = None;
     console.data(&found, || {
         let HolderCredential { credential, holder, state, certificate_ends, .. } = &found;

@@ -5,7 +5,7 @@ use std::path::Path;
 use warifu_api::ApiClient;
 use warifu_client::cluster::user_state_directory;
 use warifu_client::error::chain;
-use warifu_client::terminal::{FollowFailure, FollowedRoster};
+use warifu_client::terminal::FollowedRoster;
 use warifu_protocol::{ClusterRecord, Genesis, RosterChain, Sha256};
 
 use crate::console::Console;
@@ -21,9 +21,7 @@ pub(super) fn open(genesis: Genesis, file: Option<&Path>) -> Result<FollowedRost
 
 /// Takes a newer roster. A failure only warns, because the known CAs may well be enough.
 pub(super) async fn catch_up(roster: &FollowedRoster, client: &ApiClient, console: Console) {
-    if let Err(error) = roster.catch_up(client).await
-        && !matches!(error.failure, FollowFailure::TooOld)
-    {
+    if let Err(error) = roster.catch_up(client).await {
         console.warn(chain(&error));
     }
     if let Err(error) = roster.remember() {

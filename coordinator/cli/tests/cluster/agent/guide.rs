@@ -136,10 +136,10 @@ fn codes(answer: &Value) -> String {
     all.filter_map(|one| one["code"].as_str()).collect()
 }
 
-/// Runs the examples of the agent's guide in these languages, each with its file and interpreter. Each has at most ten
-/// lines, and all get the same document. After a refusal, each prints the reason and leaves no file.
+/// Runs the examples of the agent's guide in these languages, each with its file and interpreter. Each has at most eleven
+/// lines, and all get the same document and print its warning. After a refusal, each prints the reason and leaves no file.
 fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> anyhow::Result<()> {
-    let csv = sandbox.read("/clinic/csv")?;
+    let csv = sandbox.read("/clinic/csv")?.replace("試験　医師", "別人　太郎");
     let mut documents = std::collections::BTreeSet::new();
     // A proxy that hangs up, named in each language's way.
     let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
@@ -152,7 +152,7 @@ fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> 
     ];
     for (language, file, program) in languages.iter().copied() {
         let lines = blocks(sandbox, "README.md", language)?;
-        ensure!(lines.lines().count() <= 10, "{language}");
+        ensure!(lines.lines().count() <= 11, "{language}");
         let directory = sandbox.directory.join(language);
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(file), lines)?;
@@ -169,7 +169,7 @@ fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> 
         ensure!(output.contains("csv-empty") && !directory.join("signed.xml").exists(), "{language}: {output}");
         fs::write(directory.join("prescription.csv"), &csv)?;
         let (status, output) = run()?;
-        ensure!(status.success(), "{language}: {output}");
+        ensure!(status.success() && output.contains("signer-differs"), "{language}: {output}");
         documents.insert(fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }
     ensure_eq!(documents.len(), 1, "one document for all");

@@ -158,7 +158,7 @@ fn through_a_gateway(hospital: &Hospital, run: &Running, doctor: &Holder) -> any
     hospital.log_in("dr-1", doctor)?;
     request.card_signature.0[0] ^= 1;
     post(&request)?.must_say("the card has not signed this statement")?;
-    let (_, session) = hospital.call("ehr", "GET /v1/sessions/dr-1", &["warifu-api-version: 5"], &Value::Null)?;
+    let (_, session) = hospital.call("ehr", "GET /v1/sessions/dr-1", &[], &Value::Null)?;
     ensure!(session["card_ends"].is_u64(), "{session}");
 
     let form = browser.get(&url)?;

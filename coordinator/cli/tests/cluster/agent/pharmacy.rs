@@ -18,8 +18,6 @@ use crate::cluster::commands::{Desk, words};
 use crate::cluster::lies::relay::{Answer, Relay};
 use crate::offline::verify::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, set_policies, signed_prescription};
 
-const NEW_FIELDS: &str = "warifu-api-version: 4";
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
@@ -91,9 +89,8 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     let [good, revoked, home_made] = [(&ca, 1), (&ca, 2), (&Ca::new("Home"), 1)]
         .map(|(ca, serial)| signed_prescription(&ca.rsa_doctor(serial, "試験 医師")));
     hospital.must_judge(&good, "not_checked issuer-unknown")?;
-    let released = hospital.send(&hospital.url, &hospital.token("ehr")?, "POST /v1/sign", &[], &dispensing(&good)?)?;
-    ensure_eq!(released.header("warifu-warnings"), Some("issuer-unknown"));
-    ensure_lacks!(released.body, "\"warnings\"");
+    let warned = hospital.send(&hospital.url, &hospital.token("ehr")?, "POST /v1/sign", &[], &dispensing(&good)?)?;
+    ensure_eq!(warned.header("warifu-warnings"), Some("issuer-unknown"));
     ensure_contains!(hospital.log(), "issuer-unknown");
 
     fs::write(file("other.der"), &ca.der)?;
@@ -167,10 +164,10 @@ fn ended_doctors_and_test_cards(
     hospital.must_judge(&timestamps.stamp(&retired, now())?, "failed prescription-unverified")?;
     hospital.must_judge(&timestamps.stamp(&expired, signed_at)?, "not_checked revocation-not-checked")?;
     hospital.must_judge(&timestamps.stamp(&expired, now())?, "not_checked prescription-unverified")?;
-    for (version, expected) in [(NEW_FIELDS, None), ("warifu-api-version: 5", Some("passed"))] {
+    for version in ["warifu-api-version: 1", "warifu-api-version: 0.5.0"] {
         let (_, report) =
             hospital.call("ehr", "POST /v1/verify", &[version], &json!({ "xml": BASE64.encode(&in_time) }))?;
-        ensure_eq!(report["signatures"][0]["timestamps"]["signature"].as_str(), expected, "{report}");
+        ensure_eq!(report["signatures"][0]["timestamps"]["signature"].as_str(), Some("passed"), "{report}");
     }
     Ok(())
 }
@@ -227,7 +224,7 @@ fn dispensing(prescription: &str) -> anyhow::Result<Value> {
 impl Hospital {
     /// Returns the code of a document's error, or those of its warnings.
     fn codes(&self, document: &Value) -> anyhow::Result<String> {
-        let (_, answer) = self.call("ehr", "POST /v1/sign", &[NEW_FIELDS], document)?;
+        let (_, answer) = self.call("ehr", "POST /v1/sign", &[], document)?;
         let all = answer["warnings"].as_array().map_or_else(|| std::slice::from_ref(&answer), Vec::as_slice);
         Ok(all.iter().map(|one| one["code"].as_str().unwrap_or("?")).collect())
     }
@@ -240,8 +237,7 @@ impl Hospital {
 
     /// Checks what `/v1/verify` says of revocation, followed by the codes of a dispensing record.
     fn must_judge(&self, prescription: &str, expected: &str) -> anyhow::Result<()> {
-        let (_, report) =
-            self.call("ehr", "POST /v1/verify", &[NEW_FIELDS], &json!({ "xml": BASE64.encode(prescription) }))?;
+        let (_, report) = self.call("ehr", "POST /v1/verify", &[], &json!({ "xml": BASE64.encode(prescription) }))?;
         let revocation = report["signatures"][0]["checks"]["revocation"].as_str().unwrap_or("?");
         let found = format!("{revocation} {}", self.codes(&dispensing(prescription)?)?);
         ensure!(found == expected, "`{found}` instead of `{expected}`: {report}");

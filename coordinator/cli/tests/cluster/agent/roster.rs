@@ -13,8 +13,6 @@ use super::*;
 use crate::cluster::commands::{Desk, words};
 use crate::cluster::lies::relay::Relay;
 
-const NEW_FIELDS: &str = "warifu-api-version: 5";
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_ca_needs_no_file_and_an_older_chain_brings_no_dropped_ca_back() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
@@ -38,8 +36,7 @@ async fn a_new_ca_needs_no_file_and_an_older_chain_brings_no_dropped_ca_back() -
     let hospital = Hospital::configure(&run, "hospital", &relay.url())?;
     let _machine = hospital.start_machine()?;
     let gateway = hospital.start_gateway()?;
-    let gateway_trusts =
-        |document| anyhow::Ok(is_trusted(&hospital.call("ehr", "POST /v1/verify", &[NEW_FIELDS], document)?.1));
+    let gateway_trusts = |document| anyhow::Ok(is_trusted(&hospital.call("ehr", "POST /v1/verify", &[], document)?.1));
     ensure!(gateway_trusts(&old)?);
 
     change_ca_and_policy(&mut run).await?;
@@ -47,7 +44,6 @@ async fn a_new_ca_needs_no_file_and_an_older_chain_brings_no_dropped_ca_back() -
     let new = json!({ "xml": BASE64.encode(signed(&agent.sign("dr-1", "new")?)?) });
     agent.must_be_at("dr-1", 4, "the open session signs under the new CA, once")?;
     ensure_eq!(agent.ask("GET", "/v1/status", &Value::Null)?["roster"], json!({ "revision": 2, "problems": [] }));
-    ensure_eq!(agent.call("GET", "/v1/status", &Value::Null)?.1.get("roster"), None::<&Value>);
     ensure!(!is_trusted(&agent.ask("POST", "/v1/verify", &old)?));
     // The holder's machine knows only the lower limit of the genesis.
     hospital.log_in("dr-1", &doctor)?;
@@ -101,13 +97,10 @@ fn is_trusted(report: &Value) -> bool {
 }
 
 impl Agent {
-    /// Sends a request that asks for the newest fields, and must succeed.
+    /// Sends a request that must succeed.
     fn ask(&self, method: &str, path: &str, body: &Value) -> anyhow::Result<Value> {
-        let host = format!("host: {}", self.address);
-        let token = format!("authorization: Bearer {}", self.token);
-        let body = if body.is_null() { String::new() } else { body.to_string() };
-        let (status, answer) = self.raw(method, path, &[&host, &token, NEW_FIELDS], &body)?;
+        let (status, answer) = self.call(method, path, body)?;
         ensure!(status == 200, "{answer}");
-        Ok(serde_json::from_str(&answer)?)
+        Ok(answer)
     }
 }

@@ -82,12 +82,7 @@ impl Sandbox {
     pub(super) fn call(&self, facility: &str, request: &str, body: &Value) -> anyhow::Result<Value> {
         let token = format!("authorization: Bearer {}", self.read(&format!("/{facility}/token_file"))?);
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        let answer = http::send(
-            self.address(&format!("/{facility}/agent"))?,
-            request,
-            &[&token, "warifu-api-version: 5"],
-            &body,
-        )?;
+        let answer = http::send(self.address(&format!("/{facility}/agent"))?, request, &[&token], &body)?;
         Ok(serde_json::from_str(&answer.body).unwrap_or_default())
     }
 

@@ -74,7 +74,7 @@ impl AgentClient {
         let lost = |reason: String| AgentClientError::Unreachable { address: self.address, reason };
         let request = http::Request::post(format!("http://{}/v1/sign", self.address))
             .header(AUTHORIZATION, format!("Bearer {}", self.token))
-            .header(warifu_api::API_VERSION_HEADER, "4")
+            .header(warifu_api::API_VERSION_HEADER, warifu_api::API_VERSION)
             .header(CONTENT_TYPE, "application/json")
             .body(Full::new(Bytes::from(serde_json::to_vec(document).expect("a call serializes to JSON"))))
             .map_err(|error| lost(error.to_string()))?;

@@ -87,13 +87,13 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
         @if problems.is_empty() {
             p.banner.good role="status" { @if status.sessions.is_empty() { (texts.nobody) } @else { (texts.all_well) } }
         }
-        @if let Some(roster) = status.roster.as_ref().filter(|roster| !roster.problems.is_empty()) {
+        @if !status.roster.problems.is_empty() {
             div.banner.quiet role="status" {
                 (language.pick(
                     "認証局の一覧を更新できないため、確認済みの一覧を使っています。この表示が続く場合は、サポートに連絡してください。",
                     "The list of certification authorities cannot be updated, so the last verified one is in use. If this lasts, contact support.",
                 ))
-                (for_support(&roster.problems.join("; ")))
+                (for_support(&status.roster.problems.join("; ")))
             }
         }
     }

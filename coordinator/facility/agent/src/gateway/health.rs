@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
-use warifu_api::{ApiClient, ProblemCode, TerminalShown, TerminalsBody};
+use warifu_api::{ApiClient, TerminalShown, TerminalsBody};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{TerminalError, check_clock, clock_ahead, suite_refuses_clock};
@@ -138,9 +138,6 @@ async fn check_terminals(client: &ApiClient, terminals: &[TerminalShown]) -> Vec
     let standing = |place: usize| match answer.as_ref().map(|answer| answer.problems.get(place)) {
         Ok(Some(problem)) => problem.clone().map_or(Standing::Ready, Standing::Refused),
         Ok(None) => Standing::Unknown("the coordinator left it out".to_owned()),
-        Err(error) if error.is(ProblemCode::NotFound) => {
-            Standing::Unknown("the coordinator is older than 0.4.0".to_owned())
-        }
         Err(error) => Standing::Unknown(chain(error)),
     };
     terminals.iter().enumerate().map(|(place, shown)| (shown.facility.clone(), standing(place))).collect()

@@ -16,7 +16,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::block_in_place;
 use tower::limit::GlobalConcurrencyLimitLayer;
 use utoipa::ToSchema;
-use warifu_api::{API_VERSION_HEADER, InterfaceVersion};
 use warifu_client::clock::now;
 use warifu_client::verify::Report;
 use warifu_protocol::Name;
@@ -150,7 +149,6 @@ fn add_login_url(failure: &mut ErrorBody, tenant: &dyn Tenant, holder: &Name, ho
 fn report(
     mut session: Result<SessionResponse, ErrorBody>,
     caller: &Caller,
-    request: &HeaderMap,
     holder: &Name,
     hours: u64,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
@@ -159,25 +157,13 @@ fn report(
         (Err(failure), Some(Extension(tenant))) => add_login_url(failure, tenant.as_ref(), holder, hours),
         (_, None) => {}
     }
-    let mut session = session?;
-    session.card_ends.take_if(|_| !asks_for(request, InterfaceVersion::V5));
-    Ok(Json(session))
+    session.map(Json)
 }
 
 /// Reports the state of the cluster, the clock, the cards and the sessions.
 #[utoipa::path(get, path = "/v1/status", responses((status = 200, description = "The state.", body = StatusResponse)))]
-async fn status(State(api): State<Arc<Api>>, headers: HeaderMap) -> Json<StatusResponse> {
-    Json(status_for(&api.agent, &headers).await)
-}
-
-/// Returns the status without the fields that the client did not ask for.
-async fn status_for(agent: &Agent, request: &HeaderMap) -> StatusResponse {
-    let mut status = agent.status().await;
-    if !asks_for(request, InterfaceVersion::V5) {
-        status.roster = None;
-        status.sessions.iter_mut().for_each(|session| session.card_ends = None);
-    }
-    status
+async fn status(State(api): State<Arc<Api>>) -> Json<StatusResponse> {
+    Json(api.agent.status().await)
 }
 
 /// Asks for a login, and waits for it.
@@ -185,12 +171,7 @@ async fn status_for(agent: &Agent, request: &HeaderMap) -> StatusResponse {
 /// An agent opens its PIN page. Without a login in time, the response is `login-needed` with `login_url`.
 #[utoipa::path(post, path = "/v1/sessions", request_body = SessionRequest,
     responses((status = 200, description = "The holder is logged in.", body = SessionResponse)))]
-async fn log_in(
-    State(api): State<Arc<Api>>,
-    caller: Caller,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<Json<SessionResponse>, ErrorBody> {
+async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Result<Json<SessionResponse>, ErrorBody> {
     let SessionRequest { holder, hours, wait_seconds, renew } =
         api.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
     // A gateway cannot open a page, so its application needs the URL before it can wait.
@@ -201,7 +182,7 @@ async fn log_in(
         _ => Some((api.admit(&holder, PLACES_OF_WAIT)?, api.waits.try_acquire().map_err(busy)?)),
     };
     let (hours, wait) = (hours.unwrap_or(HOURS_DEFAULT), Duration::from_secs(wait_seconds.min(WAIT_SECONDS_MAX)));
-    report(api.agent.wait_for_login(&holder, hours, wait, renew).await, &caller, &headers, &holder, hours)
+    report(api.agent.wait_for_login(&holder, hours, wait, renew).await, &caller, &holder, hours)
 }
 
 fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody> {
@@ -214,12 +195,11 @@ fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody>
 async fn session(
     State(api): State<Arc<Api>>,
     caller: Caller,
-    headers: HeaderMap,
     holder: Result<Path<Name>, PathRejection>,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
     let holder = holder_of(holder)?;
     api.agent.check_standing(&*api.agent.holder(&holder)?).await?;
-    report(api.agent.session(&holder), &caller, &headers, &holder, HOURS_DEFAULT)
+    report(api.agent.session(&holder), &caller, &holder, HOURS_DEFAULT)
 }
 
 /// Logs the holder out, and deletes the session's key and documents.
@@ -241,12 +221,11 @@ async fn log_out(
 async fn sign(
     State(api): State<Arc<Api>>,
     caller: Caller,
-    headers: HeaderMap,
     body: Body,
 ) -> Result<(HeaderMap, Json<SignedResponse>), ErrorBody> {
     let (body, document) = api.read(body, Received::json).await?;
-    let mut outcomes = api.sign(caller, body, vec![Ok(document)]).await?;
-    Ok((fit_to_client(&mut outcomes, &headers), Json(SigningOutcome::only(outcomes)?)))
+    let outcomes = api.sign(caller, body, vec![Ok(document)]).await?;
+    Ok((warnings_header(&outcomes), Json(SigningOutcome::only(outcomes)?)))
 }
 
 /// Signs several documents, each of which succeeds or fails on its own.
@@ -255,27 +234,19 @@ async fn sign(
 async fn sign_batch(
     State(api): State<Arc<Api>>,
     caller: Caller,
-    headers: HeaderMap,
     body: Body,
 ) -> Result<(HeaderMap, Json<BatchResponse>), ErrorBody> {
     let (body, documents) = api.read(body, Received::batch).await?;
-    let mut results = api.sign(caller, body, documents).await?;
-    Ok((fit_to_client(&mut results, &headers), Json(BatchResponse { results })))
+    let results = api.sign(caller, body, documents).await?;
+    Ok((warnings_header(&results), Json(BatchResponse { results })))
 }
 
-fn asks_for(request: &HeaderMap, version: InterfaceVersion) -> bool {
-    request.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for) >= Some(version)
-}
-
-/// Removes the fields that the client did not ask for. Returns the header from which any client learns of warnings.
-fn fit_to_client(outcomes: &mut [SigningOutcome], request: &HeaderMap) -> HeaderMap {
+/// Returns the header with the codes of all warnings, if there are any.
+fn warnings_header(outcomes: &[SigningOutcome]) -> HeaderMap {
     let (mut codes, mut headers) = (BTreeSet::new(), HeaderMap::new());
     for outcome in outcomes {
         let SigningOutcome::Signed(signed) = outcome else { continue };
-        codes.extend(signed.warnings.iter().flatten().map(|warning| warning.code.clone()));
-        if !asks_for(request, InterfaceVersion::V4) {
-            (signed.warnings, signed.renew) = (None, None);
-        }
+        codes.extend(signed.warnings.iter().map(|warning| warning.code.clone()));
     }
     if !codes.is_empty() {
         headers.insert(WARNINGS_HEADER, Vec::from_iter(codes).join(", ").try_into().expect("codes are ASCII"));
@@ -286,16 +257,10 @@ fn fit_to_client(outcomes: &mut [SigningOutcome], request: &HeaderMap) -> Header
 /// Verifies the signatures of a document against the trusted CAs and their CRLs.
 #[utoipa::path(post, path = "/v1/verify", request_body = VerifyRequest,
     responses((status = 200, description = "The verdict, which may be that the document is invalid.", body = Report)))]
-async fn verify_document(
-    State(api): State<Arc<Api>>,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<Json<Report>, ErrorBody> {
+async fn verify_document(State(api): State<Arc<Api>>, body: Body) -> Result<Json<Report>, ErrorBody> {
     let mut body = api.bodies.receive(body, BODY_BYTES_MAX).await?;
     let VerifyRequest { xml } = body.json()?;
-    let report = api.agent.verify(xml.as_slice()).await;
-    let report = if asks_for(&headers, InterfaceVersion::V4) { report.with_checks() } else { report };
-    Ok(Json(if asks_for(&headers, InterfaceVersion::V5) { report.with_timestamps() } else { report }))
+    Ok(Json(api.agent.verify(xml.as_slice()).await.with_checks().with_timestamps()))
 }
 
 /// Diagnostics for a vendor's support staff. They contain no PINs, tokens or patient data.
@@ -315,10 +280,10 @@ struct Diagnostics {
 
 /// Reports the status with details for support staff.
 #[utoipa::path(get, path = "/v1/diagnostics", responses((status = 200, description = "The details.", body = Diagnostics)))]
-async fn diagnostics(State(api): State<Arc<Api>>, headers: HeaderMap) -> Json<Diagnostics> {
+async fn diagnostics(State(api): State<Arc<Api>>) -> Json<Diagnostics> {
     let (agent, config) = (&api.agent, &api.agent.config);
     Json(Diagnostics {
-        status: status_for(agent, &headers).await,
+        status: agent.status().await,
         system: std::env::consts::OS,
         facility: config.facility.clone(),
         coordinators: config.coordinators.urls.clone(),

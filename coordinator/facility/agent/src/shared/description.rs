@@ -6,6 +6,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use utoipa::OpenApi as _;
+use utoipa::openapi::{ObjectBuilder, Type};
+use warifu_api::API_VERSION;
+use warifu_api::description::{adjust_schemas, version_header};
 use warifu_document::sample;
 
 use crate::shared::api::Operations;
@@ -24,7 +27,7 @@ pub(crate) fn route(url: &str, at_gateway: bool) -> MethodRouter {
 /// Adds the parts that all operations share to the derived description.
 fn describe(url: &str, at_gateway: bool) -> Value {
     let mut derived = Operations::openapi();
-    warifu_api::description::adjust_schemas(&mut derived);
+    adjust_schemas(&mut derived);
     let mut description = serde_json::to_value(derived).expect("a description serializes to JSON");
     description["info"] = json!({
         "title": if at_gateway { "Warifu gateway" } else { "Warifu agent" },
@@ -42,27 +45,8 @@ fn describe(url: &str, at_gateway: bool) -> Value {
         "description": "The facility to sign for. An application with only one facility can leave it out.",
         "schema": { "$ref": "#/components/schemas/Name" },
     });
-    let mut version = json!({
-        "name": warifu_api::API_VERSION_HEADER,
-        "in": "header",
-        "description": "From `4`, the response also has `warnings` and `renew`.",
-        "schema": { "type": "string" },
-    });
-    for path in ["/v1/sign", "/v1/sign-batch"] {
-        description["paths"][path]["post"]["parameters"] = json!([version]);
-    }
-    version["description"] =
-        json!("From `4`, each signature also has `checks` and `warnings`; from `5`, `timestamps`.");
-    description["paths"]["/v1/verify"]["post"]["parameters"] = json!([version]);
-    version["description"] = json!("With `5`, the session also has `card_ends`.");
-    description["paths"]["/v1/sessions"]["post"]["parameters"] = json!([version]);
-    if let Some(parameters) = description["paths"]["/v1/sessions/{holder}"]["get"]["parameters"].as_array_mut() {
-        parameters.push(version.clone());
-    }
-    version["description"] = json!("With `5`, the status also has `roster`, and its sessions have `card_ends`.");
-    for path in ["/v1/status", "/v1/diagnostics"] {
-        description["paths"][path]["get"]["parameters"] = json!([version]);
-    }
+    let text = ObjectBuilder::new().schema_type(Type::String).default(Some(API_VERSION.to_string().into()));
+    let version = json!(version_header(text));
     let paths = description["paths"].as_object_mut().into_iter().flat_map(|paths| paths.values_mut());
     for operation in paths.filter_map(Value::as_object_mut).flat_map(|methods| methods.values_mut()) {
         operation["tags"] = json!(["signing"]);
@@ -71,10 +55,10 @@ fn describe(url: &str, at_gateway: bool) -> Value {
         for (status, meaning) in ERRORS.iter().filter(|(status, _)| own.contains(status) || common.contains(status)) {
             operation["responses"][status.to_string()] = json!({ "description": meaning, "content": error });
         }
-        if at_gateway {
-            let own = operation["parameters"].as_array().into_iter().flatten();
-            operation["parameters"] = own.chain([&facility]).cloned().collect();
-        }
+        // A logout has no body that the version header could change.
+        let version = (operation["operationId"] != "log_out").then_some(&version);
+        let own = operation["parameters"].as_array().into_iter().flatten();
+        operation["parameters"] = own.chain(version).chain(at_gateway.then_some(&facility)).cloned().collect();
     }
     link_sessions(&mut description["paths"]);
     description

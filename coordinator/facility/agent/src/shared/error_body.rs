@@ -205,8 +205,8 @@ impl From<&Problem> for ErrorBody {
     fn from(problem: &Problem) -> Self {
         let code = match problem.known_code() {
             Some(ProblemCode::SigningTimeSkew | ProblemCode::StatementTimes) => Code::ClockWrong,
-            // Only the CA can end this, so a retry would keep the patient waiting for nothing.
-            Some(ProblemCode::CrlStale | ProblemCode::CrlMissing) => {
+            // Only the CA or an operator can end this, so a retry would keep the patient waiting for nothing.
+            Some(ProblemCode::CrlStale | ProblemCode::CrlMissing | ProblemCode::ApiVersion) => {
                 return Self::with_detail(Code::Refused, problem.detail.clone()).with_message(error_texts::OUTAGE);
             }
             // This is the certificate of the escrowed key, so neither another card nor a new login helps.
@@ -260,9 +260,6 @@ impl From<&TerminalError> for ErrorBody {
             TerminalError::Document(document) => return Self::from(document),
             TerminalError::Api(api) => return Self::from(api),
             TerminalError::Refused { problem } => return Self::from(&**problem),
-            TerminalError::HandoverUnsupported => {
-                return Self::new(Code::Refused).with_message(error_texts::HANDOVER_UNSUPPORTED);
-            }
             TerminalError::Clock { .. } => Code::ClockWrong,
             TerminalError::Prescription { .. } => Code::PrescriptionUnverified,
             TerminalError::SessionEnded { .. } | TerminalError::SessionSpent { .. } => Code::LoginNeeded,

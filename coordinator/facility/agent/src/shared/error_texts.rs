@@ -94,11 +94,6 @@ pub(crate) const LOG_IN_FIRST: Message = (
     "Log in with this card from your application first. Then try again.",
 );
 
-pub(crate) const HANDOVER_UNSUPPORTED: Message = (
-    "署名サービスは、まだ引き継ぎに対応していません。カードを更新する前に、認証局の窓口へご相談ください。",
-    "The signing service has no handovers yet. Ask the CA's desk before you renew your card.",
-);
-
 pub(crate) const HANDOVER_UNCONFIRMED: Message = (
     "引き継ぎの状態を確認できません。以前のコードが使えるかどうかも不明です。カードを更新する前に、もう一度お試しください。",
     "The handover could not be confirmed, and an earlier code may or may not work. Try again before you renew your card.",

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 use tokio::task::block_in_place;
-use warifu_api::{CardShown, HolderCredential, ProblemCode};
+use warifu_api::{CardShown, HolderCredential};
 use warifu_client::card::{CardChoice, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
@@ -160,17 +160,17 @@ impl Agent {
         let (identified, terminal, checked, _) = tokio::join!(
             self.identify(state, &card),
             self.check_terminal(),
-            answer(self.coordinators.card_details(&card)),
+            answer(self.coordinators.check_card(&card)),
             self.roster.check_now(&self.coordinators)
         );
         let ((signer, found), checked) = (terminal.and(identified)?, checked.unwrap_or_default());
         if let Some(problem) = checked.problem {
             return Err(ErrorBody::card_stopped(problem, checked.usable_from));
         }
-        self.check_holder(found.as_ref()).await?;
+        self.check_holder(&found).await?;
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
         let particulars = Particulars {
-            certificate_ends: found.and_then(|found| found.certificate_ends),
+            certificate_ends: found.certificate_ends,
             card_ends: card_end(card.card_certificate.as_slice()),
             handover_ends: self.handover_end(signer.credential, &card.card_certificate).await,
             name: checked.name,
@@ -231,33 +231,21 @@ impl Agent {
     }
 
     /// Finds the card's credential, and refuses it unless it may sign under this name.
-    async fn identify(
-        &self,
-        state: &HolderState,
-        card: &CardShown,
-    ) -> Result<(Signer, Option<HolderCredential>), ErrorBody> {
-        let found = self.coordinators.credential_by_card(card).await;
+    async fn identify(&self, state: &HolderState, card: &CardShown) -> Result<(Signer, HolderCredential), ErrorBody> {
+        let found = self.coordinators.credential_by_card(card).await.map_err(|error| ErrorBody::from(&error))?;
         // A name that is the CA's identifier follows the holder to a new credential.
-        let (signer, found) = match (state.signer.current().filter(|_| !state.by_card()), found) {
-            // A coordinator of the first release cannot look up cards. The nodes still refuse a card of another
-            // credential.
-            (Some(own), Err(error)) if error.is(ProblemCode::NotFound) => {
-                return Ok((own, None));
-            }
-            (_, Err(error)) => return Err(ErrorBody::from(&error)),
-            (_, Ok(found)) if state.by_card() && found.holder == state.config.name => {
-                (Signer::new(found.credential), found)
-            }
-            (_, Ok(found)) if state.by_card() => {
+        let signer = match state.signer.current() {
+            _ if state.by_card() && found.holder == state.config.name => Signer::new(found.credential),
+            _ if state.by_card() => {
                 let detail = format!("the card belongs to {}, not to {}", found.holder, state.config.name);
                 return Err(ErrorBody::card_of_another(detail));
             }
-            (Some(own), Ok(found)) if own.credential == found.credential => (own, found),
-            (Some(own), Ok(found)) => {
+            Some(own) if own.credential == found.credential => own,
+            Some(own) => {
                 let reason = format!("{} is tied to credential {}", state.config.name, own.credential);
                 return Err(card_of_another(found.credential, &reason));
             }
-            (None, Ok(found)) => {
+            None => {
                 let has_it = |other: &Arc<HolderState>| {
                     other.signer.current().is_some_and(|it| it.credential == found.credential)
                 };
@@ -268,10 +256,10 @@ impl Agent {
                         &format!("that credential already signs on this machine as {}", other.config.name),
                     ));
                 }
-                (Signer::new(found.credential), found)
+                Signer::new(found.credential)
             }
         };
-        Ok((signer.with_details(&found), Some(found)))
+        Ok((signer.with_details(&found), found))
     }
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.

@@ -55,12 +55,10 @@ pub struct SignedResponse {
     /// The credential that signed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<Signer>,
-    /// As a session's `renew`. Only a client that asks for interface version 4 gets it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub renew: Option<bool>,
-    /// What the user should know about the document. As `renew`, only on request.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub warnings: Option<Vec<Warning>>,
+    /// As a session's `renew`.
+    pub renew: bool,
+    /// What the user should know about the document.
+    pub warnings: Vec<Warning>,
 }
 
 /// The outcome of one document in a batch.
@@ -129,7 +127,7 @@ pub(crate) struct SessionResponse {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) certificate_ends: Option<UnixMillis>,
     /// Expiry of the card that logged in. In its last 90 days, send the holder to `/handover` at the agent on her
-    /// machine. It needs `warifu-api-version: 5`.
+    /// machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) card_ends: Option<UnixMillis>,
     /// The credential that signs.
@@ -155,9 +153,7 @@ pub(crate) struct VerifyRequest {
 pub(crate) struct StatusResponse {
     pub(crate) version: &'static str,
     pub(crate) cluster: ClusterReport,
-    /// Since interface version 5.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) roster: Option<RosterReport>,
+    pub(crate) roster: RosterReport,
     /// Seconds by which this machine's clock is ahead of the nodes' clocks; negative if it is behind.
     pub(crate) clock_ahead_seconds: Option<i64>,
     /// True if the nodes would refuse a holder's documents because of that offset.

@@ -59,8 +59,7 @@ impl Agent {
     }
 
     /// Refuses a credential that is stopped, or whose signatures this machine would have to discard.
-    pub(crate) async fn check_holder(&self, found: Option<&HolderCredential>) -> Result<(), ErrorBody> {
-        let Some(found) = found else { return Ok(()) };
+    pub(crate) async fn check_holder(&self, found: &HolderCredential) -> Result<(), ErrorBody> {
         check_credential(found)?;
         let parsed = found.certificates.iter().flatten().map_while(|der| Certificate::parse(der.as_slice()).ok());
         let certificates = Vec::from_iter(parsed);

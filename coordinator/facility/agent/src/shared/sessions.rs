@@ -225,10 +225,10 @@ impl Agent {
         StatusResponse {
             version: env!("CARGO_PKG_VERSION"),
             cluster,
-            roster: Some(RosterReport {
+            roster: RosterReport {
                 revision: self.roster.chain().cluster().revision(),
                 problems: self.roster.problems(),
-            }),
+            },
             clock_ahead_seconds: ahead_millis.map(|millis| millis / 1000),
             clock_wrong: ahead_millis.is_some_and(|millis| self.is_clock_wrong(millis)),
             readers,

@@ -34,7 +34,7 @@ impl Signer {
         Self { credential, holder: None, common_name: None, suite: None }
     }
 
-    /// Adds the details that a coordinator reports. Interface version 2 reports neither subject nor suite.
+    /// Adds the details that a coordinator reports. Without a certificate, it knows neither subject nor suite.
     pub(crate) fn with_details(self, found: &HolderCredential) -> Self {
         Self {
             credential: self.credential,

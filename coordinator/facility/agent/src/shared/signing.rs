@@ -174,8 +174,7 @@ impl Agent {
             for Warning { code, .. } in &warnings {
                 tracing::warn!(holder = %state.config.name, id = %answer.id, code, "a document was signed with a warning");
             }
-            (answer.warnings, answer.renew) =
-                (Some(warnings), Some(state.report().is_none_or(|session| session.renew)));
+            (answer.warnings, answer.renew) = (warnings, state.report().is_none_or(|session| session.renew));
         }
         outcomes
     }
@@ -250,8 +249,8 @@ impl Agent {
             signing_time: metadata.signing_time,
             remaining,
             signer,
-            renew: None,
-            warnings: None,
+            renew: false,
+            warnings: Vec::new(),
         }
     }
 
@@ -357,8 +356,8 @@ impl Agent {
                     signing_time: sent[&index].request.request.signing_time,
                     remaining,
                     signer: state.signer.current(),
-                    renew: None,
-                    warnings: None,
+                    renew: false,
+                    warnings: Vec::new(),
                 }),
                 Err(failure) if failure.is(Code::LoginNeeded) => {
                     Err(ErrorBody { detail: failure.detail, ..self.login_needed(holder) })

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
-use warifu_api::{ApiClient, ApiError, CardShown, ProblemCode};
+use warifu_api::{ApiClient, CardShown};
 use warifu_protocol::facts::{Answer, Answers, FactQuery, Question};
 use warifu_protocol::handover::{HANDOVER_MILLIS_MAX, HandoverAction, HandoverStatement, Handovers, SignedHandover};
 use warifu_protocol::{
@@ -125,7 +125,7 @@ impl HandoverRequest {
         if let Err(error) = client.send_handover(&signed).await
             && !error.is_outcome_unknown()
         {
-            return Err(failure(error));
+            return Err(error.into());
         }
         let is_applied = |all: Handovers| all.stated_at >= Some(signed.statement.at);
         let until = Instant::now() + CONFIRM_WAIT;
@@ -147,7 +147,7 @@ pub async fn read_handovers(
     credential: CredentialId,
 ) -> Result<Handovers, TerminalError> {
     let query = query(credential, Challenge::new(rand::random()));
-    tally(&query, chain, &client.facts(&query).await.map_err(failure)?.signed)
+    tally(&query, chain, &client.facts(&query).await?.signed)
 }
 
 fn query(credential: CredentialId, nonce: Challenge) -> FactQuery {
@@ -165,31 +165,12 @@ fn unconfirmed(reason: impl ToString) -> TerminalError {
     TerminalError::HandoverUnconfirmed { reason: reason.to_string() }
 }
 
-fn failure(error: ApiError) -> TerminalError {
-    // A released coordinator lacks the route, and answers no platform's question.
-    let of_older =
-        [ProblemCode::NotFound, ProblemCode::WrongRole, ProblemCode::FactsUnsupported, ProblemCode::LogVersionUnused];
-    if of_older.into_iter().any(|code| error.is(code)) { TerminalError::HandoverUnsupported } else { error.into() }
-}
-
 #[cfg(test)]
 mod tests {
     use warifu_protocol::handover::{Handover, HandoverState, HandoverVoid};
     use warifu_testkit::{DESK, NOW, Officers, identity, name};
 
     use super::*;
-
-    #[test]
-    fn only_the_answers_of_an_older_cluster_mean_that_it_has_no_handovers() {
-        use ProblemCode::{Busy, FactsUnsupported, LogVersionUnused, NotFound, WrongRole};
-
-        let is_too_old = |code| {
-            let problem = warifu_api::Problem::of(400, code, warifu_protocol::Fault::Cluster, "refused");
-            matches!(failure(ApiError::Problem(Box::new(problem))), TerminalError::HandoverUnsupported)
-        };
-        assert!([NotFound, WrongRole, FactsUnsupported, LogVersionUnused].into_iter().all(is_too_old));
-        assert!(!is_too_old(Busy));
-    }
 
     type NewDraft = fn(ClusterId, HandoverPlace, UnixMillis) -> HandoverDraft;
 

@@ -121,11 +121,6 @@ pub enum TerminalError {
     Path(#[from] PathError),
     #[error(transparent)]
     Handover(#[from] HandoverObstacle),
-    /// The coordinator or the log is below version 5.
-    #[error(
-        "the signing service has no handovers until its operator upgrades it; ask the CA's desk before the renewal"
-    )]
-    HandoverUnsupported,
     /// Too few nodes signed that the handover is as the card asked.
     #[error("the nodes did not confirm the state of the handover ({reason}); try again")]
     HandoverUnconfirmed { reason: String },

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use warifu_api::limits::ROSTER_ORDERS_MAX;
-use warifu_api::{ApiClient, ApiError, ProblemCode, RosterAnswer, RosterConsentsAnswer, paths};
+use warifu_api::{ApiClient, ApiError, RosterAnswer, RosterConsentsAnswer, paths};
 use warifu_protocol::cluster::follow_all;
 use warifu_protocol::facts::{FactQuery, TallyError};
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
@@ -50,8 +50,6 @@ pub struct FollowError {
 pub enum FollowFailure {
     #[error("did not say which roster it has: {0}")]
     Silent(ApiError),
-    #[error("or a node is too old to prove a roster; until its operator upgrades, each change needs a roster file")]
-    TooOld,
     #[error("serves the older revision {revision}; tell its operator if this lasts")]
     Older { revision: u64 },
     #[error("serves a roster that does not continue that one; check the genesis, and tell its operator")]
@@ -83,7 +81,7 @@ impl FollowFailure {
 
 impl From<ApiError> for FollowFailure {
     fn from(error: ApiError) -> Self {
-        if error.is(ProblemCode::FactsUnsupported) { Self::TooOld } else { Self::Undelivered(error) }
+        Self::Undelivered(error)
     }
 }
 
@@ -180,11 +178,7 @@ impl FollowedRoster {
         known: &RosterChain,
         coordinator: &ApiClient,
     ) -> Result<Option<RosterChain>, FollowFailure> {
-        let head = match coordinator.roster_head().await {
-            Ok(head) => head,
-            Err(error) if error.is(ProblemCode::NotFound) => return Err(FollowFailure::TooOld),
-            Err(error) => return Err(FollowFailure::Silent(error)),
-        };
+        let head = coordinator.roster_head().await.map_err(FollowFailure::Silent)?;
         if head.chain == known.hash() {
             return Ok(None);
         }

@@ -1,6 +1,6 @@
 //! Signing documents in an open session.
 
-use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignAnswerBody, SignBody, SignDocument, SignResult};
+use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignAnswerBody, SignResult};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{Embedding, Gap};
 use warifu_pki::{Certificate, TrustAnchor};
@@ -156,29 +156,13 @@ pub async fn sign_all(
     anchors: &[TrustAnchor],
     intermediates: &[Certificate],
 ) -> Result<Vec<Result<SignedDocument, TerminalError>>, TerminalError> {
-    let plain = || {
-        documents.iter().map(|document| SignDocument { xml: document.xml.clone(), request: document.request.clone() })
-    };
-    let SignAnswerBody { results, intermediates: sent } = if documents
-        .iter()
-        .any(|document| document.accept_unverified_prescription)
-    {
-        let accept = documents.iter().map(|document| document.accept_unverified_prescription);
-        let said = plain()
-            .zip(accept)
-            .map(|(document, accept)| DocumentToSign { accept_unverified_prescription: accept, ..document.into() });
-        match client.sign_documents(&DocumentsToSign { documents: said.collect() }).await {
-            // An older coordinator rejects this field, and does not check the prescription either.
-            Err(error)
-                if error.problem().is_some_and(|problem| problem.detail.contains("accept_unverified_prescription")) =>
-            {
-                client.sign(&SignBody { documents: plain().collect() }).await?
-            }
-            outcome => outcome?,
-        }
-    } else {
-        client.sign(&SignBody { documents: plain().collect() }).await?
-    };
+    let body = documents.iter().map(|document| DocumentToSign {
+        xml: document.xml.clone(),
+        request: document.request.clone(),
+        accept_unverified_prescription: document.accept_unverified_prescription,
+    });
+    let SignAnswerBody { results, intermediates: sent } =
+        client.sign_documents(&DocumentsToSign { documents: body.collect() }).await?;
     if results.len() != documents.len() {
         return Err(TerminalError::Answer { reason: "it does not have one result for each document".to_owned() });
     }

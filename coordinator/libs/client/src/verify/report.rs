@@ -75,20 +75,20 @@ pub struct SignatureReport {
     pub checked_at: Option<String>,
     /// The result of validating the certificate chain.
     pub trust: TrustReport,
-    /// The result of each check. Only a client that asks for interface version 4 gets it.
+    /// The result of each check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checks: Option<Checks>,
-    /// As `checks`, only on request.
+    /// What the reader should know about the signature.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warnings: Option<Vec<Warning>>,
-    /// Only a client that asks for interface version 5 gets it.
+    /// The result of checking its timestamps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamps: Option<TimestampReport>,
     #[serde(skip)]
     pub(super) detail: Detail,
 }
 
-/// The findings that released clients do not know, and those that the revocation check needs.
+/// The findings that `warifu verify` prints only on request, and those that the revocation check needs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Detail {
     pub(super) checks: Checks,
@@ -178,7 +178,7 @@ pub struct UncoveredPart {
 }
 
 impl Report {
-    /// Adds `checks` and `warnings`, for a client that asks for them.
+    /// Adds `checks` and `warnings`.
     #[must_use]
     pub fn with_checks(mut self) -> Self {
         for signature in &mut self.signatures {
@@ -189,7 +189,7 @@ impl Report {
         self
     }
 
-    /// Adds `timestamps`, for a client that asks for them.
+    /// Adds `timestamps`.
     #[must_use]
     pub fn with_timestamps(mut self) -> Self {
         for signature in &mut self.signatures {

@@ -58,7 +58,7 @@ impl SignatureReport {
             detail.concerns.extend(detail.subjects.iter().map(|(concern, _)| *concern));
             detail.concerns.dedup();
         }
-        // Released clients read only the note, so it gets the gravest concern.
+        // Some clients read only the note, so it gets the gravest concern.
         let gravest = is_test_card
             .then_some(&Concern::TestPolicy)
             .or_else(|| detail.concerns.last())

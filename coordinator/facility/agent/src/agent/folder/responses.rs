@@ -137,8 +137,8 @@ mod tests {
             signing_time: UnixMillis(0),
             remaining: 1,
             signer: None,
-            renew: None,
-            warnings: None,
+            renew: false,
+            warnings: Vec::new(),
         })
     }
 

@@ -24,7 +24,7 @@ use crate::agent::pin_forms::{PinForms, Repeat, needs_new_form, spent};
 use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::agent::relay::Relay;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::{HANDOVER_REFUSED, HANDOVER_UNCONFIRMED, HANDOVER_UNSUPPORTED};
+use crate::shared::error_texts::{HANDOVER_REFUSED, HANDOVER_UNCONFIRMED};
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
 use crate::shared::sessions::Agent;
@@ -208,7 +208,7 @@ fn fail(language: Language, fields: &Fields, mut failure: ErrorBody) -> Response
     let of_documents = [Code::Refused, Code::DocumentRefused, Code::ClusterUnreachable];
     if failure.is(Code::OutcomeUnknown) {
         failure = failure.with_message(HANDOVER_UNCONFIRMED);
-    } else if of_documents.into_iter().any(|code| failure.is(code)) && failure.en != HANDOVER_UNSUPPORTED.1 {
+    } else if of_documents.into_iter().any(|code| failure.is(code)) {
         failure = failure.with_message(HANDOVER_REFUSED);
     }
     let again = reload_button(language, (HANDOVER_PAGE, &fields.query()), language.pick("もう一度試す", "Try again"));

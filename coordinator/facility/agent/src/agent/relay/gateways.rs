@@ -20,7 +20,7 @@ use crate::shared::config::{GatewayEntry, PEM_BYTES_MAX, proxy_of};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::OUTAGE;
-use crate::shared::login_steps::{GatewayStatus, Nonce, SESSIONS, STATUS, SessionsRequest};
+use crate::shared::login_steps::{GatewayStatus, Nonce, STATUS};
 use crate::shared::roster::Roster;
 
 /// The state of the pages for gateways.
@@ -91,13 +91,7 @@ impl Gateway {
     async fn check(&self) -> (Finding, Option<i64>) {
         let url = &self.entry.url;
         let ask = async {
-            let Ok(status) = self.ask::<GatewayStatus>(STATUS, &()).await else {
-                self.ask::<Value>(SESSIONS, &SessionsRequest { card: [0; 32].into(), facilities: Vec::new() }).await?;
-                return Ok((
-                    Part::Network.unchecked(&format!("{url} responds, but is too old to report its readiness")),
-                    None,
-                ));
-            };
+            let status = self.ask::<GatewayStatus>(STATUS, &()).await?;
             let unready =
                 ErrorBody::with_detail(Code::GatewayUnreachable, format!("{url} is not ready")).with_message(OUTAGE);
             Ok((

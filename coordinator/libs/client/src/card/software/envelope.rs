@@ -20,7 +20,7 @@ use crate::kdf::Kdf;
 pub(super) struct Envelope {
     notice: String,
     format: Format,
-    /// Absent for the default, because released programs refuse the field.
+    /// Absent for the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     kdf: Option<Kdf>,
     pub(super) kind: AuthenticatorKind,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::{StatusCode, Uri};
-use warifu_api::{FactsAnswer, Problem, RosterHead};
+use warifu_api::{FactsAnswer, Problem, ProblemCode, RosterHead};
 use warifu_protocol::facts::Answers;
 use warifu_protocol::{Consent, Fault, KeyRules, NodeSigned, Order, OrderCommand, RosterFile, StoreId, chain_hash};
 use warifu_testkit::{MockTls, NOW, Officers, identity, node, node_entry_of, order_body};
@@ -175,7 +175,8 @@ async fn a_terminal_names_a_forged_order_and_an_older_coordinator() {
     must_refuse(&served.terminal(None), served.coordinator(), "(number 2)").await;
     let unknown =
         (StatusCode::NOT_FOUND, Json(Problem::of(404, ProblemCode::NotFound, Fault::Request, "no such path")));
-    must_refuse(&served.terminal(None), serve(Router::new().fallback(unknown)), "too old").await;
+    must_refuse(&served.terminal(None), serve(Router::new().fallback(unknown)), "upgrade it if it is older than 0.5.0")
+        .await;
 }
 
 #[tokio::test]
